@@ -29,6 +29,15 @@ groups:
           summary: "{{ $value | humanizePercentage }} of clients get failing endpoints or no address"
           description: "Based on the answers of node {{ $labels.instance }}. `gslbctl status` shows the affected names and the reason."
           runbook: docs/incidents.md
+      - alert: GslbQueriesGetServfail
+        expr: "sum by (job, cluster, zone) (gslb_dns_failed_queries) > 0"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Queries for zone {{ $labels.zone }} get SERVFAIL"
+          description: "{{ $value | humanize }} queries failed in the last 2 minutes. `gslbctl status` shows the reason, and `gslbctl names` the affected names."
+          runbook: docs/incidents.md
       - alert: GslbRegionDown
         # Ignore stale nodes, because a node that is cut off from the cluster reports outdated health.
         expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, instance) (gslb_stale == 1)) == 0"

@@ -69,8 +69,9 @@ macro_rules! string_enum {
 #[cfg(test)]
 mod tests {
     use crate::{
-        AddressFamily, AllDownAction, DecisionBasis, EndpointCause, ErrorCode, MemberKind,
-        NodeRole, OverrideScope, ProbePhase, RolloverStage, RouteState, StepFilter, WarningCode,
+        AddressFamily, AllDownAction, AnswerState, DecisionBasis, EndpointCause, ErrorCode,
+        MemberKind, NodeRole, OverrideScope, ProbePhase, RolloverStage, RouteState, StepFilter,
+        WarningCode,
     };
     use serde::Serialize;
     use serde::de::DeserializeOwned;
@@ -102,6 +103,7 @@ mod tests {
         );
         assert_released(DecisionBasis::KNOWN, "up, all-sick, all-out");
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
+        assert_released(AnswerState::KNOWN, "servfail, nodata, failing, fallback, degraded, ok");
         assert_released(StepFilter::KNOWN, "failover, weighted");
     }
 
@@ -109,7 +111,8 @@ mod tests {
     fn codes_serialize_to_released_strings() {
         assert_released(
             WarningCode::KNOWN,
-            "node, all_down, build_failed, secondary_zone, host_names, parent_ds, \
+            "node, all_down, servfail, \
+             build_failed, secondary_zone, host_names, parent_ds, \
              verdicts_frozen, suspect_change, region_out, names_stay, family_out, region_left, tier_short, \
              capacity, rate_limited, forced_up, name_server, anycast, freeze, drill, probes_paused, \
              drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \

@@ -2,6 +2,7 @@
 
 use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool_view::Kind;
+use crate::compile::{Compiler, Published};
 use crate::demand::{ClientPrefix, SampledQuery};
 use geo::PlaceTable;
 use gslb_api::Explanation;
@@ -61,6 +62,11 @@ pub(crate) fn state(configuration: &str) -> State {
     let config = document::read(&format!("{configuration}{ZONE}"), None, &|_| Err(String::new()));
     let config = config.unwrap_or_else(|errors| panic!("{errors}"));
     State { config: Arc::new(config), ..State::default() }
+}
+
+/// Compiles a state without GeoIP data.
+pub(crate) fn compiled(state: &State) -> Published {
+    Compiler::new(1).compile(state, &Arc::new(PlaceTable::empty())).unwrap()
 }
 
 /// Sets the committed probe verdict of these endpoints to up or down.

@@ -1,6 +1,7 @@
 //! Sends one DNS query to one server over UDP, and retries over TCP if the response is truncated.
 
 use crate::{QueryError, QueryErrorKind, transport};
+use gslb_data_path::wire::opt::SELF_CHECK_PAYLOAD;
 use gslb_data_path::wire::{header, records::Reader};
 use gslb_identity::crypto::random;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
@@ -53,7 +54,9 @@ pub fn query(name: &Name, rtype: RecordType, mode: QueryMode) -> Message {
     query.metadata.recursion_desired = mode == QueryMode::Recursive;
     query.add_query(Query::query(name.clone(), rtype));
     let mut edns = Edns::new();
-    edns.set_max_payload(UDP_PAYLOAD_SIZE);
+    // A direct query may reach one of the cluster's own nodes, which must not count it as a client's query.
+    let is_direct = mode != QueryMode::Recursive;
+    edns.set_max_payload(if is_direct { SELF_CHECK_PAYLOAD } else { UDP_PAYLOAD_SIZE });
     edns.set_dnssec_ok(mode == QueryMode::Signed);
     query.edns = Some(edns);
     query

@@ -22,7 +22,7 @@ use crate::rule::RuleCommand;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
 use crate::show::status_check::CheckResult;
-use crate::show::{audit, events, explain, health, queries, status};
+use crate::show::{audit, events, explain, health, names, queries, status};
 use crate::snapshot::{Restore, SnapshotCommand};
 use crate::top::Top;
 use crate::traffic::{
@@ -96,6 +96,8 @@ commands! {
         Overrides(overrides::Overrides),
         Weights(weights::Weights),
         Status(status::Status),
+        Names(names::Names),
+        Pools(names::Pools),
         Doctor(Doctor),
         Health(health::Health),
         Events(events::Events),

@@ -95,7 +95,7 @@ impl Publication {
     }
 
     /// Returns the metadata for a query that arrives now from `source`.
-    pub(crate) fn meta(&self, source: IpAddr, tcp: bool) -> Meta {
+    pub fn meta(&self, source: IpAddr, tcp: bool) -> Meta {
         let now_s = clock::unix_ms() / 1000;
         let (stale, signatures_ended) = (self.staleness(), self.signatures_ended(now_s));
         Meta {

@@ -12,7 +12,7 @@ use super::tap::{BatchTaps, Taps};
 use super::tcp::{Handshakes, Shared, StreamCounters, Streams};
 use super::udp::UdpWorker;
 use crate::publication::Publication;
-use gslb_data_path::answer::{Counters, Identity, SampleRing, Worker};
+use gslb_data_path::answer::{Counters, Identity, QuestionRing, SampleRing, Worker};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::AsFd;
@@ -38,7 +38,7 @@ pub struct Running {
     /// Transport name for each entry of `counters`.
     transports: Vec<&'static str>,
     samples: Vec<Arc<SampleRing>>,
-    statics: Vec<Arc<SampleRing>>,
+    questions: Vec<Arc<QuestionRing>>,
     streams: Arc<StreamCounters>,
     limited_networks: Arc<LimitedNetworks>,
     stop: Arc<AtomicBool>,
@@ -80,7 +80,7 @@ impl Running {
             counters: Vec::new(),
             transports: Vec::new(),
             samples: Vec::new(),
-            statics: Vec::new(),
+            questions: Vec::new(),
             streams: Arc::default(),
             limited_networks: Arc::default(),
             stop: Arc::default(),
@@ -187,9 +187,9 @@ impl Running {
         &self.samples
     }
 
-    /// Returns the ring buffers in which the workers store samples of queries for non-steered names.
-    pub fn statics(&self) -> &[Arc<SampleRing>] {
-        &self.statics
+    /// Returns the ring buffers in which the workers store sampled questions and their response codes.
+    pub fn questions(&self) -> &[Arc<QuestionRing>] {
+        &self.questions
     }
 
     /// Returns the number of UDP datagrams that the kernel dropped because a worker did not keep up.
@@ -213,11 +213,11 @@ impl Running {
     }
 
     fn worker(&mut self, transport: &'static str) -> Worker {
-        let worker = Worker::new(Arc::clone(&self.identity));
+        let mut worker = Worker::new(Arc::clone(&self.identity));
         self.transports.push(transport);
         self.counters.push(Arc::clone(worker.counters()));
         self.samples.push(Arc::clone(worker.samples()));
-        self.statics.push(Arc::clone(worker.static_samples()));
+        self.questions.push(worker.start_sampling_questions());
         worker
     }
 

@@ -139,12 +139,10 @@ impl UdpWorker {
             parse_batch(&mut lane.parsed_queries, published, lane.batch.messages());
         });
         let mut next = 0;
-        if catch_unwind(parse_batch).is_err() {
+        let is_parsed = catch_unwind(parse_batch).is_ok();
+        if !is_parsed {
             self.answer_individually(lane, count, context);
             next = count;
-        } else {
-            let batch = lane.parsed_queries.get(..count).unwrap_or_default();
-            self.worker.sample_static(&published.names, batch);
         }
         while next < count {
             let rest = AssertUnwindSafe(|| self.answer_from(lane, &mut next, count, context));
@@ -155,6 +153,9 @@ impl UdpWorker {
         }
         for _ in 0..lane.batch.send(lane.socket.as_fd()) {
             self.worker.counters().unsent.add();
+        }
+        if let Some(batch) = lane.parsed_queries.get(..count).filter(|_| is_parsed) {
+            self.worker.sample_batch(batch, |n| lane.batch.answer(n));
         }
         if let Some(taps) = &mut self.taps {
             taps.write_samples(&lane.batch);

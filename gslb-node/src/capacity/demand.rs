@@ -24,6 +24,9 @@ const MEMBER_LINES_MAX: usize = 4_096;
 /// Number of lines that all observers share for their demand tallies. Each observer may send at least 32 lines, so more
 /// than 256 observers can exceed this total.
 const OBSERVER_LINES_TOTAL: usize = 8_192;
+/// Number of rates by name, type and response code that a tally may have for each allowed line. A rate takes about 16
+/// bytes.
+const RATES_PER_LINE: usize = 8;
 /// How long the last report of an unresponsive member is still used, in ms. The member may just be busy.
 const MEMBER_REPORT_MAX_AGE_MS: u64 = 60_000;
 /// How long an observer's last report is used, in ms. Equal to the sampling window of queries.
@@ -116,7 +119,8 @@ impl Capacity {
                 MEMBER_LINES_MAX
             };
             let tally = Tally::new(&sampler.sample(), &geoip.table());
-            tally.with_statics(&sampler.statics()).thinned(max_lines).encode()
+            let rates_max = max_lines * RATES_PER_LINE;
+            tally.thinned(max_lines).with_questions(&sampler.questions(), rates_max).encode()
         };
         // Processing a full sample is slow, so use the blocking pool.
         spawn_blocking(work).await.unwrap_or_default()

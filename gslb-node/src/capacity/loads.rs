@@ -39,10 +39,19 @@ pub(crate) struct DemandCache(Mutex<Option<(Instant, Demand)>>);
 impl Capacity {
     /// Returns the demand of all nodes that report it. The result is cached for 5 s.
     pub(crate) async fn demand(&self) -> Demand {
+        self.demand_within(CACHE_MAX_AGE).await
+    }
+
+    /// Like [`Self::demand`], but includes the queries that the members have answered until now.
+    pub(crate) async fn fresh_demand(&self) -> Demand {
+        self.demand_within(Duration::ZERO).await
+    }
+
+    async fn demand_within(&self, max_age: Duration) -> Demand {
         let state = self.context.cluster.state();
         let mut cached = self.cached_demand.0.lock().await;
         if let Some((at, demand)) = cached.as_ref()
-            && at.elapsed() < CACHE_MAX_AGE
+            && at.elapsed() < max_age
             && demand.cells.config_index == state.config_index
         {
             return demand.clone();

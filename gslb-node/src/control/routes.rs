@@ -5,7 +5,7 @@ use super::changes::{drill, make, plan, routes, safety_rule};
 use super::cluster::{access, joining, nodes};
 use super::config::{apply, export, history};
 use super::state::{ControlSlot, Starting};
-use super::status::{endpoints, explain, overview, ready, wait};
+use super::status::{endpoints, explain, names, overview, ready, wait};
 use crate::capacity::Capacity;
 use crate::context::{ApiError, Context};
 use crate::control::http::authenticate::{identify, limit_anonymous, wait_for_dns};
@@ -63,6 +63,8 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/changes", post(make::make))
         .route("/v1/plan", post(plan::plan))
         .route("/v1/status", get(overview::status))
+        .route("/v1/names", get(names::names))
+        .route("/v1/pools", get(names::pools))
         .route("/v1/traffic", get(capacity::flows::traffic_flows))
         .route("/v1/load", get(capacity::history::load))
         .route("/v1/openapi.json", get(ready::openapi))

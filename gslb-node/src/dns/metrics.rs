@@ -65,7 +65,18 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     let dropped = by("log", logs().map(|(name, log)| (name, log.dropped())));
     let help = "Sampled queries that were not logged, because the log was too slow or could not be written";
     out.counters("dns_log_dropped", help, dropped)?;
+    write_servfail(dns, out)?;
     write_streams(dns, out)
+}
+
+fn write_servfail(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
+    // The series with an empty label is always 0. It shows that the node exports the metric while no zone fails.
+    let mut zones = BTreeMap::from([(String::new(), 0.0)]);
+    for line in dns.servfail() {
+        *zones.entry(line.zone.to_string()).or_default() += line.queries as f64;
+    }
+    let help = "Queries of clients that got SERVFAIL in the last 2 minutes for a cause that still exists, by zone";
+    out.gauges("dns_failed_queries", help, by("zone", zones))
 }
 
 fn write_streams(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {

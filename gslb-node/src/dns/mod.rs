@@ -3,11 +3,14 @@
 //! ```text
 //! serving set, cookies -> server (gslb-serve) -> counters -> answer_rates, metrics, warnings
 //!                                            `-> sampled queries -> sampler -> capacity, signing order
+//!                                                                      `-> servfail -> node reports -> cluster_servfail
 //! ```
 
 mod answer_rates;
+pub(crate) mod cluster_servfail;
 pub(crate) mod cookies;
 pub(crate) mod metrics;
 pub(crate) mod sampler;
 pub(crate) mod server;
+mod servfail;
 pub(crate) mod warnings;

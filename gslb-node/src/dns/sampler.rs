@@ -2,26 +2,30 @@
 
 use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::server::Dns;
 use gslb_clock as clock;
 use gslb_data_path::answer::Counters;
-use gslb_data_path::demand::{SAMPLE_MAX, Sample, SampledQuery, WINDOW_S};
+use gslb_data_path::demand::{QuestionCounts, SAMPLE_MAX, Sample, WINDOW_S};
 
 /// Interval at which the workers' samples are collected.
 const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of queries to sample per second, so that `SAMPLE_MAX` queries are collected within the sampling window.
 const SAMPLES_PER_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
+/// Maximum number of questions to sample per second. Up to this query rate, every query is counted.
+const QUESTIONS_PER_SECOND: u64 = 4_096;
 
 /// The query samples of this node. Clones share the samples.
 #[derive(Clone, Default)]
 pub(crate) struct Sampler {
     steered: Arc<Mutex<Sample>>,
-    /// Sampled queries for names that are not steered, without client addresses.
-    statics: Arc<Mutex<Sample>>,
+    questions: Arc<Mutex<QuestionCounts>>,
+    /// The listeners, and the time at which sampling started.
+    source: Arc<OnceLock<(Weak<Dns>, Instant)>>,
 }
 
 impl Sampler {
@@ -38,46 +42,54 @@ impl Sampler {
         rates.into_iter().map(|(name, rate)| (name, (rate * 3_600.0) as u64)).collect()
     }
 
-    /// Returns the sample of queries for names that are not steered.
-    pub(crate) fn statics(&self) -> Sample {
-        self.statics.lock().ignore_poison().clone()
+    /// Returns the recent query rates by name, type and response code. Collects the pending samples first, so that a
+    /// quiet node reports every query that it has answered. This call blocks.
+    pub(crate) fn questions(&self) -> QuestionCounts {
+        self.collect_questions().clone()
     }
 
-    /// Collects the workers' samples until the node stops. If `enabled` is false, no queries are sampled.
-    pub(crate) async fn run(self, dns: Arc<Dns>, enabled: bool) {
-        let (started, mut batch, mut rate) = (Instant::now(), Vec::new(), Rate::default());
-        let mut others = Rate::default();
+    /// Collects the workers' samples until the node stops. If `samples_clients` is false, only questions are sampled.
+    pub(crate) async fn run(self, dns: Arc<Dns>, samples_clients: bool) {
+        let (started, mut steered, mut all) = (Instant::now(), Rate::default(), Rate::default());
+        self.source.get_or_init(|| (Arc::downgrade(&dns), started));
         let mut tick = clock::ticks(COLLECT_INTERVAL);
         loop {
             tick.tick().await;
-            let steered = dns.total(Counters::steered);
-            // Count queries for aliases too, because removing an alias affects the clients that query it.
-            let all = dns.total(|counters| {
-                let queries = counters.by_type().map(|(_, count)| count);
-                queries.sum::<u64>() + counters.aliased.get()
-            });
-            let (queries, others) =
-                (rate.count(steered), others.count(all.saturating_sub(steered)));
-            let every = if enabled { rate.one_in(queries) } else { 0 };
+            let (now_s, mut batch) = (started.elapsed().as_secs(), Vec::new());
+            let queries = steered.count(dns.total(Counters::steered));
+            let every =
+                if samples_clients { steered.one_in(queries, SAMPLES_PER_SECOND) } else { 0 };
             for ring in dns.samples() {
                 ring.take(&mut batch);
                 ring.sample_one_in(every);
             }
-            let now_s = started.elapsed().as_secs();
-            let add = |sample: &Mutex<Sample>, queries, batch: &mut Vec<SampledQuery>| {
-                if enabled {
-                    let mut sample = sample.lock().ignore_poison();
-                    sample.add(now_s, queries, batch);
-                }
-                batch.clear();
-            };
-            add(&self.steered, queries, &mut batch);
-            for names in dns.statics() {
-                names.take(&mut batch);
-                names.sample_one_in(every.min(1));
+            if samples_clients {
+                self.steered.lock().ignore_poison().add(now_s, queries, &batch);
             }
-            add(&self.statics, others, &mut batch);
+            let queries = all.count(dns.total(|counters| counters.by_type().map(|(_, n)| n).sum()));
+            let every = all.one_in(queries, QUESTIONS_PER_SECOND);
+            dns.questions().iter().for_each(|ring| ring.sample_one_in(every));
+            let sampler = self.clone();
+            // Thousands of name lookups take some ms, so use the blocking pool.
+            if let Err(error) = spawn_blocking(move || drop(sampler.collect_questions())).await {
+                tracing::error!(%error, "cannot count the sampled queries");
+            }
         }
+    }
+
+    /// Counts the pending questions, and returns the locked counts. The lock admits only one reader to the rings.
+    fn collect_questions(&self) -> MutexGuard<'_, QuestionCounts> {
+        let mut counts = self.questions.lock().ignore_poison();
+        if let Some((dns, started)) = self.source.get()
+            && let Some(dns) = dns.upgrade()
+        {
+            let (now_s, mut questions) = (started.elapsed().as_secs(), Vec::new());
+            dns.questions().iter().for_each(|ring| ring.take(&mut questions));
+            let mut dry_run = dns.dry_run(None);
+            counts.add(now_s, dry_run.published(), &questions);
+            dns.failures.lock().ignore_poison().add(now_s, &mut dry_run, &questions);
+        }
+        counts
     }
 }
 
@@ -95,11 +107,11 @@ impl Rate {
         total.saturating_sub(since)
     }
 
-    /// Returns `n` such that sampling one in `n` queries yields at most `SAMPLES_PER_SECOND` samples per second. `n`
+    /// Returns `n` such that sampling one in `n` queries yields at most `samples_max` samples per second. `n`
     /// rises immediately with the query rate, and decays slowly.
-    fn one_in(&mut self, queries: u64) -> u32 {
+    fn one_in(&mut self, queries: u64, samples_max: u64) -> u32 {
         self.smooth = queries.max(self.smooth - self.smooth.div_ceil(8));
-        u32::try_from(self.smooth.div_ceil(SAMPLES_PER_SECOND).max(1)).unwrap_or(u32::MAX)
+        u32::try_from(self.smooth.div_ceil(samples_max).max(1)).unwrap_or(u32::MAX)
     }
 }
 
@@ -107,7 +119,7 @@ impl Rate {
 impl Sampler {
     /// Returns a sampler with a fixed sample of queries for steered names.
     pub(crate) fn with_sample(steered: Sample) -> Self {
-        Self { steered: Arc::new(Mutex::new(steered)), statics: Arc::default() }
+        Self { steered: Arc::new(Mutex::new(steered)), ..Self::default() }
     }
 }
 
@@ -119,12 +131,13 @@ mod tests {
     fn sampling_rate_adapts_to_query_rate() {
         let mut rate = Rate::default();
         assert_eq!((rate.count(50), rate.count(50), rate.count(170)), (50, 0, 120));
-        assert_eq!(rate.one_in(0), 1);
-        assert_eq!(rate.one_in(SAMPLES_PER_SECOND), 1);
-        assert_eq!(rate.one_in(300_000), 2_753);
+        let mut one_in = |queries| rate.one_in(queries, SAMPLES_PER_SECOND);
+        assert_eq!(one_in(0), 1);
+        assert_eq!(one_in(SAMPLES_PER_SECOND), 1);
+        assert_eq!(one_in(300_000), 2_753);
         // The estimated query rate decays slowly, so that a pause does not cause every query of the next burst to be
         // sampled.
-        assert_eq!(rate.one_in(0), 2_409);
-        assert_eq!((0..99).map(|_| rate.one_in(0)).min(), Some(1));
+        assert_eq!(one_in(0), 2_409);
+        assert_eq!((0..99).map(|_| one_in(0)).min(), Some(1));
     }
 }

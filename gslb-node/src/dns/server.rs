@@ -1,15 +1,16 @@
 //! The threads that answer DNS queries. They start once there is a serving set.
 
 use gslb_sync::IgnorePoison;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::available_parallelism;
 
 use super::answer_rates::Rates;
+use super::servfail::Failures;
 use crate::config::NodeConfig;
 use crate::query_log::QueryLogs;
-use gslb_api::CutNetworkLine;
-use gslb_data_path::answer::{Counters, Identity, SampleRing};
+use gslb_api::{CutNetworkLine, ServfailLine};
+use gslb_data_path::answer::{Counters, DryRun, Identity, QuestionRing, SampleRing};
 use gslb_serve::{
     LimitedNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
     StreamCounters, TcpLimits, Tls,
@@ -17,9 +18,13 @@ use gslb_serve::{
 use std::collections::BTreeMap;
 use std::io;
 
+/// Maximum number of failing zones and names in a node's report and metrics.
+const SERVFAIL_LINES_MAX: usize = 20;
+
 pub(crate) struct Dns {
     pub(crate) logs: Arc<QueryLogs>,
     pub(super) rates: Rates,
+    pub(super) failures: Mutex<Failures>,
     config: ServeConfig,
     publication: Arc<Publication>,
     running: Mutex<Option<Running>>,
@@ -74,7 +79,8 @@ impl Dns {
         publication: &Arc<Publication>,
     ) -> Self {
         let (logs, publication) = (Arc::new(logs), Arc::clone(publication));
-        Self { logs, rates: Rates::default(), config, publication, running: Mutex::default() }
+        let (rates, failures) = (Rates::default(), Mutex::default());
+        Self { logs, rates, failures, config, publication, running: Mutex::default() }
     }
 
     /// Returns the configured listen addresses.
@@ -116,10 +122,31 @@ impl Dns {
         self.running().as_ref().map_or_else(Vec::new, |running| running.samples().to_vec())
     }
 
-    /// Returns each thread's ring buffer of sampled queries. These buffers only hold queries for names that are not
-    /// steered.
-    pub(crate) fn statics(&self) -> Vec<Arc<SampleRing>> {
-        self.running().as_ref().map_or_else(Vec::new, |running| running.statics().to_vec())
+    /// Returns each thread's ring buffer of sampled questions.
+    pub(super) fn questions(&self) -> Vec<Arc<QuestionRing>> {
+        self.running().as_ref().map_or_else(Vec::new, |running| running.questions().to_vec())
+    }
+
+    /// Returns a dry run of the current serving set, for queries from `client` or else from an unknown location.
+    pub(crate) fn dry_run(&self, client: Option<IpAddr>) -> DryRun {
+        let source = client.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+        DryRun::new(self.publication.current(), self.publication.meta(source, false))
+    }
+
+    /// Returns the zones and names that currently answer real queries with SERVFAIL, worst first.
+    pub(crate) fn servfail(&self) -> Vec<ServfailLine> {
+        let failures = self.failures.lock().ignore_poison();
+        if failures.is_empty() {
+            return Vec::new();
+        }
+        let mut lines = failures.lines(&mut self.dry_run(None));
+        lines.truncate(SERVFAIL_LINES_MAX);
+        lines
+    }
+
+    /// Returns the estimated number of queries in the period that [`Self::servfail`] covers.
+    pub(crate) fn recent_queries(&self) -> u64 {
+        self.failures.lock().ignore_poison().queries()
     }
 
     /// Returns the sum of a counter over all threads.

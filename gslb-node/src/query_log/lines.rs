@@ -111,24 +111,7 @@ fn answer(bytes: &[u8]) -> Option<Answer> {
     let steered =
         records.filter(|data| matches!(data, RData::A(_) | RData::AAAA(_) | RData::CNAME(_)));
     let answers = steered.map(|data| data.to_string().to_ascii_lowercase()).collect();
-    Some(Answer { rcode: rcode_name(code), truncated: high & TC != 0, answers })
-}
-
-fn rcode_name(code: u16) -> String {
-    let name = match code {
-        rcode::NOERROR => "NOERROR",
-        rcode::FORMERR => "FORMERR",
-        rcode::SERVFAIL => "SERVFAIL",
-        rcode::NXDOMAIN => "NXDOMAIN",
-        rcode::NOTIMP => "NOTIMP",
-        rcode::REFUSED => "REFUSED",
-        rcode::YXDOMAIN => "YXDOMAIN",
-        rcode::NOTAUTH => "NOTAUTH",
-        rcode::BADVERS => "BADVERS",
-        rcode::BADCOOKIE => "BADCOOKIE",
-        other => return format!("RCODE{other}"),
-    };
-    name.to_owned()
+    Some(Answer { rcode: rcode::name(code), truncated: high & TC != 0, answers })
 }
 
 #[cfg(test)]

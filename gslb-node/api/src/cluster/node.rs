@@ -1,7 +1,8 @@
 //! The report of a node, and the list of nodes.
 
 use crate::{
-    AnycastReport, CertificateReport, DiskPace, FeedLine, PendingChange, ReadLabel, Space, revision,
+    AnycastReport, CertificateReport, DiskPace, FeedLine, PendingChange, ReadLabel, ServfailLine,
+    Space, revision,
 };
 use gslb_model::DnsName;
 use gslb_state::{Generation, Revision};
@@ -87,6 +88,13 @@ pub struct NodeReport {
     /// The networks whose responses were rate-limited in the last minute, most affected first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cut_networks: Vec<CutNetworkLine>,
+    /// The zones and names for which the node currently answers real queries with SERVFAIL: at most 20, worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub servfail: Vec<ServfailLine>,
+    /// The estimated number of queries for the node's zones in the last 2 minutes. Absent in the reports of older
+    /// releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recent_queries: Option<u64>,
     /// The addresses on which the node listens for DNS queries.
     pub dns: Vec<SocketAddr>,
     /// Observers only: the interval between reports, in ms. Absent for older releases, which report every 5 s.

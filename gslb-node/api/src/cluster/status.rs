@@ -179,6 +179,7 @@ string_enum! {
         Node = "node",
         UnconfirmedLoss = "unconfirmed_loss",
         AllDown = "all_down",
+        Servfail = "servfail",
         BuildFailed = "build_failed",
         SecondaryZone = "secondary_zone",
         TransferHeld = "transfer_held",

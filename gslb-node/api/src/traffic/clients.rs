@@ -30,7 +30,8 @@ pub struct ClientsNow {
     pub unchecked: f64,
     /// The percentage of queries answered with the policy's `fallback`, because no region is up.
     pub fallback: f64,
-    /// The percentage of queries answered without an address (NODATA or SERVFAIL).
+    /// The percentage of queries answered without an address (NODATA or SERVFAIL). In `GET /v1/status`, it is at least
+    /// the measured percentage of all queries that got SERVFAIL.
     pub unanswered: f64,
     /// The percentage of queries routed away from their usual region. The usual region is the one chosen when
     /// everything is up and no manual changes are active.

@@ -3,6 +3,7 @@
 use crate::{Explanation, PlaceEdition, StepFilter, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The parameters of `GET /v1/explain`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +58,13 @@ pub struct ExplainReply {
     pub kind: AnswerKind,
     /// A one-sentence summary of the explanation.
     pub summary: String,
+    /// The response code that the client gets, such as `NOERROR` or `SERVFAIL`. Absent if the type is not an ordinary
+    /// query type, or if the node runs an older release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rcode: Option<String>,
+    /// The recent queries per second for the name on all nodes, by response code.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub recent_rcodes: BTreeMap<String, f64>,
     /// The GeoIP data that was used.
     pub places: PlaceEdition,
     /// For each filter in order, the reason for the rank that it gave each region.

@@ -1,7 +1,7 @@
 //! JSON types that show where clients are routed, and why.
 //!
 //! The inputs of routing are `weights`, `geoip` and `latency`. `explanation` and `decision` trace the answer for one
-//! client. `clients`, `countries`, `load` and `queries` report the resulting traffic.
+//! client. `clients`, `countries`, `load`, `names` and `queries` report the resulting traffic.
 
 mod clients;
 mod countries;
@@ -10,6 +10,7 @@ mod explanation;
 mod geoip;
 mod latency;
 mod load;
+mod names;
 mod queries;
 mod stuck_names;
 mod weights;
@@ -21,6 +22,7 @@ pub use explanation::*;
 pub use geoip::*;
 pub use latency::*;
 pub use load::*;
+pub use names::*;
 pub use queries::*;
 pub use stuck_names::*;
 pub use weights::*;

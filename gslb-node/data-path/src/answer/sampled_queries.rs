@@ -41,13 +41,6 @@ impl SampleRing {
         self.interval.store(interval, Ordering::Relaxed);
     }
 
-    /// Returns whether sampling is enabled and the ring has a free slot.
-    pub(super) fn has_room(&self) -> bool {
-        let (written, taken) =
-            (self.written.load(Ordering::Relaxed), self.taken.load(Ordering::Acquire));
-        self.interval.load(Ordering::Relaxed) > 0 && written.wrapping_sub(taken) < CAPACITY
-    }
-
     /// Moves all pending samples to `into`. Only one thread may call this at a time.
     pub fn take(&self, into: &mut Vec<SampledQuery>) {
         let written = self.written.load(Ordering::Acquire);
@@ -116,9 +109,7 @@ mod tests {
         for round in 0..3 {
             let first = round * 10_000;
             let pushed = (first..first + 2_000).filter(|name| ring.push(&sampled(*name)));
-            assert!(ring.has_room());
             assert_eq!(pushed.count(), CAPACITY as usize);
-            assert!(!ring.has_room());
             let expected: Vec<u64> = (first..first + u64::from(CAPACITY)).collect();
             assert_eq!(taken(&ring), expected);
             assert!(taken(&ring).is_empty());
@@ -136,6 +127,6 @@ mod tests {
         ring.sample_one_in(u32::MAX);
         assert!(ring.distance(u32::MAX).is_some());
         ring.sample_one_in(0);
-        assert_eq!((ring.distance(7), ring.has_room()), (None, false));
+        assert_eq!(ring.distance(7), None);
     }
 }

@@ -5,12 +5,12 @@ use super::counters::Counters;
 use super::draws::{Draws, SharedSequences};
 use super::identity::Identity;
 use super::parsed_query::ParsedQuery;
+use super::question_ring::QuestionRing;
 use super::redirect;
 use super::sampled_queries::SampleRing;
-use crate::compile::names::Slot;
-use crate::compile::{Names, Steered};
 use crate::demand::{ClientPrefix, SampledQuery};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
+use std::slice;
 use std::sync::Arc;
 
 /// Number of queries that a worker waits before it tries to sample again, if sampling is disabled or the sample ring
@@ -29,7 +29,7 @@ pub struct Worker {
     pub(super) counters: Arc<Counters>,
     pub(super) cookies: Cookies,
     samples: Arc<SampleRing>,
-    static_samples: Arc<SampleRing>,
+    questions: Option<Arc<QuestionRing>>,
     /// Number of steered queries until the next sample.
     until_sample: u32,
     turn: u32,
@@ -46,7 +46,7 @@ impl Worker {
             counters: Arc::default(),
             cookies: Cookies::default(),
             samples: Arc::default(),
-            static_samples: Arc::default(),
+            questions: None,
             until_sample: 1,
             turn: 0,
         }
@@ -66,34 +66,30 @@ impl Worker {
         &self.samples
     }
 
-    /// Returns the ring that receives samples of queries for names that are not steered. These samples omit the client.
-    pub fn static_samples(&self) -> &Arc<SampleRing> {
-        &self.static_samples
+    /// Starts to sample questions and their response codes, and returns the ring that receives the samples.
+    pub fn start_sampling_questions(&mut self) -> Arc<QuestionRing> {
+        Arc::clone(self.questions.get_or_insert_default())
     }
 
-    /// Picks one query of a batch, and samples it if its name is not steered. Taking at most one sample per batch keeps
-    /// the cost negligible under high load.
+    /// Samples the questions of an answered batch. `response` returns the response to the query at an index, or an
+    /// empty slice if the query got none.
     #[inline]
-    pub fn sample_static(&mut self, names: &Names, batch: &[ParsedQuery]) {
-        if self.static_samples.has_room()
-            && let Some(turn) = (self.next_turn() as usize).checked_rem(batch.len())
-            && let Some(parsed_query) = batch.get(turn)
-        {
-            self.sample_static_name(names, parsed_query);
+    pub fn sample_batch<'r>(
+        &mut self,
+        batch: &[ParsedQuery],
+        response: impl Fn(usize) -> &'r [u8],
+    ) {
+        let random = self.next_turn();
+        if let Some(questions) = &self.questions {
+            questions.sample(batch, response, random);
         }
     }
 
-    #[cold]
-    fn sample_static_name(&self, names: &Names, parsed_query: &ParsedQuery) {
-        let (Some(Slot::Body(_) | Slot::Redirect(_)), Some(question)) =
-            (parsed_query.found, &parsed_query.question)
-        else {
-            return;
-        };
-        if let Some(owner) = names.owner(&parsed_query.name, question) {
-            let (name, qtype) = (Steered::key_of(owner), question.qtype);
-            let no_client = ClientPrefix::from_address(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
-            self.static_samples.push(&SampledQuery { name, client: no_client, qtype });
+    /// Samples the question of the last call to [`answer`](super::answer()), which wrote `response`.
+    pub fn sample_last(&mut self, response: &[u8]) {
+        if let Some(query) = self.parsed_query.take() {
+            self.sample_batch(slice::from_ref(&*query), |_| response);
+            self.parsed_query = Some(query);
         }
     }
 

@@ -74,7 +74,10 @@ enum Decision {
 impl Decider {
     /// Creates the decider for a pool and policy, or returns `None` if the pool does not exist.
     pub(super) fn new(state: &State, group: Group<'_>) -> Option<Self> {
-        let answer_source = AnswerSource::for_group(state, group)?;
+        Some(Self::for_source(state, AnswerSource::for_group(state, group)?))
+    }
+
+    fn for_source(state: &State, answer_source: AnswerSource) -> Self {
         let (policy, pool) = (answer_source.policy.as_ref(), &answer_source.view.pool);
         let classifier = Classifier::new(state, policy, pool);
         let outcome = match answer_source.outcome() {
@@ -93,7 +96,7 @@ impl Decider {
             (Outcome::Addresses(_), _) => PoolOutcome::Addresses,
             (Outcome::Nodata | Outcome::Servfail, _) => PoolOutcome::Nothing,
         };
-        Some(Self { answer_source, classifier, outcome, known: HashMap::new() })
+        Self { answer_source, classifier, outcome, known: HashMap::new() }
     }
 
     /// Returns whether both deciders derive their answers from the same inputs.
@@ -224,7 +227,12 @@ impl<'s> Deciders<'s> {
 
     /// Returns the decider for a pool and policy, or `None` if the pool does not exist.
     pub(super) fn get(&mut self, group: Group<'_>) -> Option<&mut Decider> {
-        let mut decider = Decider::new(self.state, group)?;
+        self.for_source(AnswerSource::for_group(self.state, group)?)
+    }
+
+    /// Returns the decider for an answer source of the state.
+    pub(super) fn for_source(&mut self, source: AnswerSource) -> Option<&mut Decider> {
+        let mut decider = Decider::for_source(self.state, source);
         let alike = self.recent.iter().position(|recent| recent.chooses_same_regions(&decider));
         if let Some(alike) = alike.and_then(|at| self.recent.remove(at)) {
             decider.known = alike.known;

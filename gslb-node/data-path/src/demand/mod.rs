@@ -13,6 +13,9 @@
 //! without client addresses, and is the only form that leaves a node. A **Forecast** gives the queries per second of
 //! each region before and after a change, and the countries whose queries would move.
 //!
+//! Workers also sample the question and response code of all queries, without the client. **QuestionCounts** holds
+//! these samples by name. They travel in the tally too, and **QueryRates** looks them up for the whole cluster.
+//!
 //! All figures count queries, not clients, because a resolver caches an answer for its TTL.
 
 mod arrivals;
@@ -23,8 +26,10 @@ mod flows;
 mod forecast;
 mod geoip_diff;
 mod moved;
+mod possible_answers;
 mod projector;
 mod query_rates;
+mod question_counts;
 mod sample;
 mod sampled_query;
 mod shift;
@@ -40,10 +45,12 @@ pub use forecast::forecast;
 pub(crate) use forecast::region_loads_by_name;
 pub use geoip_diff::geoip_diff;
 pub use moved::{Moved, moved};
+pub use possible_answers::{AnswerQuality, PossibleAnswers, possible_answers};
 pub use projector::Projector;
 pub use query_rates::QueryRates;
+pub use question_counts::{QuestionCounts, SERVFAIL_WINDOW_S};
 pub use sample::{SAMPLE_MAX, Sample, WINDOW_S};
-pub use sampled_query::{ClientPrefix, SampledQuery};
+pub use sampled_query::{ClientPrefix, SampledQuery, SampledQuestion};
 pub use shift::Shift;
 pub use spread::{KeptShares, capacities, overloaded, spread};
 pub use tally::Tally;

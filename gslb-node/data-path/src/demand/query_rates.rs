@@ -2,47 +2,71 @@
 
 use crate::compile::Steered;
 use gslb_model::DnsName;
-use std::collections::HashMap;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, HashMap};
 
-/// Queries per second by name and type, for steered and static names.
-///
-/// A query that a wildcard answers counts for the wildcard and, while the sample has room, for the query name. A query
-/// for an alias counts for the alias. If the alias resolves to a steered name, the query also counts for that name.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct QueryRates(HashMap<u64, NameRates>);
+/// Stands for the query type if the type is unknown. No record has type 0.
+pub(super) const UNKNOWN_TYPE: u16 = 0;
 
-#[derive(Clone, Debug, Default, PartialEq)]
-struct NameRates {
-    by_type: HashMap<u16, f64>,
-    /// The rate from nodes that report no query types for the name.
-    untyped: f64,
+/// The queries for one name and type that got one response code. Nodes exchange this type in a tally.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct QuestionRate {
+    /// The statistics key of the name.
+    pub(super) name: u64,
+    pub(super) qtype: u16,
+    /// The response code, or `None` if it is unknown.
+    pub(super) rcode: Option<u16>,
+    /// Queries per second.
+    pub(super) queries: f32,
 }
+
+/// Queries per second by name and type, for steered and static names. A query for a name that does not exist counts
+/// for no name.
+///
+/// A query that a wildcard, DNAME record or zone cut answers counts for that owner. While the sample has room, it also
+/// counts for the query name and for the wildcards below the query name's ancestors, up to four labels below the closest
+/// encloser. A query for an alias counts for the alias. If the alias resolves to a steered name, the query also counts
+/// for that name.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct QueryRates(HashMap<u64, Vec<QuestionRate>>);
 
 impl QueryRates {
     /// Returns the queries per second for one name and type. Queries of unknown type count for every type.
     pub fn rate(&self, name: &DnsName, rtype: u16) -> f64 {
-        self.of(name).map_or(0.0, |rates| {
-            rates.untyped + rates.by_type.get(&rtype).copied().unwrap_or_default()
-        })
+        total(self.of(name).filter(|rate| [rtype, UNKNOWN_TYPE].contains(&rate.qtype)))
     }
 
     /// Returns the queries per second for all types of a name.
     pub fn name_rate(&self, name: &DnsName) -> f64 {
-        self.of(name).map_or(0.0, |rates| rates.untyped + rates.by_type.values().sum::<f64>())
+        total(self.of(name))
     }
 
-    /// Adds `rate` to the name with this statistics key. `qtype` is `None` if the query type is unknown.
-    pub(super) fn add(&mut self, name: u64, qtype: Option<u16>, rate: f64) {
-        let rates = self.0.entry(name).or_default();
-        match qtype {
-            Some(qtype) => *rates.by_type.entry(qtype).or_default() += rate,
-            None => rates.untyped += rate,
+    /// Returns the queries per second for a name by response code. Omits queries whose response code is unknown.
+    pub fn by_rcode(&self, name: &DnsName) -> BTreeMap<u16, f64> {
+        let mut codes = BTreeMap::new();
+        for (rcode, rate) in self.of(name).filter_map(|rate| Some((rate.rcode?, rate.queries))) {
+            *codes.entry(rcode).or_default() += f64::from(rate);
+        }
+        codes
+    }
+
+    pub(super) fn add(&mut self, rate: QuestionRate) {
+        let rates = self.0.entry(rate.name).or_default();
+        match rates.iter_mut().find(|known| (known.qtype, known.rcode) == (rate.qtype, rate.rcode))
+        {
+            Some(known) => known.queries += rate.queries,
+            None => rates.push(rate),
         }
     }
 
-    fn of(&self, name: &DnsName) -> Option<&NameRates> {
-        self.0.get(&Steered::key_of(name.wire()))
+    fn of(&self, name: &DnsName) -> impl Iterator<Item = &QuestionRate> {
+        self.0.get(&Steered::key_of(name.wire())).into_iter().flatten()
     }
+}
+
+/// Adds rates. `Iterator::sum` would return negative zero for no rates.
+fn total<'r>(rates: impl Iterator<Item = &'r QuestionRate>) -> f64 {
+    rates.fold(0.0, |total, rate| total + f64::from(rate.queries))
 }
 
 /// Collects rates that are given as a name, a query type and queries per second.
@@ -50,7 +74,8 @@ impl FromIterator<(DnsName, u16, f64)> for QueryRates {
     fn from_iter<I: IntoIterator<Item = (DnsName, u16, f64)>>(lines: I) -> Self {
         let mut rates = Self::default();
         for (name, qtype, rate) in lines {
-            rates.add(Steered::key_of(name.wire()), Some(qtype), rate);
+            let name = Steered::key_of(name.wire());
+            rates.add(QuestionRate { name, qtype, rcode: None, queries: rate as f32 });
         }
         rates
     }

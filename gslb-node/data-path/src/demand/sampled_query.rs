@@ -1,5 +1,6 @@
-//! A sampled query, recorded before steering.
+//! The samples that workers take: a steered query with its client, and any question with its response code.
 
+use gslb_model::DnsName;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Number of leading bits of a client address that are kept.
@@ -41,6 +42,16 @@ pub struct SampledQuery {
     /// The client's prefix, from the ECS option or else from the source address.
     pub client: ClientPrefix,
     pub qtype: u16,
+}
+
+/// One query for any name, and the response code that it got.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SampledQuestion {
+    pub name: DnsName,
+    pub qtype: u16,
+    pub rcode: u16,
+    /// Number of queries that the sample represents.
+    pub queries: u32,
 }
 
 #[cfg(test)]

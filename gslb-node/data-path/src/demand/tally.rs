@@ -1,10 +1,11 @@
-//! Demand by name and client location. It has no client addresses, so it can be sent to other nodes.
+//! Demand by name, client location, query type and response code. It has no client addresses, so it can be sent to other nodes.
 
-use super::query_rates::QueryRates;
+use super::query_rates::{QueryRates, QuestionRate, UNKNOWN_TYPE};
+use super::question_counts::QuestionCounts;
 use super::sample::Sample;
 use geo::{Place, PlaceTable};
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// The demand of one or more nodes, independent of the configuration and of steering decisions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -17,15 +18,14 @@ pub struct Tally {
     /// Number of queries that the samples represent.
     pub seen: u64,
     lines: Vec<Line>,
-    /// Queries per second for names that are not steered, by name key. This list is encoded last, so that older
-    /// versions can decode the other fields and ignore it.
+    /// The rates of all names, including the names in `lines`. This list is encoded last, so that older versions can
+    /// decode the other fields and ignore it.
     #[serde(skip)]
-    statics: Vec<(u64, f64)>,
+    questions: Vec<QuestionRate>,
 }
 
-/// When a tally is reduced in size, it may keep one non-steered name for every this many entries that are allowed for
-/// steered names.
-const LINES_PER_STATIC_NAME: usize = 4;
+/// Maximum number of names that are not steered in the list for older versions.
+const STATIC_NAMES_MAX: usize = 1_024;
 
 /// The queries for one name from one location.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -54,35 +54,65 @@ impl Tally {
             samples: sample.len() as u64,
             seen: sample.represented_queries(),
             lines: sums.into_iter().map(line).collect(),
-            statics: Vec::new(),
+            questions: Vec::new(),
         }
+        .with_untyped(&[])
     }
 
-    /// Adds the demand for names that are not steered, from their separate sample.
-    pub fn with_statics(mut self, sample: &Sample) -> Self {
-        let mut names: HashMap<u64, f64> = HashMap::new();
-        sample.rates().for_each(|(query, rate)| *names.entry(query.name).or_default() += rate);
-        self.statics = names.into_iter().collect();
+    /// Sets the rates by query type and response code, with at most `rates_max` entries.
+    pub fn with_questions(self, counts: &QuestionCounts, rates_max: usize) -> Self {
+        Self { questions: counts.rates(rates_max), ..self }.with_untyped(&[])
+    }
+
+    /// Adds a rate of unknown type for each name in `lines` or `statics` that has no rate yet.
+    fn with_untyped(mut self, statics: &[(u64, f64)]) -> Self {
+        let typed: HashSet<u64> = self.questions.iter().map(|rate| rate.name).collect();
+        let steered = self.lines.iter().map(|line| (line.name, line.queries));
+        let mut untyped: BTreeMap<u64, f64> = BTreeMap::new();
+        for (name, queries) in steered.chain(statics.iter().copied()) {
+            if !typed.contains(&name) {
+                *untyped.entry(name).or_default() += queries;
+            }
+        }
+        self.questions.extend(untyped.into_iter().map(|(name, queries)| QuestionRate {
+            name,
+            qtype: UNKNOWN_TYPE,
+            rcode: None,
+            queries: queries as f32,
+        }));
         self
+    }
+
+    /// Returns the busiest names without an entry in `lines`. Older versions read this list instead of the rates by
+    /// type.
+    fn statics(&self) -> Vec<(u64, f64)> {
+        let mut names = self.by_name();
+        for line in &self.lines {
+            names.remove(&line.name);
+        }
+        let mut statics: Vec<(u64, f64)> = names.into_iter().collect();
+        statics.sort_unstable_by(|a, b| b.1.total_cmp(&a.1).then(a.0.cmp(&b.0)));
+        statics.truncate(STATIC_NAMES_MAX);
+        statics
     }
 
     /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
-        let bytes = postcard::to_stdvec(self).unwrap_or_default();
-        postcard::to_extend(&self.statics, bytes).unwrap_or_default()
+        postcard::to_stdvec(&(self, self.statics(), &self.questions)).unwrap_or_default()
     }
 
-    /// Decodes the output of [`Self::encode`], from this version or the previous one.
+    /// Decodes the output of [`Self::encode`], from this version or an older one.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (tally, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
-        Some(Self { statics: postcard::from_bytes(rest).unwrap_or_default(), ..tally })
+        let (statics, rest): (Vec<(u64, f64)>, _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let questions = postcard::from_bytes(rest).unwrap_or_default();
+        Some(Self { questions, ..tally }.with_untyped(&statics))
     }
 
     /// Reduces the tally to at most `lines_max` entries, each for one name and location. The rates of dropped entries
     /// are added to neighbouring entries.
     pub fn thinned(mut self, lines_max: usize) -> Self {
-        self.statics.sort_unstable_by(|a, b| b.1.total_cmp(&a.1).then(a.0.cmp(&b.0)));
-        self.statics.truncate(lines_max / LINES_PER_STATIC_NAME);
         if self.lines.len() <= lines_max {
             return self;
         }
@@ -111,23 +141,23 @@ impl Tally {
         // Drop invalid rates from the other node, so that sums stay finite.
         let is_rate = |line: &Line| line.queries.is_finite() && line.queries >= 0.0;
         self.lines.extend(other.lines.into_iter().filter(is_rate));
-        let statics = other.statics.into_iter();
-        self.statics.extend(statics.filter(|(_, rate)| rate.is_finite() && *rate >= 0.0));
+        let is_valid = |rate: &QuestionRate| rate.queries.is_finite() && rate.queries >= 0.0;
+        self.questions.extend(other.questions.into_iter().filter(is_valid));
     }
 
     /// Returns the queries per second for each name key.
     pub fn by_name(&self) -> HashMap<u64, f64> {
         let mut names = HashMap::new();
-        let steered = self.lines.iter().map(|line| (line.name, line.queries));
-        let all = steered.chain(self.statics.iter().copied());
-        all.for_each(|(name, queries)| *names.entry(name).or_default() += queries);
+        for rate in &self.questions {
+            *names.entry(rate.name).or_default() += f64::from(rate.queries);
+        }
         names
     }
 
-    /// Returns the queries per second by name and type.
+    /// Returns the queries per second by name, type and response code.
     pub fn query_rates(&self) -> QueryRates {
         let mut rates = QueryRates::default();
-        self.by_name().into_iter().for_each(|(name, rate)| rates.add(name, None, rate));
+        self.questions.iter().for_each(|rate| rates.add(*rate));
         rates
     }
 
@@ -140,7 +170,10 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compile::Steered;
     use crate::tests::sampled_a_query;
+    use crate::wire::code::rtype::{A, AAAA};
+    use gslb_model::DnsName;
 
     fn line(name: u64, country: &str, queries: f64) -> Line {
         let place = Place { country: Some(country.parse().unwrap()), ..Place::default() };
@@ -167,23 +200,26 @@ mod tests {
     }
 
     #[test]
-    fn static_names_are_appended_and_thinned() {
-        let sampled = |name| sampled_a_query(name, "0.0.0.0");
-        let mut sample = Sample::default();
-        sample.add(1, 60, &[sampled(1), sampled(2), sampled(2)]);
-        let tally = Tally { lines: vec![line(7, "DE", 5.0)], ..Tally::default() };
-        let tally = tally.with_statics(&sample);
-        let decoded = Tally::decode(&tally.encode()).unwrap();
-        assert_eq!(decoded.by_name(), HashMap::from([(7, 5.0), (1, 20.0), (2, 40.0)]));
-        // An older version ignores the non-steered names when decoding, and sends none.
-        let old: Tally = postcard::from_bytes(&tally.encode()).unwrap();
-        assert_eq!(old.by_name(), HashMap::from([(7, 5.0)]));
-        assert_eq!(Tally::decode(&postcard::to_stdvec(&tally).unwrap()), Some(old));
+    fn older_versions_exchange_rates_without_types() {
+        let names: [DnsName; 2] = ["www.g.example", "mail.g.example"].map(|n| n.parse().unwrap());
+        let [www, mail] = names.each_ref().map(|name| Steered::key_of(name.wire()));
+        let rate = |name, queries| QuestionRate { name, qtype: A, rcode: Some(0), queries };
+        let questions = vec![rate(www, 5.0), rate(mail, 20.0)];
+        let tally = Tally { lines: vec![line(www, "DE", 5.0)], questions, ..Tally::default() };
+        let bytes = tally.encode();
+        assert_eq!(Tally::decode(&bytes).as_ref(), Some(&tally));
+        // An older version reads the steered names, or also the list of other names, and sends as much.
+        let old: (Tally, Vec<(u64, f64)>) = postcard::from_bytes(&bytes).unwrap();
+        assert_eq!((&old.0.lines, &old.1), (&tally.lines, &vec![(mail, 20.0)]));
+        let mut all = tally;
+        for bytes in [postcard::to_stdvec(&old.0), postcard::to_stdvec(&old)] {
+            all.add(Tally::decode(&bytes.unwrap()).unwrap());
+        }
+        let rates = all.query_rates();
+        let by_type = names.each_ref().map(|name| [A, AAAA].map(|qtype| rates.rate(name, qtype)));
+        assert_eq!(by_type, [[15.0, 10.0], [40.0, 20.0]]);
+        assert_eq!(rates.by_rcode(&names[0]), BTreeMap::from([(0, 5.0)]));
         assert_eq!(Tally::decode(&[]), None);
-        assert_eq!(
-            tally.thinned(LINES_PER_STATIC_NAME).by_name(),
-            HashMap::from([(7, 5.0), (2, 40.0)])
-        );
     }
 
     #[test]

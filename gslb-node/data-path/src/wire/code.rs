@@ -31,6 +31,24 @@ pub mod rcode {
     pub const BADVERS: u16 = 16;
     /// The server cookie is missing or invalid (RFC 7873).
     pub const BADCOOKIE: u16 = 23;
+
+    /// Returns the mnemonic of a response code, such as `SERVFAIL`.
+    pub fn name(code: u16) -> String {
+        let name = match code {
+            NOERROR => "NOERROR",
+            FORMERR => "FORMERR",
+            SERVFAIL => "SERVFAIL",
+            NXDOMAIN => "NXDOMAIN",
+            NOTIMP => "NOTIMP",
+            REFUSED => "REFUSED",
+            YXDOMAIN => "YXDOMAIN",
+            NOTAUTH => "NOTAUTH",
+            BADVERS => "BADVERS",
+            BADCOOKIE => "BADCOOKIE",
+            other => return format!("RCODE{other}"),
+        };
+        name.to_owned()
+    }
 }
 
 /// EDNS option codes.

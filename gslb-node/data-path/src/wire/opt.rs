@@ -8,6 +8,10 @@ use super::subnet::ClientSubnet;
 /// The advertised UDP payload size, which is also the largest UDP response that is sent (DNS Flag Day 2020).
 pub const PAYLOAD: u16 = 1232;
 
+/// The UDP payload size that marks a query as one of the product's own checks. Query statistics omit such queries. The
+/// size is above [`PAYLOAD`], so the mark does not change a response.
+pub const SELF_CHECK_PAYLOAD: u16 = PAYLOAD + 1;
+
 /// The largest UDP response to a client without EDNS (RFC 1035 4.2.1).
 pub const PLAIN_UDP: u16 = 512;
 

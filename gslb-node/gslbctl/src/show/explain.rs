@@ -1,5 +1,6 @@
 //! The `gslbctl explain` command.
 
+use super::names::{format_rate, format_rcodes};
 use crate::print::{Cell, Table, Tone};
 use crate::{Result, Session};
 use clap::Args;
@@ -53,6 +54,7 @@ impl Explain {
                 behind.map_or_else(String::new, |resolver| format!(" behind resolver {resolver}"));
             o.paragraph(Tone::Strong, &format!("{name} {rtype} for {}{behind}", reply.client));
             o.paragraph(Tone::Plain, &reply.summary);
+            describe_response(&reply).iter().for_each(|text| o.paragraph(Tone::Plain, text));
             o.paragraph(Tone::Plain, &describe_deciding_address(&reply));
             reply.answering_sites().iter().for_each(|sites| o.paragraph(Tone::Plain, sites));
             reply.records.iter().for_each(|record| o.line(&format!("  {record}")));
@@ -84,6 +86,18 @@ impl Explain {
             }
         })
     }
+}
+
+/// Describes the response code for this client and the codes of recent queries. Returns `None` if the node reports no
+/// response code.
+fn describe_response(reply: &ExplainReply) -> Option<String> {
+    let mut text = format!("response code {}", reply.rcode.as_ref()?);
+    if !reply.recent_rcodes.is_empty() {
+        let rate = format_rate(reply.recent_rcodes.values().sum());
+        let codes = format_rcodes(&reply.recent_rcodes);
+        let _ = write!(text, "; recent queries for the name ({rate}/s) got {codes}");
+    }
+    Some(text)
 }
 
 /// Returns the filter steps with their positions. The last step is omitted if it follows a `weighted` filter and does

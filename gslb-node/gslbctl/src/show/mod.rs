@@ -1,4 +1,5 @@
-//! Read-only commands that show the cluster's state: status, health, events, explanations, queries and the audit trail.
+//! Read-only commands that show the cluster's state: status, names, health, events, explanations, queries and the audit
+//! trail.
 
 pub(crate) mod audit;
 mod audit_retention;
@@ -7,6 +8,7 @@ mod endpoints;
 pub(crate) mod events;
 pub(crate) mod explain;
 pub(crate) mod health;
+pub(crate) mod names;
 pub(crate) mod queries;
 pub(crate) mod status;
 pub(crate) mod status_check;

@@ -13,9 +13,10 @@ use serde::Serialize;
 /// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The warning codes that are critical and should page an operator.
-const CRITICAL: [WarningCode; 5] = [
+const CRITICAL: [WarningCode; 6] = [
     WarningCode::UnconfirmedLoss,
     WarningCode::AllDown,
+    WarningCode::Servfail,
     WarningCode::VerdictsFrozen,
     WarningCode::ParentDs,
     WarningCode::TransferHeld,
@@ -165,6 +166,7 @@ mod tests {
             (region, Severity::Critical),
             (json!({ "warnings": ["x"], "codes": ["verdicts_frozen"] }), Severity::Critical),
             (json!({ "warnings": ["x"], "codes": ["unconfirmed_loss"] }), Severity::Critical),
+            (json!({ "warnings": ["x"], "codes": ["servfail"] }), Severity::Critical),
             (json!({ "leader": null }), Severity::Critical),
             (json!({ "age_ms": 9_000 }), Severity::Critical),
             (clients("failing"), Severity::Critical),

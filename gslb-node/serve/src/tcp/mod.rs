@@ -118,7 +118,9 @@ impl Streams {
         publication.sync_cookie_secrets(worker);
         let verdict = answer(worker, &published, buffer, query.len(), &meta);
         if let Disposition::Send(length) = verdict {
-            reply.extend(buffer.get(..length).unwrap_or_default());
+            let response = buffer.get(..length).unwrap_or_default();
+            reply.extend(response);
+            worker.sample_last(response);
         }
         verdict
     }

@@ -180,6 +180,18 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
     ClientsNow { state, healthy, failing, unchecked, fallback, unanswered, away, measured }
 }
 
+/// Raises the share of clients without an address to `servfail`, the measured share of all queries that got SERVFAIL.
+/// The other shares shrink in proportion.
+pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
+    let ClientsNow { healthy, failing, unchecked, fallback, unanswered, away, .. } = clients;
+    if servfail * 100.0 <= unanswered {
+        return clients;
+    }
+    let scale = (1.0 - servfail) / (100.0 - unanswered);
+    let shares = ClientShares { healthy, failing, unchecked, fallback, unanswered, away };
+    clients_now(&ClientShares { unanswered: servfail, ..shares.map(|part| part * scale) }, true)
+}
+
 /// Converts a share to a percentage with one decimal. Never rounds to 0 or 100 unless the share is 0 or 1.
 fn to_percent(share: f64) -> f64 {
     /// Tolerance for floating-point error in sums of shares.

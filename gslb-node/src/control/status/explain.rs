@@ -1,7 +1,9 @@
 //! Explains why a client gets a particular DNS answer.
 
 use super::explain_reasons;
+use super::explain_response::add_rcode;
 use crate::anycast::arrivals::sites_reached;
+use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Params, Result};
 use crate::features::Features;
@@ -14,13 +16,15 @@ use gslb_api::{
 use gslb_data_path::compile::explain::{Asker, client_in, explain as decide};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::subtract::without;
-use gslb_data_path::wire::code::rtype;
+use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::document::input::Address;
 use gslb_model::zone::write::presentation;
 use gslb_model::{Config, DnsName, Filter, Pool, RecordRef, RegionId, Target, Zone};
 use gslb_state::{Override, OverrideKind, OverrideTarget, State};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use tokio::time::timeout;
 
 const FAILED: &str = "cannot explain the answer: see the node's log";
 const IN_FALLBACK: &str = "; this node serves the last state that worked, so other nodes may answer \
@@ -47,7 +51,18 @@ pub(crate) async fn explain(
     let country = features.geoip.table().place_of(source).0.country;
     let sites = sites_reached(&features.capacity, &features.context.cluster.state(), country).await;
     let is_in_fallback = !features.context.pending.borrow().failed.is_empty();
-    let work = move || build_reply(&features, name, client, resolver, rtype, without);
+    let demand = timeout(DEMAND_TIMEOUT, features.capacity.demand()).await.ok();
+    let work = move || {
+        let mut reply = build_reply(&features, name.clone(), client, resolver, rtype, without);
+        let is_address = ["A", "AAAA"].contains(&reply.rtype.as_str());
+        let state = served_state(&features);
+        let has_answer = |decision| is_address && has_type(&state, decision, &reply.rtype);
+        let is_decided = reply.decision.as_ref().is_some_and(has_answer);
+        add_rcode(&mut reply, &name, is_decided, &mut features.dns.dry_run(Some(source)));
+        let recent = demand.into_iter().flat_map(|all| all.tally.query_rates().by_rcode(&name));
+        reply.recent_rcodes = recent.map(|(code, rate)| (rcode::name(code), rate)).collect();
+        reply
+    };
     let mut reply = ExplainReply { sites, ..run_low_priority(FAILED, work).await? };
     if is_in_fallback {
         reply.summary.push_str(IN_FALLBACK);
@@ -126,13 +141,9 @@ fn build_reply(
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
     let lookup = features.serving.publication.current().lookup(&name);
     let decision = decide(&state, &table, &name, asker, kind, lookup);
-    let uses_location = |decision: &Explanation| {
-        let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
-        policy.is_some_and(|policy| policy.filters.iter().any(Filter::depends_on_location))
-    };
     let decided_by = match (&decision, resolver) {
-        (Some(decision), Some(_)) if uses_location(decision) => DecidedBy::Resolver,
-        (Some(decision), None) if uses_location(decision) => DecidedBy::Client,
+        (Some(decision), Some(_)) if uses_location(&state, decision) => DecidedBy::Resolver,
+        (Some(decision), None) if uses_location(&state, decision) => DecidedBy::Client,
         _ => DecidedBy::Nobody,
     };
     let with_subnet =
@@ -181,7 +192,14 @@ fn build_reply(
         decision,
         records,
         sites: Vec::new(),
+        rcode: None,
+        recent_rcodes: BTreeMap::new(),
     }
+}
+
+fn uses_location(state: &State, decision: &Explanation) -> bool {
+    let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
+    policy.is_some_and(|policy| policy.filters.iter().any(Filter::depends_on_location))
 }
 
 /// Follows the CNAME chain of a name. Returns the steered name at its end, or the original name if the chain ends
@@ -209,7 +227,7 @@ fn static_summary(zone: &Zone, name: &DnsName, records: &[String]) -> String {
     if records.is_empty() {
         format!(
             "{name} is not a steered name, and zone {} has no records for it: every client gets the \
-             same wildcard, referral, NODATA or NXDOMAIN answer",
+             same wildcard, referral or NODATA answer",
             zone.name
         )
     } else {
@@ -217,21 +235,26 @@ fn static_summary(zone: &Zone, name: &DnsName, records: &[String]) -> String {
     }
 }
 
-fn summary(state: &State, decision: &Explanation, rtype: &str) -> String {
-    let pool = state.config.pools.iter().find(|(id, _)| id.as_str() == decision.pool);
-    let families = pool.map(|(_, pool)| state.config.families_of(&decision.name, pool));
-    let has_type = families.is_none_or(|f| match rtype {
+/// Returns whether the pool of a decision has endpoints for a query type.
+fn has_type(state: &State, decision: &Explanation, rtype: &str) -> bool {
+    let pool = state.config.pools.get(decision.pool.as_str());
+    let families = pool.map(|pool| state.config.families_of(&decision.name, pool));
+    families.is_none_or(|f| match rtype {
         "A" => f.v4 || f.alias,
         "AAAA" => f.v6 || f.alias,
         "CNAME" => f.alias,
         _ => false,
-    });
-    if !has_type {
+    })
+}
+
+fn summary(state: &State, decision: &Explanation, rtype: &str) -> String {
+    let pool = state.config.pools.get(decision.pool.as_str());
+    if !has_type(state, decision, rtype) {
         let pool = &decision.pool;
         return format!("NODATA: pool {pool} has no such endpoint, so there is no {rtype}");
     }
     let regions = shares(&decision.regions);
-    let host = pool.and_then(|(_, pool)| unresolved_host(state, &decision.name, pool));
+    let host = pool.and_then(|pool| unresolved_host(state, &decision.name, pool));
     let reason = match host {
         Some(host) => format!("no address of {host} is known"),
         None => format!("no region of pool {} is up", decision.pool),

@@ -51,7 +51,11 @@ fn split_list(list: &str) -> impl Iterator<Item = String> {
     list.split(',').map(|word| word.trim().to_ascii_lowercase()).filter(|word| !word.is_empty())
 }
 
-fn parse_ids<K, V>(kind: &str, list: &str, declared: &BTreeMap<K, V>) -> Result<BTreeSet<K>>
+pub(super) fn parse_ids<K, V>(
+    kind: &str,
+    list: &str,
+    declared: &BTreeMap<K, V>,
+) -> Result<BTreeSet<K>>
 where
     K: Ord + Clone + Borrow<str>,
 {

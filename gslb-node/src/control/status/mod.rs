@@ -4,15 +4,18 @@
 //! ```text
 //! features -> own_report -> other nodes -+-> overview: regions, endpoints, warnings, summary
 //!         |                              `-> wait
-//!         `-> clients, explain, ready, metrics
+//!         `-> clients, names, explain, ready, metrics
 //! ```
 
 pub(crate) mod clients;
 pub(crate) mod endpoints;
 pub(crate) mod explain;
 mod explain_reasons;
+mod explain_response;
 mod health_filter;
 pub(crate) mod metrics;
+mod name_status;
+pub(crate) mod names;
 pub(crate) mod overview;
 pub(crate) mod own_report;
 pub(crate) mod ready;

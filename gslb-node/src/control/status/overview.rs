@@ -1,6 +1,6 @@
 //! API handlers for the cluster status and the runtime weights.
 
-use super::clients::Clients;
+use super::clients::{Clients, with_servfail};
 use super::endpoints::{down_endpoints, override_lines};
 use super::own_report::feed_line;
 use super::regions::{regions, runtime_weight_line};
@@ -12,6 +12,7 @@ use crate::context::{Context, Params, Result, now_ms};
 use crate::control::changes::staying::staying;
 use crate::control::warnings::ClusterView;
 use crate::control::warnings::suspects::Suspects;
+use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::{drills, latency};
 use axum::Json;
@@ -55,7 +56,9 @@ pub(crate) async fn status(
     let (is_quorum_lost, coded_warnings) = view.warnings(&features, &raft);
     let (codes, warnings): (Vec<_>, Vec<_>) = coded_warnings.into_iter().unzip();
     let down = down_endpoints(&answers, &features.probes.lines());
+    let servfail = ClusterServfail::new(&nodes);
     let inputs = SummaryInputs {
+        servfail: &servfail,
         answers: &answers,
         now_ms,
         regions: &regions,
@@ -72,7 +75,7 @@ pub(crate) async fn status(
         summary: inputs.summary(),
         clients: match inputs.stale_reason {
             Some(_) => answers.clients.clone().map(unknown),
-            None => answers.clients.clone(),
+            None => answers.clients.clone().map(|all| with_servfail(all, servfail.share())),
         },
         cluster: features.context.identity.cluster.clone(),
         asked: features.context.node_id(),

@@ -52,6 +52,8 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
             .unwrap_or(u64::MAX),
         answers: features.dns.answer_rates(),
         cut_networks: features.dns.cut_networks(),
+        servfail: features.dns.servfail(),
+        recent_queries: Some(features.dns.recent_queries()),
         dns: features.dns.addresses().to_vec(),
         every_ms: features
             .context

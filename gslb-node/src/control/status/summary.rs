@@ -5,6 +5,7 @@ use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
 use crate::control::warnings::suspects::Suspects;
+use crate::dns::cluster_servfail::ClusterServfail;
 use crate::zones::warnings::held_summary;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{
@@ -38,6 +39,7 @@ pub(crate) struct SummaryInputs<'a> {
     pub(crate) warnings: &'a [String],
     pub(crate) codes: &'a [WarningCode],
     pub(crate) suspects: &'a Suspects,
+    pub(crate) servfail: &'a ClusterServfail,
     /// The reason why this node's state is too stale to show which answers clients get. `None` if the state is recent
     /// enough.
     pub(crate) stale_reason: Option<String>,
@@ -90,7 +92,15 @@ impl SummaryInputs<'_> {
     }
 
     fn client_impact(&self) -> Option<String> {
-        let causes = [Self::without_key, Self::all_down, Self::frozen, Self::failing, Self::moved];
+        let causes = [
+            Self::without_key,
+            Self::zone_servfail,
+            Self::all_down,
+            Self::name_servfail,
+            Self::frozen,
+            Self::failing,
+            Self::moved,
+        ];
         causes.iter().find_map(|cause| cause(self)).or_else(|| held_summary(&self.answers.state))
     }
 
@@ -173,6 +183,14 @@ impl SummaryInputs<'_> {
         Some(format!(
             "{zones} {verb} SERVFAIL from {affected_nodes}: the DNSSEC key cannot be decrypted."
         ))
+    }
+
+    fn zone_servfail(&self) -> Option<String> {
+        self.servfail.summary().filter(|_| self.servfail.has_zones())
+    }
+
+    fn name_servfail(&self) -> Option<String> {
+        self.servfail.summary()
     }
 
     fn all_down(&self) -> Option<String> {
@@ -436,6 +454,7 @@ mod tests {
             warnings: &warnings,
             codes: &[],
             suspects: &Suspects::default(),
+            servfail: &ClusterServfail::default(),
             stale_reason: None,
             lost_quorum: None,
         };

@@ -13,6 +13,7 @@ use super::config::guard;
 use super::status::own_report::feed_line;
 use super::status::regions;
 use crate::context::consistency::has_lost_quorum;
+use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::members::Members;
 use crate::{
@@ -59,6 +60,7 @@ impl ClusterView<'_> {
             (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
+            (WarningCode::Servfail, ClusterServfail::new(nodes).warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
             (WarningCode::TransferHeld, zones::warnings::held_warnings(state)),
             (WarningCode::TransferLoss, zones::warnings::loss_warnings(state, now_ms)),

@@ -1,12 +1,13 @@
 //! Health checks that send a DNS query.
 
+use gslb_data_path::wire::opt::SELF_CHECK_PAYLOAD;
 use gslb_dns_client::transport;
 use gslb_identity::crypto::random;
 use gslb_model::DnsName;
 use gslb_model::monitor::DnsCheck;
 use gslb_model::zone::rdata_matches;
 use hickory_proto::ProtoError;
-use hickory_proto::op::{Message, MessageType, OpCode, Query};
+use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query};
 use hickory_proto::rr::{Name, Record, RecordType};
 use hickory_proto::serialize::binary::{BinEncodable, BinEncoder, NameEncoding};
 use std::net::SocketAddr;
@@ -18,6 +19,7 @@ pub(super) struct DnsProbe {
     address: SocketAddr,
     query: Query,
     check: DnsCheck,
+    edns: Option<Edns>,
 }
 
 impl DnsProbe {
@@ -25,7 +27,7 @@ impl DnsProbe {
         let name: Name =
             check.query.to_string().parse().map_err(|error| format!("{}: {error}", check.query))?;
         let query = Query::query(name, RecordType::from(check.rtype));
-        Ok(Self { address, query, check: check.clone() })
+        Ok(Self { address, query, check: check.clone(), edns: None })
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
@@ -34,6 +36,7 @@ impl DnsProbe {
         let mut query = Message::new(u16::from_be_bytes(id), MessageType::Query, OpCode::Query);
         query.metadata.recursion_desired = true;
         query.add_query(self.query.clone());
+        query.edns.clone_from(&self.edns);
         let bytes = query.to_vec().map_err(|error| error.to_string())?;
         if !self.check.over_tcp {
             let answer = self.over_udp(&bytes, &query).await?;
@@ -91,7 +94,11 @@ impl DnsProbe {
 pub async fn query_soa(server: SocketAddr, zone: &DnsName, over_tcp: bool) -> Result<(), String> {
     let (port, query, rtype) = (server.port(), zone.clone(), u16::from(RecordType::SOA));
     let check = DnsCheck { port, query, rtype, rcode: 0, expect: None, over_tcp };
-    DnsProbe::new(&check, server)?.check().await.map(|_| ()).map_err(|failure| failure.reason)
+    // Mark the query, so that the node does not count it as a client's query.
+    let mut edns = Edns::new();
+    edns.set_max_payload(SELF_CHECK_PAYLOAD);
+    let probe = DnsProbe { edns: Some(edns), ..DnsProbe::new(&check, server)? };
+    probe.check().await.map(|_| ()).map_err(|failure| failure.reason)
 }
 
 /// Returns a record's RDATA in wire format, without name compression.

@@ -134,26 +134,6 @@ impl Names {
         read(at.wrapping_sub(LINE / 2)) ^ read(at.wrapping_add(LINE / 2))
     }
 
-    /// Returns the name that provides the answer to a question: the query name, a matching wildcard, or the closest
-    /// encloser. This is needed only for per-name statistics, not for answering.
-    pub fn owner(&self, name: &NameBuffer, question: &Question) -> Option<&[u8]> {
-        if let Some(record) = self.probe(name, question) {
-            return record.name();
-        }
-        let encloser = self.encloser(name, question)?;
-        match encloser.wildcard {
-            NONE => encloser.name(),
-            wildcard => {
-                let below = self.record(wildcard)?;
-                let is_dname = match Slot::from_number(below.default) {
-                    Slot::Redirect(id) => !matches!(self.redirect(id), Some(Redirect::Alias(_))),
-                    Slot::Body(_) | Slot::Steered(_) => false,
-                };
-                if is_dname { encloser.name() } else { below.name() }
-            }
-        }
-    }
-
     /// Returns the number of the zone that answers a question.
     pub fn zone(&self, name: &NameBuffer, question: &Question) -> Option<u32> {
         Some(self.probe(name, question).or_else(|| self.encloser(name, question))?.zone)

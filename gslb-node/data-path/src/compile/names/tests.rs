@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::compile::BodyId;
-use crate::compile::zone::build::text as decode_text;
 use crate::tests::name;
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;
@@ -54,17 +53,17 @@ fn lookup_handles_types_enclosers_wildcards_and_cuts() {
     for (text, qtype, expected) in cases {
         assert_eq!(find(&names, text, qtype), expected, "{text} {qtype}");
     }
+    let [wildcard, cut] = ["*.w.example", "cut.example"].map(name);
     for (text, expected) in [
-        ("www.example", Some("www.example.")),
-        ("x.www.example", Some("www.example.")),
-        ("a.b.x.w.example", Some("*.w.example.")),
-        ("x.cut.example", Some("cut.example.")),
-        ("nothing.example", Some("example.")),
+        ("www.example", Some(Owner::QueryName)),
+        ("x.www.example", Some(Owner::Missing)),
+        ("a.b.x.w.example", Some(Owner::Covering(&wildcard))),
+        ("x.cut.example", Some(Owner::Covering(&cut))),
+        ("nothing.example", Some(Owner::Missing)),
         ("other", None),
     ] {
-        let (lowered, question) = question(&names, text, 1);
-        let owner = names.owner(&lowered, &question).map(decode_text);
-        assert_eq!(owner.as_deref(), expected, "{text}");
+        let origin = names.origin(&text.parse().unwrap(), 1);
+        assert_eq!(origin.map(|origin| origin.owner), expected, "{text}");
     }
 }
 

@@ -1,0 +1,142 @@
+//! The status of each steered name and pool, and the names that answer SERVFAIL.
+
+use crate::{Consistency, ReadLabel, revision};
+use gslb_model::DnsName;
+use gslb_state::Revision;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The parameters of `GET /v1/names` and `GET /v1/pools`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NamesParams {
+    /// The consistency level of the read.
+    #[serde(default)]
+    pub consistency: Consistency,
+    /// Returns only the names or pools that contain this text, ignoring letter case.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub contains: String,
+    /// Returns only these pools or their names, separated by commas.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub pool: String,
+    /// Whether to omit the entries whose state is `ok`.
+    #[serde(default)]
+    pub problems: bool,
+}
+
+/// The response to `GET /v1/names`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NamesReply {
+    /// The revision of the replicated state that was read.
+    #[serde(with = "revision")]
+    pub revision: Revision,
+    #[serde(flatten)]
+    pub read: ReadLabel,
+    /// True if every node reported its queries. If false, the rates are too low.
+    pub complete: bool,
+    /// The steered names: the worst state first, and then the highest query rate.
+    pub names: Vec<NameLine>,
+}
+
+/// The response to `GET /v1/pools`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PoolsReply {
+    /// The revision of the replicated state that was read.
+    #[serde(with = "revision")]
+    pub revision: Revision,
+    #[serde(flatten)]
+    pub read: ReadLabel,
+    /// True if every node reported its queries. If false, the rates are too low.
+    pub complete: bool,
+    /// The pools: the worst state first, and then the highest query rate.
+    pub pools: Vec<PoolLine>,
+}
+
+/// The status of a steered name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NameLine {
+    /// The steered name.
+    pub name: DnsName,
+    /// The ID of the name's pool.
+    pub pool: String,
+    /// The ID of the name's policy; null if none is declared.
+    pub policy: Option<String>,
+    #[serde(flatten)]
+    pub status: AnswerStatus,
+}
+
+/// The status of a pool, combined from its endpoints and its steered names.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PoolLine {
+    /// The ID of the pool.
+    pub pool: String,
+    /// The number of steered names that use the pool.
+    pub names: usize,
+    /// The number of endpoints that are in service and do not fail their health checks.
+    pub up: usize,
+    /// The total number of endpoints.
+    pub endpoints: usize,
+    #[serde(flatten)]
+    pub status: AnswerStatus,
+}
+
+/// The current answers and the recent queries of a steered name or pool.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AnswerStatus {
+    /// The worst answer that clients get: `servfail`, `nodata`, `failing` (endpoints that fail their health checks),
+    /// `fallback`, `degraded` (healthy endpoints, while others are down or out of service) or `ok`.
+    pub state: AnswerState,
+    /// A description of the problem; null if the state is `ok`.
+    pub problem: Option<String>,
+    /// The regions that clients are sent to.
+    pub regions: Vec<String>,
+    /// The addresses and CNAME targets that clients get, at most 16.
+    pub answers: Vec<String>,
+    /// The number of addresses and CNAME targets that `answers` omits.
+    pub more_answers: usize,
+    /// The queries per second of all nodes, averaged over about a minute.
+    pub queries: f64,
+    /// The queries per second by response code, such as `NOERROR`. Nodes of older releases report no response codes.
+    pub rcodes: BTreeMap<String, f64>,
+}
+
+string_enum! {
+    /// The worst answer that the clients of a name get. See [`AnswerStatus::state`].
+    pub enum AnswerState {
+        Servfail = "servfail",
+        Nodata = "nodata",
+        Failing = "failing",
+        Fallback = "fallback",
+        Degraded = "degraded",
+        Ok = "ok",
+    }
+}
+
+impl AnswerState {
+    /// Returns the position of the state in a list with the worst state first.
+    pub fn rank(&self) -> u8 {
+        match self {
+            Self::Servfail => 0,
+            Self::Nodata => 1,
+            Self::Failing => 2,
+            Self::Fallback => 3,
+            Self::Degraded | Self::Other(_) => 4,
+            Self::Ok => 5,
+        }
+    }
+}
+
+/// A zone or name for which a node answers real queries with SERVFAIL.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServfailLine {
+    /// The failing name, or the apex if the whole zone fails.
+    pub name: DnsName,
+    /// The zone that contains the name.
+    pub zone: DnsName,
+    /// Whether every name of the zone fails.
+    pub whole_zone: bool,
+    /// The estimated number of failed queries in the last 2 minutes.
+    pub queries: u64,
+    /// The text of the Extended DNS Error in the responses. Empty if the reason is unknown.
+    pub reason: String,
+}

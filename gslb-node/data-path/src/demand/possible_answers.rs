@@ -1,0 +1,136 @@
+//! Lists the answers that the clients of each steered name can get in one state.
+
+use super::cells::Cells;
+use super::decider::{AnswerContent, Decider, Deciders};
+use crate::compile::{AnswerSource, Group, Outcome, names_by_group};
+use crate::steer::Ranks;
+use gslb_model::{RegionId, SteeredName, Target};
+use gslb_state::{CheckResult, Checks, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The answers of steered names that are all answered alike.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct PossibleAnswers<'s> {
+    /// The names, which share a pool and a policy. Never empty.
+    pub names: Vec<&'s SteeredName>,
+    pub regions: BTreeSet<RegionId>,
+    /// The addresses and CNAME targets that some client gets.
+    pub targets: BTreeSet<Target>,
+    /// The worst kind of answer. A `fence` filter excludes some countries by design, so the substitute answer for such
+    /// countries counts only if their clients sent queries.
+    pub worst: AnswerQuality,
+}
+
+/// The kinds of answers, from best to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AnswerQuality {
+    #[default]
+    Healthy,
+    Fallback,
+    /// The answer has an endpoint that fails its health checks.
+    Failing,
+    Nodata,
+    Servfail,
+}
+
+/// Returns the answers of all steered names, for the clients in `uniform` and `measured`. Both must have been computed
+/// for the configuration of `state`.
+pub fn possible_answers<'s>(
+    state: &'s State,
+    checks: &Checks,
+    uniform: &Cells,
+    measured: &Cells,
+) -> Vec<PossibleAnswers<'s>> {
+    let [uniform, measured] =
+        [uniform, measured].map(|cells| cells.classes().collect::<BTreeMap<Group<'_>, _>>());
+    let (config, mut deciders, mut all) = (&state.config, Deciders::new(state), Vec::new());
+    for (group, names) in names_by_group(config) {
+        let Some(pool) = config.pools.get(group.0) else { continue };
+        let has_alias = pool.families(None).alias;
+        let (resolved, plain): (Vec<_>, Vec<_>) =
+            names.into_iter().partition(|n| has_alias && config.resolves_aliases(&n.name, pool));
+        for names in [resolved, plain] {
+            let source = names.first().and_then(|name| AnswerSource::for_name(state, name));
+            let Some(source) = source else { continue };
+            let Some(decider) = deciders.for_source(source.clone()) else { continue };
+            let mut answers = PossibleAnswers { names, ..PossibleAnswers::default() };
+            let [assumed, seen] = [&uniform, &measured].map(|cells| {
+                let classes = cells.get(&group).copied().unwrap_or_default().iter();
+                let add = |(ranks, _): &(Ranks, f64)| answers.add(&source, decider, ranks, checks);
+                classes.map(add).collect::<BTreeSet<AnswerQuality>>()
+            });
+            let failing = assumed.get(&AnswerQuality::Failing);
+            let relevant = [assumed.first(), failing, seen.last()].into_iter().flatten();
+            answers.worst = relevant.max().copied().unwrap_or_default();
+            all.push(answers);
+        }
+    }
+    all
+}
+
+impl PossibleAnswers<'_> {
+    /// Adds the answers for one client class, and returns their quality.
+    fn add(
+        &mut self,
+        source: &AnswerSource,
+        decider: &mut Decider,
+        ranks: &Ranks,
+        checks: &Checks,
+    ) -> AnswerQuality {
+        let AnswerContent::Endpoints { pool, endpoints, is_fallback } =
+            decider.answer_content(ranks)
+        else {
+            return match source.outcome_for(ranks).0 {
+                Outcome::Addresses(addresses) => {
+                    self.targets.extend(addresses.iter().copied().map(Target::Address));
+                    AnswerQuality::Fallback
+                }
+                Outcome::Servfail => AnswerQuality::Servfail,
+                Outcome::Nodata | Outcome::Regions(_) => AnswerQuality::Nodata,
+            };
+        };
+        let mut quality =
+            if is_fallback { AnswerQuality::Fallback } else { AnswerQuality::Healthy };
+        for (endpoint, _) in endpoints.into_iter().filter(|(_, share)| *share > 0.0) {
+            self.regions.insert(endpoint.region.clone());
+            self.targets.insert(endpoint.target.clone());
+            if checks.result(pool, &endpoint.id) == CheckResult::Failing {
+                quality = AnswerQuality::Failing;
+            }
+        }
+        quality
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{TWO_REGIONS, set_health, state};
+
+    /// Returns the targets and the quality of `rule.g.example` while the endpoints in `down` are down.
+    fn answers(policy_line: &str, down: &[&str]) -> (String, AnswerQuality) {
+        let policy = format!("id = \"by-rule\"\n{policy_line}");
+        let mut state = state(&TWO_REGIONS.replace("id = \"by-rule\"", &policy));
+        set_health(&mut state, down, false);
+        let (checks, uniform) = (Checks::from_state(&state), Cells::uniform(&state));
+        let all = possible_answers(&state, &checks, &uniform, &Cells::default());
+        assert_eq!(all.iter().map(|answers| answers.names.len()).sum::<usize>(), 3);
+        let found = all.iter().find(|one| one.names[0].name.to_string() == "rule.g.example.");
+        let targets: Vec<String> = found.unwrap().targets.iter().map(Target::to_string).collect();
+        (targets.join(" "), found.unwrap().worst)
+    }
+
+    #[test]
+    fn answers_follow_health_and_the_all_down_policy() {
+        let (all, every_address) = (["f1", "f2", "i1"], "192.0.2.1 192.0.2.2 192.0.2.3");
+        for (policy_line, down, targets, worst) in [
+            ("", &[][..], every_address, AnswerQuality::Healthy),
+            ("", &["f2", "i1"][..], "192.0.2.1", AnswerQuality::Healthy),
+            ("", &all[..], every_address, AnswerQuality::Failing),
+            ("all_down = \"nodata\"", &all[..], "", AnswerQuality::Nodata),
+            ("all_down = \"servfail\"", &all[..], "", AnswerQuality::Servfail),
+        ] {
+            assert_eq!(answers(policy_line, down), (targets.to_owned(), worst), "{down:?}");
+        }
+    }
+}

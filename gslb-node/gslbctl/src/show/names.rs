@@ -1,0 +1,191 @@
+//! The `gslbctl names` and `gslbctl pools` commands.
+
+use super::watch::Watch;
+use crate::print::{Cell, Output, Table, Tone, count};
+use crate::read::{Read, print_staleness};
+use crate::{Result, Session};
+use clap::Args;
+use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
+use std::collections::BTreeMap;
+
+/// Number of answers that a table cell shows on a terminal.
+const SHORT_ANSWERS_MAX: usize = 2;
+const FILTERS: &str = "TEXT, --pool or --problems";
+
+/// List the steered names with their answers, query rates and response codes, problems first.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+ANSWERS are the addresses that any client gets now; `gslbctl explain` shows those of one client. \
+QUERIES/S and RESPONSES are sampled on all nodes and averaged over about a minute.
+
+Examples:
+  gslbctl names
+  gslbctl names shop.example --watch
+  gslbctl names --pool web --problems
+  gslbctl names --json | jq '.names[] | select(.queries == 0) | .name'")]
+pub struct Names {
+    /// Only names that contain this text.
+    #[arg(value_name = "TEXT")]
+    contains: Option<String>,
+    #[command(flatten)]
+    options: ListOptions,
+}
+
+/// List the pools with their answers, query rates and response codes, problems first.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+A pool has the worst state of its names, and the sum of their queries. UP counts the endpoints that \
+are in service and do not fail their health checks; `gslbctl health` lists them.
+
+Examples:
+  gslbctl pools
+  gslbctl pools --problems --watch")]
+pub struct Pools {
+    /// Only pools whose ID contains this text.
+    #[arg(value_name = "TEXT")]
+    contains: Option<String>,
+    #[command(flatten)]
+    options: ListOptions,
+}
+
+#[derive(Debug, Args)]
+struct ListOptions {
+    /// Only this pool; repeatable, or as `web,api`.
+    #[arg(long, value_name = "POOL", value_delimiter = ',')]
+    pool: Vec<String>,
+    /// Omit the rows whose state is ok.
+    #[arg(long)]
+    problems: bool,
+    #[command(flatten)]
+    read: Read,
+    #[command(flatten)]
+    watch: Watch,
+}
+
+impl ListOptions {
+    fn params(&self, contains: Option<String>) -> NamesParams {
+        NamesParams {
+            consistency: self.read.params().consistency,
+            contains: contains.unwrap_or_default(),
+            pool: self.pool.join(","),
+            problems: self.problems,
+        }
+    }
+}
+
+impl Names {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let (client, params) = (session.client()?, self.options.params(self.contains));
+        let once = async |output: Output| {
+            let reply: NamesReply = client.get("/v1/names", &params).await?;
+            output.show(&reply, |o| {
+                let mut table = table(&["NAME", "POOL"]).if_empty("no matching steered names");
+                for line in &reply.names {
+                    let first = [Cell::from(&line.name), Cell::from(&line.pool)];
+                    table.cells(first.into_iter().chain(status_cells(&line.status)));
+                }
+                print_table(o, &table, reply.complete);
+                print_staleness(o, reply.revision, &reply.read);
+            })
+        };
+        self.options.watch.run(session.output, once).await
+    }
+}
+
+impl Pools {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let (client, params) = (session.client()?, self.options.params(self.contains));
+        let once = async |output: Output| {
+            let reply: PoolsReply = client.get("/v1/pools", &params).await?;
+            output.show(&reply, |o| {
+                let mut table = table(&["POOL", "NAMES", "UP"]).if_empty("no matching pools");
+                for line in &reply.pools {
+                    let up = format!("{}/{}", line.up, line.endpoints);
+                    let first = [line.pool.clone(), count(line.names), up].map(Cell::from);
+                    table.cells(first.into_iter().chain(status_cells(&line.status)));
+                }
+                print_table(o, &table, reply.complete);
+                print_staleness(o, reply.revision, &reply.read);
+            })
+        };
+        self.options.watch.run(session.output, once).await
+    }
+}
+
+/// Creates a table with the columns in `first`, followed by the columns of [`status_cells`].
+fn table(first: &[&str]) -> Table {
+    let status = ["STATE", "QUERIES/S", "RESPONSES", "REGIONS", "ANSWERS", "PROBLEM"];
+    Table::new(&[first, &status[..]].concat()).optional(&["REGIONS", "PROBLEM"]).filters(FILTERS)
+}
+
+fn print_table(o: Output, table: &Table, is_complete: bool) {
+    o.table(table);
+    if !is_complete {
+        o.paragraph(Tone::Warn, "! some nodes did not report their queries: the rates are too low");
+    }
+}
+
+fn status_cells(status: &AnswerStatus) -> [Cell; 6] {
+    let tone = match status.state {
+        AnswerState::Ok => Tone::Good,
+        AnswerState::Degraded | AnswerState::Other(_) => Tone::Warn,
+        _ => Tone::Bad,
+    };
+    let answers = |listed_max: usize| {
+        let listed = status.answers.get(..listed_max).unwrap_or(&status.answers);
+        match status.answers.len() - listed.len() + status.more_answers {
+            0 => or_dash(listed.join(" ")),
+            more => format!("{} +{}", listed.join(" "), count(more)),
+        }
+    };
+    [
+        Cell::new(tone, status.state.as_str()),
+        Cell::from(format_rate(status.queries)),
+        Cell::from(or_dash(format_rcodes(&status.rcodes))),
+        Cell::from(or_dash(status.regions.join(" "))),
+        Cell::from(answers(usize::MAX)).or_short(answers(SHORT_ANSWERS_MAX)),
+        Cell::from(status.problem.as_deref().unwrap_or_default()),
+    ]
+}
+
+fn or_dash(text: String) -> String {
+    if text.is_empty() { "-".to_owned() } else { text }
+}
+
+/// Formats queries per second. Only a rate of zero is shown as `0`.
+pub(super) fn format_rate(rate: f64) -> String {
+    match rate {
+        ..=0.0 => "0".to_owned(),
+        ..0.1 => "<0.1".to_owned(),
+        ..10.0 => format!("{rate:.1}"),
+        _ => format!("{rate:.0}"),
+    }
+}
+
+/// Formats the response codes, the most frequent first. Adds their shares if there are several.
+pub(super) fn format_rcodes(rcodes: &BTreeMap<String, f64>) -> String {
+    let total: f64 = rcodes.values().sum();
+    let mut codes: Vec<(&String, &f64)> = rcodes.iter().collect();
+    codes.sort_by(|a, b| b.1.total_cmp(a.1));
+    let describe = |(code, rate): (&String, &f64)| match rcodes.len() {
+        1 => code.clone(),
+        _ => {
+            format!("{code} {}", percent((rate / total * 1_000.0).round().clamp(1.0, 999.0) / 10.0))
+        }
+    };
+    codes.into_iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rare_queries_and_rare_codes_are_not_rounded_to_zero() {
+        assert_eq!([0.0, 0.002, 2.54, 120.4].map(format_rate), ["0", "<0.1", "2.5", "120"]);
+        let mut rcodes = BTreeMap::from([("SERVFAIL".to_owned(), 0.001)]);
+        assert_eq!(format_rcodes(&rcodes), "SERVFAIL");
+        rcodes.insert("NOERROR".to_owned(), 500.0);
+        assert_eq!(format_rcodes(&rcodes), "NOERROR 99.9 %, SERVFAIL 0.1 %");
+    }
+}

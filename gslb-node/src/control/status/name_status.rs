@@ -1,0 +1,211 @@
+//! Computes the state, answers and query rates of every steered name and pool.
+
+use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
+use gslb_api::{AnswerState, AnswerStatus, NameLine, PoolLine};
+use gslb_data_path::demand::{AnswerQuality, Cells, PossibleAnswers, QueryRates, possible_answers};
+use gslb_data_path::wire::code::rcode;
+use gslb_model::{DnsName, Pool, PoolId, RegionId, Target};
+use gslb_state::{CheckResult, Checks, EndpointState, State};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// Maximum number of answers that are listed for a name or pool.
+const ANSWERS_LISTED_MAX: usize = 16;
+
+pub(super) struct Inputs<'a> {
+    pub(super) state: &'a State,
+    pub(super) checks: &'a Checks,
+    pub(super) uniform: &'a Cells,
+    pub(super) measured: &'a Cells,
+    pub(super) rates: &'a QueryRates,
+    pub(super) servfail: &'a ClusterServfail,
+}
+
+pub(super) struct Statuses {
+    pub(super) names: Vec<NameLine>,
+    /// The pools, sorted by ID.
+    pub(super) pools: Vec<PoolLine>,
+}
+
+/// The status of a pool while its names are added.
+struct PoolSum {
+    line: PoolLine,
+    /// The state and problem that the pool's endpoints alone give to a name.
+    base: (AnswerState, Option<String>),
+    regions: BTreeSet<RegionId>,
+    targets: BTreeSet<Target>,
+}
+
+impl Inputs<'_> {
+    /// Computes all statuses. `zone_failure` returns the reason if this node answers a whole zone with SERVFAIL.
+    pub(super) fn statuses(
+        &self,
+        mut zone_failure: impl FnMut(&DnsName) -> Option<String>,
+    ) -> Statuses {
+        let config = &self.state.config;
+        let mut pools: BTreeMap<&PoolId, PoolSum> =
+            config.pools.iter().map(|(id, pool)| (id, self.pool_sum(pool))).collect();
+        let observed: HashMap<(bool, &DnsName), &ClusterFailure> = (self.servfail.failures.iter())
+            .map(|failure| ((failure.line.whole_zone, &failure.line.name), failure))
+            .collect();
+        let (mut zone_failures, mut names) = (HashMap::new(), Vec::new());
+        for group in possible_answers(self.state, self.checks, self.uniform, self.measured) {
+            let Some(sum) = group.names.first().and_then(|name| pools.get_mut(&name.pool)) else {
+                continue;
+            };
+            let (shared, mut is_served) = (sum.status_of(&group), false);
+            for steered in &group.names {
+                let (name, mut status) = (&steered.name, shared.clone());
+                let zone = config.zone_of(name).map_or(name, |zone| &zone.name);
+                let seen = observed.get(&(true, zone)).or_else(|| observed.get(&(false, name)));
+                match zone_failures.entry(zone).or_insert_with(|| zone_failure(zone)) {
+                    Some(reason) => {
+                        let problem = format!("zone {zone} answers {}", describe_servfail(reason));
+                        status = servfail_status(problem, AnswerStatus::default());
+                    }
+                    None => is_served = true,
+                }
+                if let Some(failure) = seen.filter(|_| status.state != AnswerState::Servfail) {
+                    status = servfail_status(format!("clients get {}", failure.describe()), status);
+                }
+                status.queries = self.rates.name_rate(name);
+                let rcodes = self.rates.by_rcode(name).into_iter();
+                status.rcodes = rcodes.map(|(code, rate)| (rcode::name(code), rate)).collect();
+                sum.add_name(&status);
+                let (pool, policy) = (steered.pool.to_string(), steered.policy.as_ref());
+                let policy = policy.map(ToString::to_string);
+                names.push(NameLine { name: name.clone(), pool, policy, status });
+            }
+            if is_served {
+                sum.regions.extend(group.regions);
+                sum.targets.extend(group.targets);
+            }
+        }
+        Statuses { names, pools: pools.into_values().map(PoolSum::finish).collect() }
+    }
+
+    fn pool_sum(&self, pool: &Pool) -> PoolSum {
+        let is_up = |endpoint: &&gslb_model::Endpoint| {
+            self.state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                && self.checks.result(pool, &endpoint.id) != CheckResult::Failing
+        };
+        let (up, endpoints) = (pool.endpoints.iter().filter(is_up).count(), pool.endpoints.len());
+        let (state, problem) = match up == endpoints {
+            true => (AnswerState::Ok, None),
+            false => (AnswerState::Degraded, Some(format!("{up} of {endpoints} endpoints up"))),
+        };
+        let base = (state.clone(), problem.clone());
+        let status = AnswerStatus { state, problem, ..AnswerStatus::default() };
+        let line = PoolLine { pool: pool.id.to_string(), names: 0, up, endpoints, status };
+        PoolSum { line, base, regions: BTreeSet::new(), targets: BTreeSet::new() }
+    }
+}
+
+fn servfail_status(problem: String, status: AnswerStatus) -> AnswerStatus {
+    AnswerStatus { state: AnswerState::Servfail, problem: Some(problem), ..status }
+}
+
+fn with_answers(
+    status: AnswerStatus,
+    regions: &BTreeSet<RegionId>,
+    targets: &BTreeSet<Target>,
+) -> AnswerStatus {
+    AnswerStatus {
+        regions: regions.iter().map(ToString::to_string).collect(),
+        answers: targets.iter().take(ANSWERS_LISTED_MAX).map(ToString::to_string).collect(),
+        more_answers: targets.len().saturating_sub(ANSWERS_LISTED_MAX),
+        ..status
+    }
+}
+
+impl PoolSum {
+    /// Returns the status that the names of a group share, without queries.
+    fn status_of(&self, group: &PossibleAnswers<'_>) -> AnswerStatus {
+        let problem = |state, answer: &str| {
+            let cause = self.base.1.as_ref().map_or_else(String::new, |cause| format!(": {cause}"));
+            (state, Some(format!("clients get {answer}{cause}")))
+        };
+        let (state, problem) = match group.worst {
+            AnswerQuality::Healthy => self.base.clone(),
+            AnswerQuality::Fallback => problem(AnswerState::Fallback, "the fallback"),
+            AnswerQuality::Failing => problem(AnswerState::Failing, "failing endpoints"),
+            AnswerQuality::Nodata => problem(AnswerState::Nodata, "no address"),
+            AnswerQuality::Servfail => problem(AnswerState::Servfail, "SERVFAIL"),
+        };
+        let status = AnswerStatus { state, problem, ..AnswerStatus::default() };
+        with_answers(status, &group.regions, &group.targets)
+    }
+
+    fn add_name(&mut self, name: &AnswerStatus) {
+        self.line.names += 1;
+        let status = &mut self.line.status;
+        if name.state.rank() < status.state.rank() {
+            (status.state, status.problem) = (name.state.clone(), name.problem.clone());
+        }
+        status.queries += name.queries;
+        for (code, rate) in &name.rcodes {
+            *status.rcodes.entry(code.clone()).or_default() += rate;
+        }
+    }
+
+    fn finish(self) -> PoolLine {
+        let status = with_answers(self.line.status, &self.regions, &self.targets);
+        PoolLine { status, ..self.line }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use gslb_state::Health;
+    use std::sync::Arc;
+
+    fn statuses(down: &[&str], zone_failure: Option<&str>) -> Statuses {
+        let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
+        let more = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[names]]\nname = \"api.g.example\"\npool = \"web\"\n";
+        let mut state = declared(&format!("{probed}{more}"));
+        let failed = |id: &&str| (id.parse().unwrap(), Health { up: false, since_ms: 1 });
+        Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
+        let rates = [("www.g.example", 3.0), ("api.g.example", 2.0)];
+        let inputs = Inputs {
+            state: &state,
+            checks: &Checks::from_state(&state),
+            uniform: &Cells::uniform(&state),
+            measured: &Cells::default(),
+            rates: &rates
+                .into_iter()
+                .map(|(name, rate)| (name.parse().unwrap(), 1, rate))
+                .collect(),
+            servfail: &ClusterServfail::default(),
+        };
+        inputs.statuses(|_| zone_failure.map(str::to_owned))
+    }
+
+    #[test]
+    fn pool_combines_the_states_answers_and_rates_of_its_names() {
+        let all = ["web-fra-1", "web-iad-1"];
+        for (down, zone_failure, state, regions) in [
+            (&all[..0], None, AnswerState::Ok, "fra iad"),
+            (&all[..1], None, AnswerState::Degraded, "iad"),
+            (&all[..], None, AnswerState::Failing, "fra iad"),
+            (&all[..0], Some("expired"), AnswerState::Servfail, ""),
+        ] {
+            let Statuses { names, pools } = statuses(down, zone_failure);
+            assert!(names.len() == 2 && names.iter().all(|name| name.status.state == state));
+            let PoolLine { names, up, status, .. } = &pools[0];
+            assert_eq!((*names, *up, status.queries), (2, 2 - down.len(), 5.0));
+            assert_eq!((&status.state, status.regions.join(" ")), (&state, regions.to_owned()));
+            assert_eq!(status.problem.is_none(), state == AnswerState::Ok);
+        }
+    }
+
+    #[test]
+    fn number_of_listed_answers_is_limited() {
+        for more in [0, 1] {
+            let address = |n: usize| Target::Address([192, 0, 2, n as u8].into());
+            let targets = (0..ANSWERS_LISTED_MAX + more).map(address).collect();
+            let status = with_answers(AnswerStatus::default(), &BTreeSet::new(), &targets);
+            assert_eq!((status.answers.len(), status.more_answers), (ANSWERS_LISTED_MAX, more));
+        }
+    }
+}

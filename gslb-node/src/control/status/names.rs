@@ -1,0 +1,114 @@
+//! API handlers for the status of each steered name and pool.
+
+use super::clients::Clients;
+use super::health_filter::parse_ids;
+use super::name_status::{Inputs, Statuses};
+use crate::context::budget::run_low_priority;
+use crate::context::reports::{Reports, known_nodes};
+use crate::context::{Params, Result};
+use crate::dns::cluster_servfail::ClusterServfail;
+use crate::features::Features;
+use axum::Json;
+use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, ReadLabel};
+use gslb_data_path::demand::Cells;
+use gslb_model::PoolId;
+use gslb_state::Revision;
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// `GET /v1/names`: lists the steered names with their pools, current answers, query rates and response codes.
+pub(crate) async fn names(
+    features: Arc<Features>,
+    reports: Arc<Reports>,
+    clients: Arc<Clients>,
+    Params(params): Params<NamesParams>,
+) -> Result<Json<NamesReply>> {
+    let Listing { revision, read, complete, statuses, filter } =
+        Listing::new(features, &reports, &clients, &params).await?;
+    let mut names = statuses.names;
+    names.retain(|line| filter.matches(&line.name.to_string(), &line.pool, &line.status));
+    names.sort_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
+    Ok(Json(NamesReply { revision, read, complete, names }))
+}
+
+/// `GET /v1/pools`: lists the pools with their endpoint counts, current answers, query rates and response codes.
+pub(crate) async fn pools(
+    features: Arc<Features>,
+    reports: Arc<Reports>,
+    clients: Arc<Clients>,
+    Params(params): Params<NamesParams>,
+) -> Result<Json<PoolsReply>> {
+    let Listing { revision, read, complete, statuses, filter } =
+        Listing::new(features, &reports, &clients, &params).await?;
+    let mut pools = statuses.pools;
+    pools.retain(|line| filter.matches(&line.pool, &line.pool, &line.status));
+    pools.sort_by(|a, b| worst_first(&a.status, &b.status));
+    Ok(Json(PoolsReply { revision, read, complete, pools }))
+}
+
+fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
+    a.state.rank().cmp(&b.state.rank()).then(b.queries.total_cmp(&a.queries))
+}
+
+/// The status of all names and pools, and the filter of a request.
+struct Listing {
+    revision: Revision,
+    read: ReadLabel,
+    complete: bool,
+    statuses: Statuses,
+    filter: Filter,
+}
+
+impl Listing {
+    async fn new(
+        features: Arc<Features>,
+        reports: &Reports,
+        clients: &Arc<Clients>,
+        params: &NamesParams,
+    ) -> Result<Self> {
+        let (committed, read) = features.context.read(params.consistency).await?;
+        let filter = Filter {
+            text: params.contains.trim().to_ascii_lowercase(),
+            pools: parse_ids("pool", &params.pool, &committed.config.pools)?,
+            only_problems: params.problems,
+        };
+        let raft = features.context.cluster.status();
+        let (demand, (members, observers)) =
+            tokio::join!(features.capacity.fresh_demand(), known_nodes(reports, &committed, &raft));
+        let servfail = ClusterServfail::new(&[members, observers].concat());
+        let (revision, complete) = (committed.revision(), demand.is_complete);
+        let answers = clients.current_answers(committed).await;
+        let work = move || {
+            let (state, outdated) = (&*answers.state, Cells::default());
+            let is_current = demand.cells.config_index == state.config_index;
+            let inputs = Inputs {
+                state,
+                checks: &answers.checks,
+                uniform: &features.capacity.uniform_demand.cells(state),
+                measured: if is_current { &*demand.cells } else { &outdated },
+                rates: &demand.tally.query_rates(),
+                servfail: &servfail,
+            };
+            let mut dry_run = features.dns.dry_run(None);
+            inputs.statuses(|apex| dry_run.zone_failure(apex))
+        };
+        let statuses = run_low_priority("cannot list the names: see the node's log", work).await?;
+        Ok(Self { revision, read, complete, statuses, filter })
+    }
+}
+
+struct Filter {
+    text: String,
+    /// An empty set matches all pools.
+    pools: BTreeSet<PoolId>,
+    only_problems: bool,
+}
+
+impl Filter {
+    fn matches(&self, name: &str, pool: &str, status: &AnswerStatus) -> bool {
+        name.contains(&self.text)
+            && (self.pools.is_empty() || self.pools.contains(pool))
+            && !(self.only_problems && status.state == AnswerState::Ok)
+    }
+}
