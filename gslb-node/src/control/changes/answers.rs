@@ -25,9 +25,10 @@ pub(crate) async fn compare_for_preview(
         return Ok((comparison, AnswerChanges::default()));
     }
     // The rates decide whether a loss is refused, so the preview must use the same rates as the commit.
+    let demand = changes.capacity.fresh_demand();
     let demand = match comparison.has_losses() {
-        true => Some(changes.capacity.demand().await),
-        false => timeout(DEMAND_TIMEOUT, changes.capacity.demand()).await.ok(),
+        true => Some(demand.await),
+        false => timeout(DEMAND_TIMEOUT, demand).await.ok(),
     };
     let (tally, old) = (demand.map(|demand| demand.tally).unwrap_or_default(), Arc::clone(before));
     let report = move || {
