@@ -7,17 +7,18 @@ use crate::failures::disk::{DISK_MIB, leave_free};
 use crate::traffic::{self, www};
 use gslb_slowdown::scaled_count;
 use gslb_test_traffic::TrafficFile;
+use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::injection::Injection;
-use gslb_tests::loopback;
 use gslb_tests::name_server::{NameServer, Vendor};
 use gslb_tests::node::Node;
+use gslb_tests::{loopback, wait};
 use std::fs;
 use std::net::UdpSocket;
 
 pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 5] =
-    [members, endpoints, load, one_node, transfers];
+    [members, endpoints, load, one_node, mistakes];
 
 /// A query for `shop.example. SOA`.
 const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\0\x04shop\x07example\0\0\x06\0\x01";
@@ -176,14 +177,11 @@ fn build_large_change(cluster: &mut Cluster, recording: &mut Recording) {
     });
 }
 
-/// Accumulates problems in the data, files and clock of one node.
+/// Accumulates problems in the files and the clock of one node.
 fn one_node() -> Vec<Situation> {
     let mut cluster = Cluster::form(&Setup { nodes: 1, dns_port: 53, ..Setup::default() });
     let mut recording = Recording::default();
-    let mut file = TrafficFile::extending(traffic::file(&[]));
-    file.zone("copy.example").strings("primaries", [format!("{}:5300", loopback::fresh())]);
-    cluster.apply(&file.finish());
-    recording.record_lasting("dead primary", &["GslbSecondaryZoneStale"], &cluster.nodes, |_| true);
+    cluster.apply(&traffic::file(&[]));
     cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     cluster.operator.run("drain sin --permanent --reason test --wait", &[]);
 
@@ -220,20 +218,50 @@ fn one_node() -> Vec<Situation> {
     recording.situations
 }
 
-/// Empties a secondary zone at its primary.
-fn transfers() -> Vec<Situation> {
-    let (cluster, apex) = (with_key(1), "shop.example");
+/// Empties a secondary zone at its primary, removes an answer in use, and adds a zone whose primary is dead.
+fn mistakes() -> Vec<Situation> {
+    let (cluster, apex) = (with_key(1), "held.example");
     let mut primary = NameServer::new(Vendor::Knot, &[apex]);
     primary.notify = vec![cluster.nodes[0].dns()];
     let hosts: Vec<String> = (0..20).map(|n| format!("host{n} A 192.0.2.7")).collect();
     primary.write_zone(apex, &zone(1, &hosts.join("\n")));
     primary.start();
-    cluster.apply(&secondary_zone_toml(apex, &primary));
+    let file = traffic::file(&[]) + &secondary_zone_toml(apex, &primary);
+    cluster.apply(&file);
     wait_for_serial(&cluster, apex, 1);
     primary.write_zone(apex, &zone(2, ""));
     let mut recording = Recording::default();
-    recording.record("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
+    recording.record_lasting("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
         scrape.is_set("gslb_transfers_held")
     });
+
+    let query = |name: &str| drop(Query::new(name, "A").ask(cluster.nodes[0].dns()));
+    cluster.operator.run("rule remove protect-answers --reason test", &[]);
+    let without_answer = file.replace("www-static 300 A 192.0.2.80", "www-static 300 TXT moved");
+    wait::until_true("the node to count the queries", || {
+        (0..20).for_each(|_| query("www-static.shop.example."));
+        cluster.apply_dry(&without_answer)["answers"]["lost_in_use"].as_u64() > Some(0)
+    });
+    cluster.apply(&without_answer);
+    recording.record("lost answer", &["GslbUnconfirmedLosses"], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_unconfirmed_losses")
+    });
+
+    let mut file = TrafficFile::extending(file);
+    file.zone("copy.example").strings("primaries", [format!("{}:5300", loopback::fresh())]);
+    cluster.apply(&file.finish());
+    recording.record_lasting(
+        "dead primary",
+        &["GslbSecondaryZoneStale"],
+        &cluster.nodes,
+        |scrape| !scrape.is_set("gslb_unconfirmed_losses"),
+    );
+    query("www.copy.example.");
+    recording.record(
+        "query for an empty zone",
+        &["GslbQueriesGetServfail"],
+        &cluster.nodes,
+        |scrape| scrape.is_set("gslb_dns_failed_queries"),
+    );
     recording.situations
 }
