@@ -129,6 +129,9 @@ pub struct State {
     /// The recent applies that broke answers in use without confirmation, oldest first.
     #[serde(skip)]
     pub unconfirmed_losses: Arc<Vec<Arc<UnconfirmedLoss>>>,
+    /// New endpoints that stay out of the answers until their first verdict. Their committed health is down meanwhile.
+    #[serde(skip)]
+    pub awaiting_verdict: Arc<BTreeSet<EndpointId>>,
     /// Whether an observer has skipped the large objects of the feed, such as zones. Snapshots do not store this.
     #[serde(skip)]
     pub is_partial: bool,

@@ -1,6 +1,7 @@
 //! Data that is committed together with a new configuration, in the same log entry.
 
 use crate::command::change::Sender;
+use crate::health::FirstProbes;
 use crate::history::Rollback;
 use crate::hosts::NewHosts;
 use crate::safety::LossDetails;
@@ -13,7 +14,9 @@ use serde::{Deserialize, Serialize};
 pub struct ApplyDetails {
     pub losses: LossDetails,
 
-    // FIELD probe
+    /// The results of the probes of new and changed endpoints.
+    pub probes: FirstProbes,
+
     pub hosts: NewHosts,
     /// The deadline for confirming the change, or the unconfirmed change that this change rolls back.
     pub rollback: Option<Rollback>,
@@ -34,7 +37,7 @@ impl ApplyDetails {
     ) -> Result<(), Reply> {
         self.hosts.apply(before, state);
 
-        // HOOK probe
+        self.probes.apply(before, state);
 
         self.losses.apply(state, by.name);
 
@@ -46,7 +49,9 @@ impl ApplyDetails {
         let mut flags = Vec::new();
         flags.extend(self.losses.is_confirmed.then(|| "--confirm-losses".to_owned()));
 
-        // FLAG probe
+        if self.probes == FirstProbes::Skipped {
+            flags.push("--no-probe".to_owned());
+        }
 
         flags.extend(self.rollback.and_then(Rollback::flag));
 

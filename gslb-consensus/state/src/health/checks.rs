@@ -28,7 +28,8 @@ impl Checks {
         let up = |up| {
             move |(id, health): (&EndpointId, &crate::Health)| (health.up == up).then(|| id.clone())
         };
-        let agreed = || state.health.agreed.iter();
+        let agreed =
+            || state.health.agreed.iter().filter(|(id, _)| !state.awaiting_verdict.contains(*id));
         let mut checks = Self {
             failing: agreed().filter_map(up(false)).collect(),
             passing: agreed().filter_map(up(true)).collect(),

@@ -18,6 +18,7 @@ pub(crate) mod votes;
 mod accept_brake;
 mod checks;
 mod expire_probing_node;
+mod first_verdicts;
 mod last_good;
 mod pause_probes;
 mod put_server_shares;
@@ -27,6 +28,8 @@ mod report_health;
 #[cfg(test)]
 mod fallback_tests;
 #[cfg(test)]
+mod first_verdict_tests;
+#[cfg(test)]
 pub(crate) mod verdict_tests;
 
 pub use accept_brake::AcceptBrake;
@@ -34,6 +37,7 @@ pub use brake::{Brake, Brakes};
 pub use checks::{CheckResult, Checks};
 pub use disputed::Unsettled;
 pub use expire_probing_node::ExpireProbingNode;
+pub use first_verdicts::{FirstProbes, FirstVerdict, FirstVotes};
 pub use pause_probes::{PauseProbes, ProbePause};
 pub use probing_nodes::ProbingNodes;
 pub use put_server_shares::PutServerShares;

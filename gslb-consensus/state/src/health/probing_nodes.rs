@@ -23,8 +23,14 @@ pub struct ProbingNodes(BTreeMap<u64, String>);
 impl ProbingNodes {
     /// Returns the members that are reporting. A newly added member may not be running yet.
     pub fn from_state(state: &State) -> Self {
+        Self::including(state, &[])
+    }
+
+    /// Returns the members that are reporting, and the members in `others`, which are about to report.
+    pub fn including(state: &State, others: &[u64]) -> Self {
         let reports = |id: &u64| {
-            state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
+            others.contains(id)
+                || state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
         };
         let site = |id: &u64| state.sites.get(id).cloned().unwrap_or_default();
         Self(state.nodes.keys().filter(|id| reports(id)).map(|id| (*id, site(id))).collect())

@@ -164,6 +164,7 @@ impl State {
             self.set_agreed_health(&endpoint, up, monitor);
         }
         endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
+        self.release_needed(pool);
         self.update_failback(pool);
         self.update_slow_starts(pool);
     }
@@ -191,7 +192,11 @@ impl State {
     /// Sets an endpoint's committed health and records the transition if it changed. `monitor` is the monitor of the
     /// endpoint's pool.
     pub(crate) fn set_agreed_health(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
-        let before = self.health.agreed.get(endpoint).map(|health| health.up);
+        let mut before = self.health.agreed.get(endpoint).map(|health| health.up);
+        if self.awaiting_verdict.contains(endpoint) {
+            Arc::make_mut(&mut self.awaiting_verdict).remove(endpoint);
+            before = None;
+        }
         if before == Some(up) {
             return;
         }

@@ -14,7 +14,7 @@
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail, the pending rollback,
 //!            the held zone transfers, the previous targets of endpoints, the unconfirmed losses of answers,
-//!            the former nodes
+//!            the former nodes, the endpoints that await a verdict
 //! ```
 
 use super::format_3::StateV3;
@@ -107,6 +107,7 @@ impl State {
             bytes = append(&self.previous_targets, bytes);
             bytes = append(&self.unconfirmed_losses, bytes);
             bytes = append(&self.former_nodes, bytes);
+            bytes = append(&self.awaiting_verdict, bytes);
         }
         bytes
     }
@@ -162,6 +163,7 @@ impl State {
             state.previous_targets = take(body)?;
             state.unconfirmed_losses = take(body)?;
             state.former_nodes = take(body)?;
+            state.awaiting_verdict = take(body)?;
         }
         check_generation(check_no_trailing_bytes(state, body)?)
     }
@@ -178,6 +180,7 @@ impl State {
             && self.held_transfers().next().is_none()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
             && self.previous_targets.is_empty()
+            && self.awaiting_verdict.is_empty()
         {
             self.generation = Generation::FOURTEENTH;
             // A restore drops these reports anyway.

@@ -137,6 +137,9 @@ impl State {
         match self.health.agreed.get(&endpoint.id) {
             None => (EndpointState::Up, StateSource::NoVerdictYet),
             Some(health) if health.up => (EndpointState::Up, StateSource::Probes),
+            Some(_) if self.awaiting_verdict.contains(&endpoint.id) => {
+                (EndpointState::Sick, StateSource::NoVerdictYet)
+            }
             Some(_) => (EndpointState::Sick, StateSource::Probes),
         }
     }

@@ -31,6 +31,7 @@ impl State {
         let config = Arc::clone(&self.config);
         self.prune_slow_starts();
         for pool in touched.pools(&config) {
+            self.release_needed(pool);
             self.update_failback_by_policies(pool);
             self.update_slow_starts(pool);
         }
