@@ -45,7 +45,7 @@ impl Rule {
     }
 
     /// Combines the probes' verdicts. Returns `None` while the missing results could still change the outcome.
-    fn verdict(&self, probes: &BTreeMap<MonitorId, OwnVerdict>) -> Option<OwnVerdict> {
+    pub(super) fn verdict(&self, probes: &BTreeMap<MonitorId, OwnVerdict>) -> Option<OwnVerdict> {
         if self.is_single {
             return probes.values().next().cloned();
         }
@@ -79,6 +79,8 @@ pub struct Board {
     endpoints: Mutex<BTreeMap<EndpointId, Entry>>,
     changes: watch::Sender<u64>,
     renewals: watch::Sender<Renewals>,
+    /// Log index of the configuration that the verdicts refer to. `None` until a scheduler has set it.
+    config_index: Mutex<Option<u64>>,
 }
 
 /// Counters of requested and completed resets of all verdicts.
@@ -142,6 +144,18 @@ impl Board {
         });
     }
 
+    /// Records that the board no longer holds verdicts on the targets of configurations before `index`.
+    pub fn set_config_index(&self, index: u64) {
+        if self.config_index.lock().ignore_poison().replace(index) != Some(index) {
+            self.changes.send_modify(|count| *count += 1);
+        }
+    }
+
+    /// Returns whether the verdicts refer to a configuration before the one at log index `index`.
+    pub fn is_older_than(&self, index: u64) -> bool {
+        self.config_index.lock().ignore_poison().is_some_and(|own| own < index)
+    }
+
     pub fn all(&self) -> BTreeMap<EndpointId, OwnVerdict> {
         self.with(|endpoints| {
             let verdict = |(id, entry): (&EndpointId, &Entry)| {
@@ -187,6 +201,16 @@ impl Board {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn board_is_outdated_until_the_scheduler_has_caught_up() {
+        let board = Board::default();
+        let changes = board.watch();
+        assert!(!board.is_older_than(7), "no scheduler runs");
+        board.set_config_index(6);
+        assert!(board.is_older_than(7) && !board.is_older_than(6));
+        assert!(changes.has_changed().unwrap());
+    }
 
     impl Board {
         /// Sets the verdict of a probe, with inconclusive evidence.

@@ -79,7 +79,9 @@ impl Reporter {
             verdicts_changed.borrow_and_update();
             let state = Arc::clone(&self.states.borrow_and_update());
             self.raise_incarnation(&state);
-            let own = self.board.all();
+            // A verdict on an endpoint's previous address must not replace the first verdict on its new address.
+            let is_outdated = self.board.is_older_than(state.config_index);
+            let own = if is_outdated { BTreeMap::new() } else { self.board.all() };
             let changes = difference(&state, self.node, self.incarnation, &own);
             let unconfirmed = unconfirmed_failures(&state, self.node, &own, changes.as_deref());
             let reports_down = changes.iter().flatten().any(|(_, up, _)| !up);

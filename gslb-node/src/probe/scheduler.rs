@@ -116,6 +116,7 @@ impl Scheduler {
             }
             let state = Arc::clone(&states.borrow_and_update());
             self.reconcile(&state);
+            board.set_config_index(state.config_index);
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
                 // This cannot fail, because the board outlives the loop.
@@ -159,11 +160,18 @@ impl Scheduler {
         let (withheld, pauses) =
             (Arc::clone(&state.secrets_withheld), Arc::clone(&state.probe_pauses));
         let hosts = Arc::clone(&state.hosts);
+        // A first verdict replaces the verdict of a running probe, for example after the timeout was shortened.
+        let is_new_config =
+            self.last_inputs.as_ref().is_some_and(|inputs| !Arc::ptr_eq(&inputs.0, config));
+        let node = self.node;
+        let restarts = |id: &TargetId| is_new_config && state.has_first_verdict(node, &id.0);
         self.last_inputs = Some((Arc::clone(config), withheld, probing_nodes, pauses, hosts));
         let Outlets { board, measures, .. } = &self.shared.outlets;
         self.running.retain(|id, running| {
-            let stays =
-                wanted.get(id).is_some_and(|target| running.target.borrow().has_same_check(target));
+            let stays = !restarts(id)
+                && wanted
+                    .get(id)
+                    .is_some_and(|target| running.target.borrow().has_same_check(target));
             if !stays {
                 // Stop the task first, or it could still write a verdict for the old target.
                 running.task.abort();

@@ -4,6 +4,7 @@ use gslb_model::document::{has_secrets, without_secrets};
 use gslb_model::monitor::HttpCheck;
 use gslb_model::{Check, Config, DnsName, Endpoint, EndpointId, Monitor, MonitorId};
 use gslb_state::State;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use super::board::Rule;
 
 /// An endpoint and the monitor that probes it. Two equal targets share their verdict.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     pub endpoint: EndpointId,
     /// The address that probes are sent to. The port is 0 if the check has no port.
@@ -31,7 +32,11 @@ pub type TargetId = (EndpointId, MonitorId);
 
 impl Target {
     /// Builds the target for an endpoint. Returns `None` if the addresses of its host name are not known yet.
-    fn for_endpoint(state: &State, endpoint: &Endpoint, monitor: &Arc<Monitor>) -> Option<Self> {
+    pub fn for_endpoint(
+        state: &State,
+        endpoint: &Endpoint,
+        monitor: &Arc<Monitor>,
+    ) -> Option<Self> {
         let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         let mut monitor = Arc::clone(monitor);
         let (address, host) = match endpoint.probe_target() {
@@ -93,20 +98,20 @@ pub fn targets(
     state: &State,
     is_assigned: &dyn Fn(&EndpointId, &Monitor) -> bool,
 ) -> BTreeMap<TargetId, Target> {
-    let config = &state.config;
-    let mut targets = BTreeMap::new();
-    for (endpoint, monitor) in monitored(config, is_assigned) {
-        let endpoint = &*state.followed(endpoint);
-        let is_withheld = state.withholds_secrets(&endpoint.id);
-        for leaf in config.leaves(monitor) {
-            let bare = (is_withheld && has_secrets(leaf)).then(|| Arc::new(without_secrets(leaf)));
-            let leaf = bare.as_ref().unwrap_or(leaf);
-            targets.extend(
-                Target::for_endpoint(state, endpoint, leaf).map(|target| (target.id(), target)),
-            );
-        }
-    }
-    targets
+    let assigned = monitored(&state.config, is_assigned);
+    let targets = assigned.flat_map(|(endpoint, monitor)| targets_of(state, endpoint, monitor));
+    targets.map(|target| (target.id(), target)).collect()
+}
+
+/// Returns the targets of one endpoint, one for each monitor that `monitor` combines.
+pub fn targets_of(state: &State, endpoint: &Endpoint, monitor: &Arc<Monitor>) -> Vec<Target> {
+    let endpoint = &*state.followed(endpoint);
+    let is_withheld = state.withholds_secrets(&endpoint.id);
+    let target = |leaf: &Arc<Monitor>| {
+        let bare = (is_withheld && has_secrets(leaf)).then(|| Arc::new(without_secrets(leaf)));
+        Target::for_endpoint(state, endpoint, bare.as_ref().unwrap_or(leaf))
+    };
+    state.config.leaves(monitor).into_iter().filter_map(target).collect()
 }
 
 /// Returns, for each assigned endpoint, the rule that combines its probes into one verdict.

@@ -21,7 +21,7 @@ use gslb_clock as clock;
 
 /// The margin by which a probe may exceed its timeout. A longer delay means that this node was stalled, so the result
 /// is discarded.
-const STALL_THRESHOLD: Duration = Duration::from_millis(500);
+pub(super) const STALL_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Maximum delay before the first probe of a new target, in ms.
 const FIRST_PROBE_MAX_DELAY_MS: u64 = 1_000;
