@@ -13,6 +13,7 @@ use crate::geoip::Geoip;
 use crate::health::Probes;
 use crate::hosts::HostNames;
 use crate::latency::LatencyTables;
+use crate::probe_first::ProbeFirst;
 use crate::serving::Serving;
 use crate::telemetry::Metrics;
 use crate::trial::admission::Admission;
@@ -35,6 +36,7 @@ pub(crate) struct Features {
     pub(crate) geoip: Arc<Geoip>,
     pub(crate) host_names: Arc<HostNames>,
     pub(crate) latency: Arc<LatencyTables>,
+    pub(crate) probe_first: Arc<ProbeFirst>,
     pub(crate) probes: Arc<Probes>,
     pub(crate) serving: Arc<Serving>,
     pub(crate) zones: Arc<Zones>,

@@ -37,6 +37,7 @@ mod leader;
 mod members;
 pub mod node;
 pub mod probe;
+mod probe_first;
 pub mod query_log;
 mod rollback;
 mod serving;

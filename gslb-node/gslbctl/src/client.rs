@@ -11,6 +11,7 @@ use gslb_api::{
 };
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
+use gslb_model::limits::TIMEOUT_MS_MAX;
 use gslb_sync::IgnorePoison;
 use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::{Method, RequestBuilder, Response, Url};
@@ -27,6 +28,9 @@ pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The request timeout for a large change. It includes the time in which the cluster test-compiles the change before
 /// committing it.
 const LARGE_CHANGE_TIMEOUT: Duration = Duration::from_secs(180);
+/// The request timeout for a traffic file. It adds one probe and one retry with the longest timeout of a monitor.
+const APPLY_TIMEOUT: Duration =
+    LARGE_CHANGE_TIMEOUT.saturating_add(Duration::from_millis(2 * TIMEOUT_MS_MAX));
 
 /// The timeout for transferring a file of up to a gigabyte.
 const FILE_TIMEOUT: Duration = Duration::from_secs(1_800);
@@ -217,7 +221,7 @@ impl Client {
         text: String,
     ) -> Result<T> {
         let payload = Some(("application/toml", text.into_bytes()));
-        json(self.send(Method::PUT, path, params, &payload, LARGE_CHANGE_TIMEOUT).await?).await
+        json(self.send(Method::PUT, path, params, &payload, APPLY_TIMEOUT).await?).await
     }
 
     /// Sends a request to the first node that accepts it, and retries while nodes are busy. All attempts carry the same

@@ -17,7 +17,7 @@ use crate::latency::LatencyTables;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
 use crate::{
     anycast, audit, backups, capacity, certificates, dnssec, drills, geoip, health, hosts, latency,
-    query_log, tsig, zones,
+    probe_first, query_log, tsig, zones,
 };
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
@@ -49,6 +49,7 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .layer(DefaultBodyLimit::disable());
     let small = Router::new()
         .route("/v1/config/sums", get(apply::sums))
+        .route("/v1/config/probing", get(probe_first::progress::list))
         .route("/v1/history", get(history::list))
         .route("/v1/history/diff", get(history::compare))
         .route("/v1/history/{revision}/undo", post(history::undo))
@@ -166,6 +167,11 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
             post(async |zones: Arc<Zones>, zone: String| zones.note_notify(&zone)),
         )
         .route(SENT_PATH, get(async |zones: Arc<Zones>| Json(zones.transfers_sent())))
+        .route(
+            probe_first::round::PEER_PATH,
+            post(probe_first::round::probe_for_peer)
+                .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX)),
+        )
         .route("/v1/probes", get(async |probes: Arc<Probes>| Json(probes.lines())))
         .route("/v1/pulses/{endpoint}", post(health::routes::peer_heartbeat))
         .layer(from_fn(only_members));

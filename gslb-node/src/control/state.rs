@@ -22,6 +22,7 @@ use crate::geoip::Geoip;
 use crate::health::Probes;
 use crate::hosts::HostNames;
 use crate::latency::LatencyTables;
+use crate::probe_first::ProbeFirst;
 use crate::query_log::QueryLogs;
 use crate::zones::Zones;
 use axum::extract::FromRequestParts;
@@ -115,6 +116,7 @@ extractors! {
     Geoip => features.geoip,
     HostNames => features.host_names,
     LatencyTables => features.latency,
+    ProbeFirst => features.probe_first,
     Probes => features.probes,
     QueryLogs => features.dns.logs,
     Reports => reports,

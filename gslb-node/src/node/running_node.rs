@@ -33,7 +33,8 @@ use crate::geoip::rollout::GeoipRollout;
 use crate::health::metrics::prune_probe_metrics;
 use crate::health::own_probes::{OwnProbes, QuorumLoss};
 use crate::probe::{
-    Network, Outlets, ProbeRates, ReferenceHosts, Reporter, Scheduler, TlsSettings, Watcher,
+    Network, OneOffProber, Outlets, ProbeRates, ReferenceHosts, Reporter, Scheduler, TlsSettings,
+    Watcher,
 };
 use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
@@ -354,6 +355,8 @@ impl RunningNode {
         let sink = health::reports::sink(&cluster, &self.features.metrics);
         let hosts = ReferenceHosts::new(self.config.references.clone());
         self.tasks.spawn(hosts.clone().learn());
+        let prober = || OneOffProber::new(hosts.clone(), Arc::clone(&tls));
+        self.features.probe_first.prober.get_or_init(prober);
         let (references, hears) = (hosts.as_check(), health::reports::reachability_check(&cluster));
         let states = cluster.watch();
         let reporter = Reporter::new(

@@ -12,6 +12,7 @@ use crate::geoip::Geoip;
 use crate::geoip::rollout::GeoipRollout;
 use crate::health::Probes;
 use crate::latency::LatencyTables;
+use crate::probe_first::ProbeFirst;
 use crate::serving::Lanes;
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
@@ -70,6 +71,7 @@ impl Wiring<'_> {
             dnssec: Arc::new(Dnssec::new(context(), serving.keys.clone())),
             host_names: Arc::default(),
             latency: Arc::new(LatencyTables::new(context(), geoip.clone())),
+            probe_first: Arc::new(ProbeFirst::new(context())),
             admission,
             geoip,
             probes,

@@ -7,5 +7,6 @@ mod changes;
 mod mistaken_apply;
 mod mistakes;
 mod plans;
+mod probe_first;
 mod rollback;
 mod suspect_changes;

@@ -25,7 +25,7 @@ impl PeerClient {
     }
 
     pub async fn get(&self, path: &str) -> Result<(u16, Bytes), PeerError> {
-        self.call(Method::GET, path, Bytes::new()).await
+        self.call(Method::GET, path, Bytes::new(), CALL_TIMEOUT).await
     }
 
     pub async fn post(
@@ -33,7 +33,17 @@ impl PeerClient {
         path: &str,
         body: impl Into<Bytes>,
     ) -> Result<(u16, Bytes), PeerError> {
-        self.call(Method::POST, path, body.into()).await
+        self.post_within(path, body, CALL_TIMEOUT).await
+    }
+
+    /// Like `post`, but with a custom timeout, for a request that keeps the other node busy.
+    pub async fn post_within(
+        &self,
+        path: &str,
+        body: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<(u16, Bytes), PeerError> {
+        self.call(Method::POST, path, body.into(), timeout).await
     }
 
     /// Sends a request on the cluster's runtime, which owns the connections.
@@ -42,11 +52,11 @@ impl PeerClient {
         method: Method,
         path: &str,
         body: Bytes,
+        timeout: Duration,
     ) -> Result<(u16, Bytes), PeerError> {
         let (core, id, path) = (Arc::clone(&self.core), self.id, path.to_owned());
-        let call = async move {
-            core.messenger.call(Lane::Log, method, &path, id, body, CALL_TIMEOUT).await
-        };
+        let call =
+            async move { core.messenger.call(Lane::Log, method, &path, id, body, timeout).await };
         match self.core.runtime.spawn(call).await {
             Ok(Ok((status, body))) => Ok((status.as_u16(), body)),
             Ok(Err(CallError::Unreachable(reason))) => Err(PeerError::Unreachable(reason)),

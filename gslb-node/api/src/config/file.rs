@@ -1,6 +1,8 @@
 //! Types for uploading and reading the declared configuration.
 
-use crate::{AnswerChanges, PlanReply, Removal, RollbackLine, StayingNames, revision};
+use crate::{
+    AnswerChanges, PlanReply, ProbeSummary, Removal, RollbackLine, StayingNames, revision,
+};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -40,6 +42,13 @@ pub struct ConfigParams {
     /// Rolls the change back unless it is confirmed within this time, such as `10m`. Not available for an undo.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback_after: Option<String>,
+    /// Dry runs only: probe the new and changed endpoints. Requires the right to apply the file. Stored secret headers
+    /// are not sent to new addresses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub probe: bool,
+    /// Commit the file without probing its new and changed endpoints first. Recorded in the audit trail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_probe: bool,
     /// Indicates that the document is the current configuration with only one zone added or replaced. Such a request
     /// cannot approve endpoints for a monitor's secret headers, and is refused if it would do so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -89,6 +98,9 @@ pub struct ConfigApplied {
     /// Dry runs only: the answers that would change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answers: Option<AnswerChanges>,
+    /// The results of probing the new and changed endpoints. Absent if there are none, or if the probes were skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probes: Option<ProbeSummary>,
     /// Dry runs only: the reason why the change would be refused. A change freeze is reported only in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,

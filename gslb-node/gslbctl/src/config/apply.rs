@@ -1,5 +1,6 @@
 //! The `gslbctl apply` command.
 
+use super::probing::ProbeArgs;
 use super::send::{SendArgs, Source};
 use super::traffic_file::TrafficFile;
 use crate::client::Client;
@@ -18,6 +19,7 @@ every error names its file, line and path.
 
 Examples:
   gslbctl apply -f traffic.toml --dry-run
+  gslbctl apply -f traffic.toml --plan --probe
   gslbctl apply -f traffic.toml --wait
   gslbctl apply -f traffic.toml --expect 0.42  only if unchanged since 0.42
   gslbctl apply -f traffic.toml --rollback-after 10m
@@ -45,6 +47,8 @@ pub struct Apply {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     rollback_after: Option<String>,
     #[command(flatten)]
+    probing: ProbeArgs,
+    #[command(flatten)]
     sending: SendArgs,
 }
 
@@ -52,6 +56,7 @@ impl Apply {
     /// Runs the command. Without `--zone`, the file is read and validated before any node is contacted.
     pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
         self.sending.rollback_after = self.rollback_after;
+        self.sending.probing = self.probing;
         let mut expect = self.expect;
         let source = match (&self.file, self.from_revision) {
             (_, Some(revision)) => Source::At(revision),

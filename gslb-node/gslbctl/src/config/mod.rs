@@ -4,6 +4,7 @@ pub(crate) mod apply;
 pub(crate) mod export;
 pub(crate) mod history;
 mod new;
+mod probing;
 pub(crate) mod rollback;
 mod send;
 mod traffic_file;

@@ -1,5 +1,6 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
+use super::probing::{ProbeArgs, with_progress};
 use super::rollback::{explain_unsupported, print_pending};
 use super::traffic_file::TrafficFile;
 use crate::change::{Wait, print_answers, print_plan};
@@ -71,7 +72,7 @@ impl Source {
         may_prompt: bool,
         confirm_removal: usize,
     ) -> Result<()> {
-        let trial = ConfigParams { dry_run: true, plan: false, ..params.clone() };
+        let trial = ConfigParams { dry_run: true, plan: false, probe: false, ..params.clone() };
         let preview = self.send(client, &trial).await?;
         let removal = preview.removal.filter(Removal::is_significant);
         let is_confirmed = removal.as_ref().is_some_and(|removal| removal.names == confirm_removal);
@@ -128,6 +129,9 @@ pub(super) struct SendArgs {
     /// The value of `apply --rollback-after`.
     #[arg(skip)]
     pub(super) rollback_after: Option<String>,
+    /// The values of `apply --probe` and `apply --no-probe`.
+    #[arg(skip)]
+    pub(super) probing: ProbeArgs,
 }
 
 impl SendArgs {
@@ -156,6 +160,8 @@ impl SendArgs {
             override_safety,
             one_zone,
             rollback_after: self.rollback_after,
+            probe: self.probing.probe && dry_run,
+            no_probe: self.probing.no_probe,
             ..ConfigParams::default()
         };
         // On a terminal, treat a dry run as confirmed, because the real command would prompt for confirmation.
@@ -165,7 +171,7 @@ impl SendArgs {
         if may_prompt || confirm_removal > 0 {
             source.confirm(&client, &mut params, may_prompt, confirm_removal).await?;
         }
-        let applied = source.send(&client, &params).await?;
+        let applied = with_progress(&client, output, source.send(&client, &params)).await?;
         if !output.json {
             print_result(&applied, output);
         }
@@ -220,6 +226,9 @@ fn print_result(applied: &ConfigApplied, output: Output) {
     }
     if let Some(reverted) = describe_reverted(&applied.takes_back) {
         output.styled_line(Tone::Warn, &reverted);
+    }
+    if let Some(headline) = applied.probes.as_ref().and_then(|probes| probes.headline()) {
+        output.line(&headline);
     }
     applied.notes.iter().for_each(|note| output.line(&format!("note: {note}")));
     if let Some(rollback) = &applied.rollback {

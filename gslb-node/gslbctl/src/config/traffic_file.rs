@@ -86,11 +86,14 @@ impl TrafficFile {
             None => {
                 let text = write_portable(&self.config);
                 match client.put_toml("/v1/config", params, text.clone()).await {
-                    // Older nodes reject the `exported` parameter, so retry without it.
+                    // Older nodes reject the parameters `exported` and `no_probe`, so retry without them. Those nodes
+                    // never probe first.
                     Err(CtlError::Refused { body, .. })
-                        if body.code == ErrorCode::BadRequest && self.exported.is_some() =>
+                        if body.code == ErrorCode::BadRequest
+                            && (self.exported.is_some() || params.no_probe) =>
                     {
-                        let params = ConfigParams { exported: None, ..params.clone() };
+                        let params =
+                            ConfigParams { exported: None, no_probe: false, ..params.clone() };
                         client.put_toml("/v1/config", &params, text).await
                     }
                     applied => applied,

@@ -161,6 +161,13 @@ impl Output {
         let _ = writeln!(std::io::stderr().lock(), "{}", sanitize(text, &[]));
     }
 
+    /// Like `progress`, but also prints to a file or a pipe, where the message explains a delay in a pipeline's log.
+    pub fn logged_progress(self, text: &str) {
+        if !self.json {
+            let _ = writeln!(std::io::stderr().lock(), "{text}");
+        }
+    }
+
     /// Prints an error to standard error.
     pub fn error(self, error: &CtlError) {
         if matches!(error, CtlError::AlreadyReported | CtlError::ChildExited(_)) {

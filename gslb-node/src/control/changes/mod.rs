@@ -27,6 +27,7 @@ use crate::dnssec::Dnssec;
 use crate::features::Features;
 use crate::geoip::Geoip;
 use crate::hosts::HostNames;
+use crate::probe_first::ProbeFirst;
 use crate::trial::admission::Admission;
 use gslb_model::document::parts::PartChecksums;
 use std::sync::{Arc, Mutex};
@@ -41,6 +42,7 @@ pub(crate) struct Changes {
     pub(super) dnssec: Arc<Dnssec>,
     pub(super) geoip: Arc<Geoip>,
     pub(super) host_names: Arc<HostNames>,
+    pub(super) probe_first: Arc<ProbeFirst>,
     pub(super) summaries: summaries::Summaries,
     /// Lock that lets only one memory-intensive request run at a time.
     large_request_lock: Arc<tokio::sync::Mutex<()>>,
@@ -62,6 +64,7 @@ impl Changes {
             dnssec: Arc::clone(&features.dnssec),
             geoip: Arc::clone(&features.geoip),
             host_names: Arc::clone(&features.host_names),
+            probe_first: Arc::clone(&features.probe_first),
             summaries: summaries::Summaries::default(),
             large_request_lock: Arc::default(),
             sums: Mutex::default(),

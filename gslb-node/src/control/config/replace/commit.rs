@@ -1,7 +1,7 @@
 //! Checks a new configuration, commits it, and describes the result.
 
 use super::reply::{Description, base_reply, consequences, diff_reply};
-use super::{Candidate, rollback};
+use super::{Candidate, probes, rollback};
 use crate::context::{Operator, Result};
 use crate::control::changes::make::propose;
 use crate::control::changes::summaries::OMITTED;
@@ -28,16 +28,23 @@ pub(super) async fn check_and_commit(
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);
 
-    let _lookups = host_names::resolve(changes, &mut candidate, params).await;
+    let lookups = host_names::resolve(changes, &mut candidate, params).await;
     if guard::has_new_addresses(&candidate) {
+        losses = guard::check(changes, &mut candidate, params).await?;
+    }
+    let probes = probes::check(changes, principal, &mut candidate, lookups, params).await?;
+    // Another apply may have been committed during the probes. This one replaces it, and must be checked against it.
+    let now = changes.context.cluster.state();
+    if probes.is_some() && now.config_index != candidate.before.config_index {
+        let _turn = changes.turn(principal).await;
+        candidate.before = now;
         losses = guard::check(changes, &mut candidate, params).await?;
     }
     candidate.notes.extend(losses);
 
-    // CHECK probe
-
     let earlier = RollbackLine::from_state(&candidate.before);
     let Json(mut reply) = commit(changes, operator, candidate, params).await?;
+    reply.probes = probes;
     rollback::report(&changes.context, earlier, params, &mut reply).await;
     Ok(Json(reply))
 }

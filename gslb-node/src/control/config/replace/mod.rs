@@ -9,6 +9,7 @@
 mod commit;
 mod inverse;
 mod preview;
+mod probes;
 mod reply;
 mod rollback;
 

@@ -1,15 +1,14 @@
 //! Previews a new configuration, and predicts whether it would be refused.
 
 use super::reply::{consequences, diff_reply};
-use super::{Candidate, rollback};
+use super::{Candidate, probes, rollback};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::changes::answers::compare_for_preview;
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::{Changes, Turn, plan};
-use crate::control::config::{dynamic_records, guard, host_names};
-use crate::hosts::Lookups;
+use crate::control::config::{dynamic_records, guard};
 use gslb_api::{ConfigApplied, ConfigParams};
 use gslb_model::moment::format_timestamps;
 use gslb_state::{Proposal, Reply, State};
@@ -36,9 +35,7 @@ pub(super) async fn preview(
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);
 
-    reply.notes.extend(host_names::notes(&candidate, &Lookups::default()));
-
-    // PREVIEW probe
+    probes::preview(changes, &operator.principal, &mut candidate, params, &mut reply).await?;
 
     Ok(with_trial(changes, &candidate.before, &candidate.proposal, reply).await)
 }

@@ -96,6 +96,7 @@ pub(super) fn base_reply(
         plan: None,
         removal: None,
         answers: None,
+        probes: None,
         refused: None,
         rollback: None,
         takes_back: Vec::new(),

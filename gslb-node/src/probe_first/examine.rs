@@ -1,0 +1,204 @@
+//! Plans the probes of a change, runs them, and judges the results.
+
+use super::ProbeFirst;
+use super::changed::{Subject, changed_endpoints, fallback_subjects, new_fallbacks, touched_pools};
+use super::findings::Findings;
+use super::judge::{FailingName, Judge, Observed, Service, failing_names};
+use super::names::{Dependent, dependents, pools_of};
+use super::round::Round;
+use super::sample::{self, Group};
+use crate::context::budget::run_low_priority;
+use crate::context::{Principal, Result};
+use crate::hosts::Lookups;
+use gslb_model::{EndpointId, PoolId, Target};
+use gslb_state::command::PutConfig;
+use gslb_state::{Grant, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+const FAILED: &str = "cannot check the endpoints, and nothing was changed: see the node's log";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// The change is about to be committed.
+    Commit,
+    /// A preview with `--probe`. It sends no stored secret to a new address.
+    ProbingPreview,
+    /// A preview that sends no probes, and judges only by the committed health.
+    Preview,
+}
+
+/// A configuration that an operator proposes.
+pub(crate) struct Proposed {
+    pub(crate) before: Arc<State>,
+    pub(crate) put: PutConfig,
+    pub(crate) grant: Grant,
+    pub(crate) lookups: Lookups,
+    pub(crate) mode: Mode,
+}
+
+/// The inputs for the judgement of a change, apart from the probe results.
+pub(super) struct Plan {
+    pub(super) before: Arc<State>,
+    pub(super) next: State,
+    /// The names that may work now, and that depend on a changed or failing pool afterwards.
+    dependents: Vec<Dependent>,
+    pub(super) sample: Vec<Subject>,
+    /// The changed endpoints that are not probed before the commit.
+    pub(super) unsampled: Vec<Subject>,
+    /// The endpoints whose new host names do not exist, each with the reason.
+    pub(super) unresolved: BTreeMap<EndpointId, String>,
+}
+
+impl Plan {
+    /// Plans the probes of a change. Returns `None` if the change cannot make a name fail.
+    pub(super) fn new(Proposed { before, put, grant, lookups, mode }: Proposed) -> Option<Self> {
+        let touched = touched_pools(&before, &put.config);
+        let fallbacks = new_fallbacks(&before.config, &put.config);
+        let mut suspects = touched.clone();
+        suspects.extend(fallbacks.iter().map(|(pool, _)| pool.clone()));
+        let down = before.health.agreed.iter().filter(|(_, health)| !health.up);
+        suspects.extend(down.filter_map(|(id, _)| Some(put.config.endpoint(id)?.0.id.clone())));
+        suspects.extend(before.brakes.pools.keys().cloned());
+        let unresolved = unresolved_endpoints(&put, &lookups);
+        suspects
+            .extend(unresolved.keys().filter_map(|id| Some(put.config.endpoint(id)?.0.id.clone())));
+        if suspects.is_empty() {
+            return None;
+        }
+        let mut dependents = dependents(&before.config, &put.config, &suspects);
+        let nothing = Observed::default();
+        let mut judge = Judge::new(&before, &nothing);
+        dependents.retain(|dependent| judge.may_work(&dependent.old));
+        let is_first_apply = before.config.pools.is_empty() && dependents.is_empty();
+        if is_first_apply && mode != Mode::ProbingPreview {
+            return None;
+        }
+        let mut next =
+            before.with_config_put_by(&put, &grant).with_health_reconciled(&before.config);
+        lookups.details().apply(&before, &mut next);
+        let mut subjects = changed_endpoints(&before, &next, &touched);
+        subjects.extend(fallback_subjects(&next, &fallbacks));
+        let in_use: BTreeSet<&PoolId> =
+            dependents.iter().flat_map(|it| pools_of(&put.config, &it.new)).collect();
+        for subject in &mut subjects {
+            match mode {
+                // A slow endpoint must not delay a change that cannot break a working name.
+                Mode::Commit => subject.job.is_brief = !in_use.contains(&subject.pool),
+                Mode::ProbingPreview => subject.keep_stored_secrets(&before),
+                Mode::Preview => {}
+            }
+        }
+        let (sample, unsampled) =
+            if mode == Mode::Preview { (Vec::new(), subjects) } else { sample::split(subjects) };
+        Some(Self { before, next, dependents, sample, unsampled, unresolved })
+    }
+
+    /// Combines the results of the probes and lookups. If the whole sample of a group fails, the other endpoints of
+    /// that group count as failing too.
+    pub(super) fn observed(&self, round: &Round) -> Observed {
+        let mut observed = Observed::default();
+        let mut has_only_failures: BTreeMap<Group, bool> = BTreeMap::new();
+        let mut note = |subject: &Subject, service: Service| match subject.endpoint.target {
+            Target::Address(address) if subject.is_fallback => {
+                let failed = (service == Service::Failing).then(|| (subject.pool.clone(), address));
+                observed.failed_fallbacks.extend(failed);
+            }
+            _ => drop(observed.endpoints.insert(subject.endpoint.id.clone(), service)),
+        };
+        for probed in &round.probed {
+            let service = match probed.verdict(&self.next) {
+                Some(true) => Service::Working,
+                Some(false) => Service::Failing,
+                None => Service::Unknown,
+            };
+            *has_only_failures.entry(Group::of(&probed.subject)).or_insert(true) &=
+                service == Service::Failing;
+            note(&probed.subject, service);
+        }
+        for subject in &self.unsampled {
+            let fails = has_only_failures.get(&Group::of(subject)) == Some(&true);
+            note(subject, if fails { Service::Failing } else { Service::Unknown });
+        }
+        observed.endpoints.extend(self.unresolved.keys().map(|id| (id.clone(), Service::Failing)));
+        observed
+    }
+
+    pub(super) fn failing_names(&self, observed: &Observed) -> Vec<FailingName> {
+        failing_names(&self.before, &self.next, observed, &self.dependents)
+    }
+
+    /// Returns brief probes of the current endpoints of the failing names that have no verdicts yet.
+    fn unproven_endpoints(&self, failing: &[FailingName]) -> Vec<Subject> {
+        let pools: BTreeSet<&PoolId> =
+            failing.iter().filter_map(|name| name.unproven_pool.as_ref()).collect();
+        let mut subjects = Vec::new();
+        for pool in pools.into_iter().filter_map(|id| self.before.config.pools.get(id)) {
+            let endpoints = pool.endpoints.iter();
+            subjects
+                .extend(endpoints.filter_map(|it| Subject::for_endpoint(&self.before, pool, it)));
+        }
+        subjects.iter_mut().for_each(|subject| subject.job.is_brief = true);
+        sample::split(subjects).0
+    }
+}
+
+fn unresolved_endpoints(put: &PutConfig, lookups: &Lookups) -> BTreeMap<EndpointId, String> {
+    let mut unresolved = BTreeMap::new();
+    if lookups.failures.is_empty() {
+        return unresolved;
+    }
+    for (_, endpoint) in put.config.endpoints() {
+        if let Some((name, failure)) = lookups.failure_of(&put.config, endpoint)
+            && failure.is_certain
+        {
+            let reason = format!("{name} does not resolve: {}", failure.reason);
+            unresolved.insert(endpoint.id.clone(), reason);
+        }
+    }
+    unresolved
+}
+
+impl ProbeFirst {
+    /// Probes the new and changed endpoints of a configuration, and finds the working names that it would break.
+    pub(crate) async fn examine(&self, proposed: Proposed, caller: &Principal) -> Result<Findings> {
+        let mode = proposed.mode;
+        let Some(mut plan) = run_low_priority(FAILED, move || Plan::new(proposed)).await? else {
+            return Ok(Findings::default());
+        };
+        log(&plan.sample, caller, mode);
+        let sample = std::mem::take(&mut plan.sample);
+        let round = self.run_round(&plan.next, caller, sample).await?;
+        // An operator may have drained a region during the probes.
+        let now = self.context.cluster.state();
+        (plan.next.overrides, plan.next.drills) =
+            (Arc::clone(&now.overrides), Arc::clone(&now.drills));
+        let judge = move || {
+            let observed = plan.observed(&round);
+            let failing = plan.failing_names(&observed);
+            let unproven =
+                if mode == Mode::Preview { Vec::new() } else { plan.unproven_endpoints(&failing) };
+            (plan, round, observed, failing, unproven)
+        };
+        let (plan, round, observed, mut failing, unproven) =
+            run_low_priority(FAILED, judge).await?;
+        // Right after an apply, only a probe of the current endpoints shows whether a name works.
+        let current = self.run_round(&plan.before, caller, unproven).await?;
+        let passed = current.probed.iter().filter(|it| it.verdict(&plan.before) == Some(true));
+        let proven: BTreeSet<&PoolId> = passed.map(|it| &it.subject.pool).collect();
+        failing.retain(|name| name.unproven_pool.as_ref().is_none_or(|pool| proven.contains(pool)));
+        Ok(Findings::new(&plan, round, &observed, failing))
+    }
+}
+
+/// Logs who has the nodes probe which addresses. Previews and refused changes are not in the audit trail.
+fn log(sample: &[Subject], caller: &Principal, mode: Mode) {
+    if sample.is_empty() {
+        return;
+    }
+    let targets = sample.iter().flat_map(|subject| &subject.job.targets);
+    let addresses: BTreeSet<String> = targets.map(|target| target.address.to_string()).collect();
+    let addresses = Vec::from_iter(addresses).join(" ");
+    let (actor, preview) = (caller.name.as_str(), mode == Mode::ProbingPreview);
+    tracing::info!(actor, preview, addresses, "probing the endpoints of a new configuration");
+}

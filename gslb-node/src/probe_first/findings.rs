@@ -1,0 +1,152 @@
+//! The outcome of the probes of a change: the first verdicts to commit, and the report for the operator.
+
+use super::examine::Plan;
+use super::judge::{FailingName, Judge, Observed};
+use super::round::{Probed, Round, Votes};
+use gslb_api::{ProbeResult, ProbeSummary};
+use gslb_model::{Endpoint, PoolId};
+use gslb_state::health::{FirstProbes, FirstVerdict};
+use std::collections::BTreeSet;
+
+/// Maximum number of endpoints that a report lists.
+pub(super) const RESULTS_LISTED_MAX: usize = 20;
+/// Maximum number of names that a message lists.
+const NAMES_LISTED_MAX: usize = 3;
+
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    pub(crate) first_probes: FirstProbes,
+    /// `None` if the change has nothing to probe and breaks no name.
+    pub(crate) report: Option<ProbeSummary>,
+    /// Describes the working names that would be left with only failing endpoints, if there are any.
+    pub(crate) violation: Option<String>,
+}
+
+impl Findings {
+    pub(super) fn new(
+        plan: &Plan,
+        round: Round,
+        observed: &Observed,
+        failing: Vec<FailingName>,
+    ) -> Self {
+        let changed = round.probed.len() + plan.unsampled.len();
+        if changed == 0 && failing.is_empty() {
+            return Self::default();
+        }
+        let first_probes = match changed {
+            0 => FirstProbes::NotNeeded,
+            _ => FirstProbes::Done(first_verdicts(plan, &round, observed)),
+        };
+        let count =
+            |up| round.probed.iter().filter(|it| it.verdict(&plan.next) == Some(up)).count();
+        let (passed, failed) = (count(true), count(false));
+        let mut results = results(plan, &round, observed, &failing);
+        let unlisted = results.len().saturating_sub(RESULTS_LISTED_MAX);
+        results.truncate(RESULTS_LISTED_MAX);
+        let Round { probed, nodes, missing_nodes } = round;
+        let probed = probed.len();
+        let report = ProbeSummary {
+            changed,
+            probed,
+            passed,
+            failed,
+            nodes,
+            missing_nodes,
+            results,
+            unlisted,
+        };
+        Self { first_probes, report: Some(report), violation: describe(&failing) }
+    }
+}
+
+/// Returns the verdicts to commit.
+///
+/// If a whole pool fails, two kinds of endpoints are left to the regular probes. For an address that is already served,
+/// the monitor is the likely cause, and the mass-failure brake must be able to keep the address. In a pool that no
+/// working name uses, the servers may still be starting.
+fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstVerdict> {
+    let judge = Judge::new(&plan.next, observed);
+    let mut down: BTreeSet<&PoolId> = round.probed.iter().map(|it| &it.subject.pool).collect();
+    down.retain(|id| plan.next.config.pools.get(*id).is_some_and(|pool| judge.is_down(pool)));
+    let is_served = |new: &Endpoint| {
+        plan.before.config.endpoint(&new.id).is_some_and(|(_, old)| old.target == new.target)
+    };
+    let counts = |Probed { subject, votes }: &&Probed| {
+        let is_left_out =
+            down.contains(&subject.pool) && (subject.job.is_brief || is_served(&subject.endpoint));
+        let has_votes = votes.passed.nodes.len() + votes.failed.nodes.len() > 0;
+        has_votes && !subject.is_fallback && !is_left_out
+    };
+    let verdict = |Probed { subject, votes }: &Probed| FirstVerdict {
+        endpoint: subject.endpoint.id.clone(),
+        passed: votes.passed.clone(),
+        failed: votes.failed.clone(),
+    };
+    round.probed.iter().filter(counts).map(verdict).collect()
+}
+
+/// Returns the results that need attention. Those of the failing names come first, and failures before missing results.
+fn results(
+    plan: &Plan,
+    round: &Round,
+    observed: &Observed,
+    failing: &[FailingName],
+) -> Vec<ProbeResult> {
+    let result = |pool: &PoolId, endpoint: &Endpoint, reason: String| ProbeResult {
+        pool: pool.to_string(),
+        endpoint: Some(endpoint.id.to_string()),
+        target: endpoint.target.to_string(),
+        failed: true,
+        reason,
+    };
+    let mut results = Vec::new();
+    for probed in round.probed.iter().filter(|it| it.verdict(&plan.next) != Some(true)) {
+        let Probed { subject, votes } = probed;
+        let mut result = result(&subject.pool, &subject.endpoint, reason(votes));
+        result.failed = probed.verdict(&plan.next).is_some();
+        result.endpoint = result.endpoint.filter(|_| !subject.is_fallback);
+        results.push(result);
+    }
+    let pools: BTreeSet<&str> =
+        failing.iter().flat_map(|name| &name.pools).map(PoolId::as_str).collect();
+    for pool in pools.iter().filter_map(|id| plan.next.config.pools.get(*id)) {
+        let held = plan.next.held_by_brake(&pool.id);
+        for endpoint in &pool.endpoints {
+            let id = &endpoint.id;
+            let is_down = (!plan.next.health.is_up(id) && !plan.next.awaiting_verdict.contains(id))
+                || held.contains(&id);
+            if let Some(reason) = plan.unresolved.get(id) {
+                results.push(result(&pool.id, endpoint, reason.clone()));
+            } else if is_down && !observed.endpoints.contains_key(id) {
+                let vote = plan.next.live_votes(id).find(|(_, vote)| !vote.up);
+                let reason = vote.map_or("no reason is known", |(_, vote)| vote.reason.as_str());
+                results.push(result(&pool.id, endpoint, format!("{reason} (already down)")));
+            }
+        }
+    }
+    results.sort_by_key(|result| (!pools.contains(result.pool.as_str()), !result.failed));
+    results
+}
+
+fn reason(Votes { passed, failed, inconclusive }: &Votes) -> String {
+    let (passes, failures) = (passed.nodes.len(), failed.nodes.len());
+    match (passes, failures) {
+        (0, 0) if inconclusive.is_empty() => "no assigned node sent a result".to_owned(),
+        (0, 0) => inconclusive.clone(),
+        (_, 0) => "too few nodes or sites sent a result for the monitor's quorum".to_owned(),
+        (0, 1) => failed.reason.clone(),
+        _ => format!("{} ({failures} of {} nodes)", failed.reason, passes + failures),
+    }
+}
+
+fn describe(failing: &[FailingName]) -> Option<String> {
+    let listed =
+        failing.iter().take(NAMES_LISTED_MAX).map(|FailingName { name, types, .. }| {
+            format!("{} ({})", name.to_string().trim_end_matches('.'), types.join(", "))
+        });
+    let mut names = listed.reduce(|all, name| format!("{all}, {name}"))?;
+    if failing.len() > NAMES_LISTED_MAX {
+        names = format!("{names} and {} more", failing.len() - NAMES_LISTED_MAX);
+    }
+    Some(format!("this change leaves {names} with only failing endpoints"))
+}

@@ -1,0 +1,272 @@
+//! Tests of the selection of probes and of the judgement of their results, without a network.
+
+use super::changed::Subject;
+use super::examine::Plan;
+use super::findings::RESULTS_LISTED_MAX;
+use super::round::{Probed, Round, Votes};
+use super::sample::{PER_ADDRESS_MAX, PER_GROUP_MAX, PROBES_MAX};
+use super::{Findings, Mode, Proposed};
+use crate::hosts::Lookups;
+use crate::probe::{Outcome, parse_config};
+use gslb_model::document::has_secrets;
+use gslb_state::command::{PutConfig, SetOverride};
+use gslb_state::health::FirstProbes;
+use gslb_state::{Command, Generation, Grant, Health, OverrideKind, OverrideTarget, Role, State};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// In these tests, the addresses in 203.0.113.0/24 and 2001:db8:dead::/48 fail their probes, and all others pass.
+const FILE: &str = r#"
+regions = [{ id = "fra" }, { id = "iad" }]
+[[zones]]
+name = "x.example"
+records = """
+@ 60 SOA ns1 h 1 60 60 60 60
+@ 60 NS ns1
+ns1 60 A 192.0.2.53
+old 60 A 192.0.2.80
+lb 60 A 192.0.2.81
+shop 60 CNAME www
+"""
+[[monitors]]
+id = "m"
+kind = "http"
+path = "/up"
+timeout = "2s"
+headers = ["authorization: s3cret"]
+[[pools]]
+id = "web"
+monitor = "m"
+endpoints = [
+  { id = "fra-4", region = "fra", address = "198.51.100.1" },
+  { id = "fra-6", region = "fra", address = "2001:db8::1" },
+  { id = "iad-4", region = "iad", address = "198.51.100.2" },
+]
+[[policies]]
+id = "p"
+all_down = "all"
+[[names]]
+name = "www.x.example"
+pool = "web"
+policy = "p"
+"#;
+
+const DEAD_POOL: &str = "[[pools]]\nid = \"new\"\nmonitor = \"m\"\n\
+    endpoints = [{ id = \"n\", region = \"fra\", address = \"203.0.113.9\" }]\n\
+    [[names]]\nname = \"new.x.example\"\npool = \"new\"\n";
+
+/// Returns a state in which the endpoints in `down` have failed their probes, and all others have passed.
+fn serving(text: &str, down: &[&str]) -> State {
+    let config = parse_config(text);
+    let mut state =
+        State { generation: Generation::NEWEST, config: Arc::clone(&config), ..State::default() };
+    for (_, endpoint) in config.endpoints().filter(|(pool, _)| pool.monitor.is_some()) {
+        let health = Health { up: !down.contains(&endpoint.id.as_str()), since_ms: 1 };
+        Arc::make_mut(&mut state.health).agreed.insert(endpoint.id.clone(), health);
+    }
+    state
+}
+
+fn plan(before: &State, text: &str, mode: Mode) -> Option<Plan> {
+    let grant = Grant { role: Role::Admin, zones: BTreeSet::new(), regions: BTreeSet::new() };
+    let (before, put) = (Arc::new(before.clone()), PutConfig::new(parse_config(text)));
+    Plan::new(Proposed { before, put, grant, lookups: Lookups::default(), mode })
+}
+
+fn sample(before: &State, text: &str, mode: Mode) -> Vec<Subject> {
+    plan(before, text, mode).map(|plan| plan.sample).unwrap_or_default()
+}
+
+fn findings_with(before: &State, text: &str, fails: impl Fn(&str) -> bool) -> Findings {
+    let Some(mut plan) = plan(before, text, Mode::Commit) else { return Findings::default() };
+    let probe = |subject: Subject| {
+        let outcome = match fails(&subject.job.targets[0].address.to_string()) {
+            true => Outcome::Failed("refused".to_owned()),
+            false => Outcome::Passed("200".to_owned()),
+        };
+        let mut votes = Votes::default();
+        votes.add(1, outcome);
+        Probed { subject, votes }
+    };
+    let probed = std::mem::take(&mut plan.sample).into_iter().map(probe).collect();
+    let round = Round { probed, ..Round::default() };
+    let observed = plan.observed(&round);
+    let failing = plan.failing_names(&observed);
+    Findings::new(&plan, round, &observed, failing)
+}
+
+fn findings(before: &State, text: &str) -> Findings {
+    findings_with(before, text, |address| {
+        address.contains("203.0.113.") || address.contains("dead")
+    })
+}
+
+/// Returns the names that a change would break, or an empty string.
+fn broken(before: &State, text: &str) -> String {
+    let violation = findings(before, text).violation.unwrap_or_default();
+    violation.replace("this change leaves ", "").replace(" with only failing endpoints", "")
+}
+
+/// Returns the file with `pools` more pools, each with `size` endpoints in one region and a steered name.
+fn with_pools(pools: usize, size: usize, address: impl Fn(usize) -> String) -> String {
+    let mut file = gslb_test_traffic::TrafficFile::extending(FILE);
+    for pool in 0..pools {
+        file.pool(format!("p{pool}")).monitor("m");
+        for number in pool * size..(pool + 1) * size {
+            file.endpoint(format!("e{number}"), "fra").address(address(number));
+        }
+        file.name(format!("p{pool}.x.example"), format!("p{pool}"));
+    }
+    file.finish()
+}
+
+#[test]
+fn only_new_or_stricter_probes_are_sent() {
+    let by_name = FILE.replace("\"198.51.100.2\"", "\"198.51.100.2\", probe = \"lb.x.example\"");
+    let before = serving(&by_name, &[]);
+    for (from, to, expected) in [
+        ("198.51.100.1", "198.51.100.7", &["fra-4"][..]),
+        ("192.0.2.81", "192.0.2.82", &["iad-4"]),
+        ("/up", "/ready", &["fra-4", "fra-6", "iad-4"]),
+        ("\"2s\"", "\"1s\"", &["fra-4", "fra-6", "iad-4"]),
+        ("\"2s\"", "\"3s\"", &[]),
+        ("timeout", "interval = \"20s\"\ntimeout", &[]),
+        ("id = \"fra-4\",", "id = \"fra-4\", weight = 5,", &[]),
+        ("192.0.2.80", "192.0.2.90", &[]),
+        ("monitor = \"m\"", "", &[]),
+    ] {
+        let sample = sample(&before, &by_name.replace(from, to), Mode::Commit);
+        let ids: BTreeSet<&str> = sample.iter().map(|it| it.endpoint.id.as_str()).collect();
+        assert_eq!(Vec::from_iter(ids), expected, "{to}");
+    }
+}
+
+#[test]
+fn names_that_do_not_work_yet_are_not_delayed_or_refused() {
+    assert!(plan(&State::default(), FILE, Mode::Commit).is_none());
+    assert_eq!(sample(&State::default(), FILE, Mode::ProbingPreview).len(), 3);
+    let (before, text) = (serving(FILE, &[]), format!("{FILE}{DEAD_POOL}"));
+    assert!(sample(&before, &text, Mode::Commit)[0].job.is_brief);
+    let found = findings(&before, &text);
+    assert_eq!((found.violation, found.first_probes), (None, FirstProbes::Done(Vec::new())));
+    let down = serving(FILE, &["fra-4", "fra-6", "iad-4"]);
+    assert_eq!(broken(&down, &FILE.replace("198.51.100.", "203.0.113.")), "");
+}
+
+#[test]
+fn names_are_judged_by_address_family() {
+    let before = serving(FILE, &[]);
+    for (from, to, expected) in [
+        ("198.51.100.", "203.0.113.", "www.x.example (A)"),
+        ("2001:db8::", "2001:db8:dead::", "www.x.example (AAAA)"),
+        ("198.51.100.1", "203.0.113.1", ""),
+        ("198.51.100.", "192.0.2.", ""),
+    ] {
+        assert_eq!(broken(&before, &FILE.replace(from, to)), expected, "{to}");
+    }
+    let dead_v6 = FILE.replace("2001:db8::", "2001:db8:dead::");
+    assert_eq!(broken(&serving(FILE, &["fra-6"]), &dead_v6), "");
+    let only_v4 = serving(&FILE.replace("2001:db8::1", "198.51.100.3"), &[]);
+    assert_eq!(broken(&only_v4, &dead_v6), "www.x.example (AAAA)");
+}
+
+#[test]
+fn committed_failures_and_drains_count() {
+    let text = FILE.replace("198.51.100.1", "203.0.113.1");
+    assert_eq!(broken(&serving(FILE, &["iad-4"]), &text), "www.x.example (A)");
+    let target = OverrideTarget::Region("iad".parse().unwrap());
+    let drain = SetOverride {
+        target,
+        kind: OverrideKind::Drain,
+        reason: "test".into(),
+        for_ms: Some(60_000),
+    };
+    let drained = serving(FILE, &[]).dry_run(Command::SetOverride(drain)).unwrap();
+    assert_eq!(broken(&drained, &text), "www.x.example (A)");
+    // Moving a name to a pool that is known to be down needs no probe.
+    let text = format!("{FILE}{DEAD_POOL}");
+    let found =
+        findings(&serving(&text, &["n"]), &text.replace("pool = \"web\"", "pool = \"new\""));
+    assert!(found.violation.is_some());
+    assert!(found.report.unwrap().results[0].reason.ends_with("(already down)"));
+}
+
+#[test]
+fn static_names_and_aliases_are_protected() {
+    let (before, text) = (serving(FILE, &[]), format!("{FILE}{DEAD_POOL}"));
+    let steered = text.replace("old 60 A 192.0.2.80\n", "").replace("new.x.", "old.x.");
+    assert_eq!(broken(&before, &steered), "old.x.example (A)");
+    assert_eq!(broken(&before, &text.replace("CNAME www", "CNAME new")), "shop.x.example (A)");
+}
+
+#[test]
+fn dead_fallback_is_refused_only_while_it_is_served() {
+    let with_fallback = |address: &str| {
+        FILE.replace("2001:db8::1", "198.51.100.3").replace(
+            "all_down = \"all\"",
+            &format!("all_down = \"fallback\"\nfallback = [\"{address}\"]"),
+        )
+    };
+    let (good, dead) = (with_fallback("192.0.2.99"), with_fallback("203.0.113.99"));
+    let before = serving(&good, &[]);
+    assert!(!has_secrets(&sample(&before, &dead, Mode::Commit)[0].job.targets[0].monitor));
+    let found = findings(&before, &dead);
+    assert_eq!(found.violation, None);
+    assert_eq!(
+        found.report.unwrap().result_lines(),
+        ["fallback 203.0.113.99 of pool web fails: refused"]
+    );
+    assert_eq!(broken(&serving(&good, &["fra-4", "fra-6", "iad-4"]), &dead), "www.x.example (A)");
+    assert_eq!(broken(&before, &good.replace("198.51.100.", "203.0.113.")), "www.x.example (A)");
+}
+
+#[test]
+fn broken_monitor_is_left_to_the_brake() {
+    let found = findings_with(&serving(FILE, &[]), &FILE.replace("/up", "/typo"), |_| true);
+    assert!(found.violation.unwrap().contains("www.x.example (A, AAAA)"));
+    assert_eq!(found.first_probes, FirstProbes::Done(Vec::new()));
+}
+
+#[test]
+fn preview_sends_stored_secrets_only_to_known_addresses() {
+    let text = FILE.replace("/up", "/ready").replace("198.51.100.1", "198.51.100.7");
+    let with_secrets = |mode| {
+        let mut sample = sample(&serving(FILE, &[]), &text, mode);
+        sample.retain(|subject| has_secrets(&subject.job.targets[0].monitor));
+        sample.iter().map(|subject| subject.endpoint.id.to_string()).collect::<Vec<_>>()
+    };
+    assert_eq!(with_secrets(Mode::ProbingPreview), ["fra-6", "iad-4"]);
+    assert_eq!(with_secrets(Mode::Commit).len(), 3);
+    assert!(sample(&serving(FILE, &[]), &text, Mode::Preview).is_empty());
+}
+
+#[test]
+fn sample_is_bounded() {
+    let before = serving(FILE, &[]);
+    let distinct = |number: usize| format!("10.0.{}.{}", number / 250, number % 250 + 1);
+    for extra in [0, 1] {
+        let size = |text: String| sample(&before, &text, Mode::Commit).len();
+        assert_eq!(size(with_pools(1, PER_GROUP_MAX + extra, distinct)), PER_GROUP_MAX);
+        assert_eq!(size(with_pools(PROBES_MAX + extra, 1, distinct)), PROBES_MAX);
+        assert_eq!(
+            size(with_pools(PER_ADDRESS_MAX + extra, 1, |_| "10.0.0.1".into())),
+            PER_ADDRESS_MAX
+        );
+    }
+    let spread = sample(&before, &with_pools(100, 20, distinct), Mode::Commit);
+    assert_eq!(spread.iter().map(|subject| &subject.pool).collect::<BTreeSet<_>>().len(), 100);
+}
+
+#[test]
+fn failed_sample_stands_for_its_group() {
+    for (size, unlisted) in [(RESULTS_LISTED_MAX, 0), (RESULTS_LISTED_MAX + 1, 1), (40, 12)] {
+        let file = |prefix: &str| with_pools(1, size, |number| format!("{prefix}.{}", number + 1));
+        let found = findings(&serving(&file("10.0.0"), &[]), &file("203.0.113"));
+        assert!(found.violation.unwrap().contains("p0.x.example (A)"));
+        let report = found.report.unwrap();
+        assert_eq!(
+            (report.changed, report.results.len(), report.unlisted),
+            (size, RESULTS_LISTED_MAX, unlisted)
+        );
+    }
+}
