@@ -4,6 +4,9 @@ use super::revision;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
+/// The longest timeout of one `GET /v1/wait` request, in ms.
+pub const WAIT_MS_MAX: u64 = 300_000;
+
 /// The parameters of `GET /v1/wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -27,7 +27,8 @@ fn generated_and_imported_files_are_served() {
     assert_eq!(output.code, 0, "{output:?}");
     let text = std::fs::read_to_string(path("new/traffic.toml")).unwrap();
     assert!(text.contains("# Frankfurt, DE") && text.contains("# Boydton, US"), "{text}");
-    ctl.run("apply --wait -f", &[&path("new/traffic.toml")]);
+    // The timeout is longer than nodes allow for one request.
+    ctl.run("apply --wait --timeout 1h -f", &[&path("new/traffic.toml")]);
     assert_eq!(Query::new("ns1.gslb.example.com", "A").ask(dns).data(), [dns.ip().to_string()]);
     let www = Query::new("www.gslb.example.com", "A");
     ctl.wait_for("health", "refused");

@@ -6,7 +6,7 @@ use crate::print::{Output, Tone};
 use crate::values::duration;
 use crate::{CtlError, Result};
 use clap::Args;
-use gslb_api::{NodeBehind, WaitParams, WaitReply};
+use gslb_api::{NodeBehind, WAIT_MS_MAX, WaitParams, WaitReply};
 use gslb_model::document::units::parse_ms;
 use gslb_state::Revision;
 use std::time::Duration;
@@ -41,14 +41,21 @@ impl Wait {
         let timeout = Duration::from_millis(timeout_ms);
         let request = || async move {
             let before_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-            let left_ms = timeout_ms.saturating_sub(before_ms);
+            let left_ms = timeout_ms.saturating_sub(before_ms).min(WAIT_MS_MAX);
             let params = WaitParams { revision, timeout: format!("{left_ms}ms") };
             let request_timeout = Duration::from_millis(left_ms) + Duration::from_secs(10);
             let reply: Result<WaitReply> =
                 client.get_with_timeout("/v1/wait", &params, request_timeout).await;
             reply.map(|reply| WaitReply { waited_ms: reply.waited_ms + before_ms, ..reply })
         };
-        retry_until(revision, timeout, request).await.map(Some)
+        // Nodes limit the duration of one request, so a long wait takes several requests.
+        loop {
+            let left = timeout.saturating_sub(began.elapsed());
+            let reply = retry_until(revision, left, request).await?;
+            if reply.done || left <= Duration::from_millis(WAIT_MS_MAX) {
+                return Ok(Some(reply));
+            }
+        }
     }
 }
 

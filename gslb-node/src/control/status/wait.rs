@@ -5,7 +5,8 @@ use crate::context::reports::Reports;
 use crate::context::{ApiError, Context, Params, Result};
 use axum::Json;
 use gslb_api::{
-    NodeBehind, NodeParams, NodeReport, NodeStatus, PendingChange, WaitParams, WaitReply, duration,
+    NodeBehind, NodeParams, NodeReport, NodeStatus, PendingChange, WAIT_MS_MAX, WaitParams,
+    WaitReply, duration,
 };
 use gslb_state::Revision;
 use std::sync::Arc;
@@ -14,8 +15,6 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Maximum time for which a node holds a long-poll request, in ms.
 const HOLD_MS_MAX: u64 = 3_000;
-/// Maximum timeout that a caller may request, in ms.
-const WAIT_MS_MAX: u64 = 300_000;
 /// Interval at which the observers' reports are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between attempts to reach a node that did not respond.
