@@ -86,7 +86,7 @@ impl Listing {
                 state,
                 checks: &answers.checks,
                 uniform: &features.capacity.uniform_demand.cells(state),
-                measured: if is_current { &*demand.cells } else { &outdated },
+                measured: if is_current { &demand.cells } else { &outdated },
                 rates: &demand.tally.query_rates(),
                 servfail: &servfail,
             };

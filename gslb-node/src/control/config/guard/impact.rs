@@ -58,7 +58,7 @@ impl Impact {
             return Some(Self::default());
         }
         let (old, config) = (Arc::clone(&candidate.before), Arc::clone(&candidate.put.config));
-        let tally = changes.capacity.demand().await.tally;
+        let tally = changes.capacity.fresh_demand().await.tally;
         let work = move || {
             let (rates, removed) = (tally.query_rates(), comparison.removed_names());
             let describe_removal = || {
