@@ -236,6 +236,13 @@ mod tests {
     }
 
     #[test]
+    fn losses_come_first_among_the_effects() {
+        let losses = AnswerEffect::KNOWN.iter().take_while(|effect| effect.is_loss());
+        let names: Vec<&str> = losses.map(AnswerEffect::as_str).collect();
+        assert_eq!(names.join(" "), "servfail loop target_missing removed hidden empty private");
+    }
+
+    #[test]
     fn display_lists_changes_up_to_limit() {
         let with = |total: usize| {
             let worst = vec![change(AnswerEffect::Empty, &["A"], 1.0); total];

@@ -6,7 +6,7 @@ use super::*;
 use crate::compile::Steered;
 use crate::demand::{QueryRates, Sample, Tally};
 use crate::tests::{TWO_REGIONS, sampled_a_query, state, with_override};
-use gslb_api::{AnswerChanges, AnswerEffect};
+use gslb_api::AnswerChanges;
 use gslb_model::record::rtype;
 use gslb_model::zone::type_number;
 use gslb_state::OverrideKind;
