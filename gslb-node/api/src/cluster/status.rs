@@ -69,7 +69,8 @@ pub struct StatusReply {
 }
 
 impl StatusReply {
-    /// Returns whether some clients get failing endpoints or SERVFAIL, or have lost answers through an unconfirmed apply.
+    /// Returns whether some clients get failing endpoints or SERVFAIL, or have lost answers through an unconfirmed
+    /// apply.
     pub fn has_failing_clients(&self) -> bool {
         self.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Failing)
             || self.codes.contains(&WarningCode::UnconfirmedLoss)

@@ -57,11 +57,11 @@ impl Status {
 }
 
 fn print_status(reply: &StatusReply, o: Output) {
-    let tone = match reply.clients.as_ref().map(|clients| clients.state) {
-        Some(ClientsState::Failing) => Tone::Bad,
-        _ if reply.codes.contains(&WarningCode::TransferHeld) => Tone::Bad,
-        _ if reply.warnings.is_empty() => Tone::Good,
-        _ => Tone::Strong,
+    let is_bad = reply.has_failing_clients() || reply.codes.contains(&WarningCode::TransferHeld);
+    let tone = match reply.warnings.is_empty() {
+        _ if is_bad => Tone::Bad,
+        true => Tone::Good,
+        false => Tone::Strong,
     };
     match reply.summary.as_str() {
         // Older nodes send no summary, so show the number of warnings instead.

@@ -70,7 +70,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, board: &InputState, facts: &ClusterDat
 /// moved to another region or there are warnings.
 fn tone(status: &StatusReply) -> Color {
     match status.clients.as_ref().map(|clients| clients.state) {
-        Some(ClientsState::Failing) => Color::Red,
+        _ if status.has_failing_clients() => Color::Red,
         Some(ClientsState::Moved) => Color::Yellow,
         _ if !status.warnings.is_empty() => Color::Yellow,
         _ => Color::Reset,

@@ -127,7 +127,7 @@ fn tone(status: &StatusReply) -> Mark {
     };
     match status.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Unknown) => Mark::Unknown,
-        Some(ClientsState::Failing) => Mark::Failing,
+        _ if status.has_failing_clients() => Mark::Failing,
         _ if status.codes.contains(&WarningCode::TransferHeld) => Mark::Down,
         Some(ClientsState::Moved) if status.regions.iter().any(is_unhealthy) => Mark::Warn,
         Some(ClientsState::Moved) => Mark::Hand,
