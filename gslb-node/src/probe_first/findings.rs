@@ -110,7 +110,7 @@ fn results(
     let pools: BTreeSet<&str> =
         failing.iter().flat_map(|name| &name.pools).map(PoolId::as_str).collect();
     for pool in pools.iter().filter_map(|id| plan.next.config.pools.get(*id)) {
-        let held = plan.next.held_by_brake(&pool.id);
+        let held = BTreeSet::from_iter(plan.next.held_by_brake(&pool.id));
         for endpoint in &pool.endpoints {
             let id = &endpoint.id;
             let is_down = (!plan.next.health.is_up(id) && !plan.next.awaiting_verdict.contains(id))

@@ -63,11 +63,19 @@ pub(super) struct Judge<'s> {
     observed: &'s Observed,
     /// The service of steered names, by pool, policy and whether host names are resolved to addresses.
     known: BTreeMap<(PoolId, Option<PolicyId>, bool), ByFamily<Service>>,
+    /// Cached, because thousands of names may share one large pool.
+    pools: BTreeMap<PoolId, PoolFacts>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct PoolFacts {
+    has_aliases: bool,
+    has_failures: bool,
 }
 
 impl<'s> Judge<'s> {
     pub(super) fn new(state: &'s State, observed: &'s Observed) -> Self {
-        Self { state, observed, known: BTreeMap::new() }
+        Self { state, observed, known: BTreeMap::new(), pools: BTreeMap::new() }
     }
 
     /// Returns whether a name works, or may work, in some address family.
@@ -91,7 +99,8 @@ impl<'s> Judge<'s> {
     fn name(&mut self, name: &SteeredName) -> ByFamily<Service> {
         let config = &*self.state.config;
         let Some(pool) = config.pools.get(&name.pool) else { return [Service::Absent; 2] };
-        let resolves = config.resolves_aliases(&name.name, pool);
+        let resolves =
+            self.facts(&pool.id).has_aliases && config.resolves_aliases(&name.name, pool);
         let key = (name.pool.clone(), name.policy.clone(), resolves);
         if let Some(known) = self.known.get(&key) {
             return *known;
@@ -188,19 +197,25 @@ impl<'s> Judge<'s> {
 
     /// Returns the record types of a name that fail after the change, given its services `old` before the change.
     fn failing_types(&mut self, name: &SteeredName, old: ByFamily<Service>) -> Vec<&'static str> {
-        let new = self.name(name);
+        let (new, has_failures) = (self.name(name), self.facts(&name.pool).has_failures);
         let fails = |((old, new), _): &((Service, Service), &str)| match new {
             Service::Failing => !old.fails(),
             Service::Unresolved => old.may_work(),
-            Service::Fallback => *old > Service::Fallback && self.has_failures(name),
+            Service::Fallback => *old > Service::Fallback && has_failures,
             Service::Absent | Service::Unknown | Service::Working => false,
         };
         old.into_iter().zip(new).zip(TYPES).filter(fails).map(|(_, name)| name).collect()
     }
 
-    fn has_failures(&self, name: &SteeredName) -> bool {
-        let pool = self.state.config.pools.get(&name.pool);
-        pool.is_some_and(|pool| self.pool(pool, false).into_iter().any(Service::fails))
+    fn facts(&mut self, id: &PoolId) -> PoolFacts {
+        if let Some(facts) = self.pools.get(id) {
+            return *facts;
+        }
+        let facts = self.state.config.pools.get(id).map(|pool| PoolFacts {
+            has_aliases: pool.families(None).alias,
+            has_failures: self.pool(pool, false).into_iter().any(Service::fails),
+        });
+        *self.pools.entry(id.clone()).or_insert(facts.unwrap_or_default())
     }
 }
 
