@@ -8,6 +8,11 @@ use gslb_api::ConfigParams;
 use gslb_state::hosts::NewHosts;
 use gslb_state::{Generation, State};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a change with `--no-probe` waits for lookups. Without any, a name that moves to a new pool would return
+/// SERVFAIL until the nodes have resolved the pool's host names.
+const NO_PROBE_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Looks up the new host names of a configuration, adds their addresses to the proposal, and adds a note for each name
 /// that does not resolve. A revert never waits for lookups.
@@ -17,11 +22,10 @@ pub(super) async fn resolve(
     params: &ConfigParams,
 ) -> Lookups {
     let (before, next) = (&candidate.before, &candidate.put.config);
+    let within = if params.no_probe { NO_PROBE_LOOKUP_TIMEOUT } else { LOOKUP_TIMEOUT };
     let lookups = match candidate.is_revert() {
         true => Lookups::default(),
-        false => {
-            resolve_new(&changes.context, &changes.host_names, before, next, LOOKUP_TIMEOUT).await
-        }
+        false => resolve_new(&changes.context, &changes.host_names, before, next, within).await,
     };
     if before.generation >= Generation::FIFTEENTH {
         let forces_cnames = params.override_safety;
