@@ -40,7 +40,7 @@ groups:
           runbook: docs/incidents.md
       - alert: GslbRegionDown
         # Ignore stale nodes, because a node that is cut off from the cluster reports outdated health.
-        expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, instance) (gslb_stale == 1)) == 0"
+        expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, cluster, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, cluster, instance) (gslb_stale == 1)) == 0"
         for: 1m
         labels:
           severity: critical

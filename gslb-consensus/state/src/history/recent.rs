@@ -5,6 +5,7 @@ use super::revert::RevertTarget;
 use crate::config::changes::Changes;
 use crate::{Revision, State};
 use gslb_model::limits::SUSPECT_MS;
+use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName, Monitor, Pool, PoolId, differing};
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -41,9 +42,10 @@ impl MonitoredPool {
 /// A switch of clients from the pool `before` to the pool `after`.
 #[derive(Debug)]
 pub(super) struct Switch {
-    pub(super) before: MonitoredPool,
+    /// `None` if the names had static records.
+    pub(super) before: Option<MonitoredPool>,
     pub(super) after: PoolId,
-    /// The steered names that moved between two pools. Empty if the pool itself changed.
+    /// The steered names that moved to the pool. Empty if the pool itself changed.
     pub(super) names: Vec<DnsName>,
 }
 
@@ -58,22 +60,29 @@ pub(super) struct RecentChange {
 
 impl RecentChange {
     fn new(changes: Changes, old: &Config, new: &Config) -> Self {
-        let mut moved: BTreeMap<(&PoolId, &PoolId), Vec<DnsName>> = BTreeMap::new();
+        let mut moved: BTreeMap<(Option<&PoolId>, &PoolId), Vec<DnsName>> = BTreeMap::new();
         for id in new.pools.keys() {
             if let (Some(before), Some(after)) =
                 (MonitoredPool::new(old, id), MonitoredPool::new(new, id))
                 && (before.pool != after.pool || !before.has_checks_of(&after))
             {
-                moved.insert((id, id), Vec::new());
+                moved.insert((Some(id), id), Vec::new());
             }
         }
         for (name, after) in new.names.iter() {
-            if let Some(before) = old.names.get(name).filter(|before| before.pool != after.pool) {
-                moved.entry((&before.pool, &after.pool)).or_default().push(name.clone());
+            let before = old.names.get(name).map(|before| &before.pool);
+            let was_static = || {
+                let mut records =
+                    old.zone_of(name).into_iter().flat_map(|zone| zone.records_of(name));
+                records.any(|record| [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record.rtype))
+            };
+            if before.map_or_else(was_static, |before| *before != after.pool) {
+                moved.entry((before, &after.pool)).or_default().push(name.clone());
             }
         }
-        let switches = moved.into_iter().filter_map(|((before, after), names)| {
-            Some(Switch { before: MonitoredPool::new(old, before)?, after: after.clone(), names })
+        let switches = moved.into_iter().map(|((before, after), names)| {
+            let before = before.and_then(|id| MonitoredPool::new(old, id));
+            Switch { before, after: after.clone(), names }
         });
         let became_secondary = |apex: &&DnsName| {
             new.zones.get(*apex).is_some_and(|zone| zone.is_secondary() && !zone.is_catalog())

@@ -140,11 +140,23 @@ fn change_that_exposes_failed_endpoints_is_blamed() {
 }
 
 #[test]
+fn move_of_static_name_to_dead_pool_is_blamed_unlike_new_name() {
+    for (name, count) in [("ns", 1), ("new", 0)] {
+        let mut bench = healthy();
+        bench.vote(1, false, &["spare-1"]);
+        let steered = format!("[[names]]\nname = \"{name}.a.example\"\npool = \"spare\"\n");
+        let zone = file().replace("NS ns\\nns 60 A 192.0.2.53", "NS ns.test.");
+        bench.put(&(zone + &steered));
+        assert_eq!(suspects(&bench).len(), count, "{name}");
+    }
+}
+
+#[test]
 fn zone_without_first_transfer_is_blamed() {
     let mut bench = healthy();
-    bench.put(&file().replace(RECORDS, "primaries = [\"192.0.2.9\"]"));
+    bench.put(&(file() + "[[zones]]\nname = \"sub.a.example\"\nprimaries = [\"192.0.2.9\"]\n"));
     let suspect = only(suspects(&bench));
-    assert_eq!(suspect.symptoms, [Symptom::ZoneEmpty("a.example".parse().unwrap())]);
+    assert_eq!(suspect.symptoms, [Symptom::ZoneEmpty("sub.a.example".parse().unwrap())]);
 }
 
 #[test]

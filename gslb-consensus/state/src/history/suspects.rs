@@ -224,6 +224,10 @@ impl<'s> Evidence<'s> {
         {
             return None;
         }
+        let Some(before) = before else {
+            let is_down = healthy_regions(&now.pool, passes).is_empty();
+            return is_down.then(|| Symptom::PoolDown(after.clone()));
+        };
         let would_pass = self.would_pass(before, &now);
         let is_held = self.state.brakes.since(after).is_some() && !would_pass.is_empty();
         let has_same_checks = before.has_checks_of(&now);

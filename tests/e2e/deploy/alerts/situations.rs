@@ -231,11 +231,12 @@ fn mistakes() -> Vec<Situation> {
     wait_for_serial(&cluster, apex, 1);
     primary.write_zone(apex, &zone(2, ""));
     let mut recording = Recording::default();
-    recording.record_lasting("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
+    recording.record("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
         scrape.is_set("gslb_transfers_held")
     });
 
     let query = |name: &str| drop(Query::new(name, "A").ask(cluster.nodes[0].dns()));
+    // Without the rule, the held transfer is released too.
     cluster.operator.run("rule remove protect-answers --reason test", &[]);
     let without_answer = file.replace("www-static 300 A 192.0.2.80", "www-static 300 TXT moved");
     wait::until_true("the node to count the queries", || {
@@ -244,7 +245,7 @@ fn mistakes() -> Vec<Situation> {
     });
     cluster.apply(&without_answer);
     recording.record("lost answer", &["GslbUnconfirmedLosses"], &cluster.nodes, |scrape| {
-        scrape.is_set("gslb_unconfirmed_losses")
+        scrape.is_set("gslb_unconfirmed_losses") && !scrape.is_set("gslb_transfers_held")
     });
 
     let mut file = TrafficFile::extending(file);
