@@ -73,7 +73,10 @@ impl Validate {
         let zone = self.zone.as_ref().map(apex).transpose()?;
         let mut found = Diagnostics::default();
         for file in &self.files {
-            let Diagnostics { errors, warnings } = check_file(file, &current, zone.as_ref());
+            let Diagnostics { mut errors, mut warnings } =
+                check_file(file, &current, zone.as_ref());
+            errors.sort();
+            warnings.sort();
             found.errors.extend(errors.into_iter().map(|error| with_path(error, file)));
             found.warnings.extend(warnings.into_iter().map(|warning| with_path(warning, file)));
         }
