@@ -22,6 +22,8 @@ pub(crate) struct Lookups {
     /// The addresses of the names that answers or probes need.
     pub(crate) addresses: Hosts,
     pub(crate) failures: BTreeMap<DnsName, LookupFailure>,
+    /// The targets of unmonitored CNAME endpoints that failed, although the aliases that they replace resolve.
+    missing: BTreeSet<DnsName>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,9 +47,8 @@ impl Lookups {
 
     /// Returns the results in the form in which they are committed with the configuration.
     pub(crate) fn details(&self) -> NewHosts {
-        let certain = self.failures.iter().filter(|(_, failure)| failure.is_certain);
-        let missing = certain.map(|(name, _)| name.clone()).collect();
-        NewHosts { addresses: self.addresses.clone(), missing, forces_cnames: false }
+        let (addresses, missing) = (self.addresses.clone(), self.missing.clone());
+        NewHosts { addresses, missing, forces_cnames: false }
     }
 }
 
@@ -149,7 +150,11 @@ impl NewNames {
                 && let Err(mut failure) = merge_answers(name, reports, members)
             {
                 // If the old alias does not resolve either, the clients probably use other resolvers than the nodes.
-                failure.is_certain &= old.as_ref().is_none_or(is_found);
+                match old.as_ref().map(is_found) {
+                    Some(true) => _ = lookups.missing.insert(name.clone()),
+                    Some(false) => failure.is_certain = false,
+                    None => {}
+                }
                 lookups.failures.insert(name.clone(), failure);
             }
         }
@@ -215,7 +220,8 @@ mod tests {
         parse_config(&format!(
             "regions = [{{ id = \"fra\" }}]\nmonitors = [{{ id = \"m\", kind = \"icmp\" }}]\n\
              names = [{{ name = \"www.a.example\", pool = \"web\" }}]\n\
-             pools = [{{ id = \"web\", {monitor} endpoints = [{}] }}]\n",
+             pools = [{{ id = \"web\", {monitor} endpoints = [{}] }}]\n\
+             zones = [{{ name = \"a.example\", primaries = [\"192.0.2.53\"] }}]\n",
             endpoints.join(", ")
         ))
     }
@@ -279,6 +285,7 @@ mod tests {
         let names = blue_to_green(false);
         for (blue, green, is_missing) in [
             (address(1), Answer::NxDomain, true),
+            (address(1), Answer::Failed("SERVFAIL".to_owned()), true),
             (Answer::NxDomain, Answer::NxDomain, false),
             (address(1), address(2), false),
         ] {

@@ -42,6 +42,9 @@ impl Answer {
                 ResponseCode::NoError => Self::NoData,
                 code => Self::Failed(format!("the resolver returned {code}")),
             },
+            NetError::Dns(DnsError::ResponseCode(code)) => {
+                Self::Failed(format!("the resolver returned {code}"))
+            }
             error => Self::Failed(error.to_string()),
         }
     }

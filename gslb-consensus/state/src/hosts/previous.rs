@@ -35,8 +35,8 @@ pub type PreviousTargets = BTreeMap<EndpointId, PreviousTarget>;
 pub struct NewHosts {
     /// The addresses of the new names that answers or probes need.
     pub addresses: Hosts,
-    /// The new names that do not exist. For an unmonitored CNAME endpoint, this is the only evidence that its name does
-    /// not resolve, because the nodes do not otherwise look it up.
+    /// The new targets of unmonitored CNAME endpoints that did not resolve. The nodes do not otherwise look up such
+    /// names.
     pub missing: BTreeSet<DnsName>,
     /// Whether unmonitored CNAME endpoints switch although their names do not resolve for the nodes.
     pub forces_cnames: bool,
