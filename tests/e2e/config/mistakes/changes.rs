@@ -17,6 +17,7 @@ pub(super) enum Edit {
 pub(super) type Change = (&'static str, &'static [Edit]);
 
 const API_POOL: &str = "name = \"api.shop.example\"\npool = \"api\"";
+const DEAD_POOL: &str = "[[pools]]\nid = \"next\"\nmonitor = \"api\"\nendpoints = [{ id = \"next-1\", region = \"fra\", address = \"<dead1>\" }]";
 const HOME_FILTER: &str = r#"filters = [{ kind = "failover", order = ["fra", "iad"] }]"#;
 
 /// Each of these must be refused, or leave all clients with live addresses.
@@ -44,7 +45,12 @@ pub(super) const MISTAKES: &[Change] = &[
     ("IPv4 endpoint replaced by IPv6", &[Replace("198.51.100.30", "2001:db8::30")]),
     ("all endpoints commented out", &[Replace("  { id = \"api-", "#")]),
     ("duplicate endpoint ID", &[Replace("\"api-iad\"", "\"api-fra\"")]),
+    ("placeholder address", &[Replace("198.51.100.30", "0.0.0.0")]),
+    ("all endpoints of a pool have weight 0", &[Replace("address = \"<api", "weight = 0, address = \"<api")]),
     // Host names
+    ("alias of a name points to the name itself", &[Replace("edge.cloud.example", "img.shop.example")]),
+    ("alias points to a missing name in the own zone", &[Replace("edge.cloud.example", "edge.shop.example")]),
+    ("CNAME endpoint in a domain that fails", &[Replace("edge.cloud.example", "edge.could.example")]),
     ("typo in the host name at the apex", &[Replace("blue.cloud", "bleu.cloud")]),
     ("typo in the domain of a host name", &[Replace("blue.cloud.example", "blue.could.example")]),
     ("typo in the host name of a renamed endpoint", &[Replace("blue.cloud", "grene.cloud"), Replace("lb-fra", "lb-green")]),
@@ -67,9 +73,20 @@ pub(super) const MISTAKES: &[Change] = &[
     ("typo in a region", &[Replace("\"api-iad\", region = \"iad\"", "\"api-iad\", region = \"aid\"")]),
     ("typo in a field", &[Replace("policy = \"home\"", "polcy = \"home\"")]),
     ("typo in a steered name", &[Replace("name = \"api.shop", "name = \"aip.shop")]),
-    ("swapped pools", &[Replace("pool = \"web\"", "pool = \"api\""), Replace(API_POOL, "name = \"api.shop.example\"\npool = \"web\"")]),
+    ("swapped pools", &[Replace("pool = \"files\"", "pool = \"api\""), Replace(API_POOL, "name = \"api.shop.example\"\npool = \"files\"")]),
+    ("name moved to a pool without IPv6", &[Replace("pool = \"web\"", "pool = \"api\"")]),
+    ("record replaced by a pool that is not running", &[
+        Append(DEAD_POOL), Replace("mail 300 A 198.51.100.25\n", ""), Append("[[names]]\nname = \"mail.shop.example\"\npool = \"next\""),
+    ]),
+    ("CNAME moved to a new name that is not running", &[
+        Append(DEAD_POOL), Append("[[names]]\nname = \"next.shop.example\"\npool = \"next\""), Replace("CNAME www", "CNAME next"),
+    ]),
+    ("dead endpoint takes the last region below min_healthy", &[
+        Replace("monitor = \"web\"", "monitor = \"web\"\nmin_healthy = \"100%\""), Replace("<fra2>", "<dead1>"),
+        Replace("address = \"<iad1>", "address = \"<dead2>"), Replace("id = \"home\"", "id = \"home\"\nall_down = \"servfail\""),
+    ]),
     ("name moved to a pool that is not running", &[
-        Append("[[pools]]\nid = \"next\"\nmonitor = \"api\"\nendpoints = [{ id = \"next-1\", region = \"fra\", address = \"<dead1>\" }]"),
+        Append(DEAD_POOL),
         Replace(API_POOL, "name = \"api.shop.example\"\npool = \"next\""),
     ]),
     ("all weights are 0", &[Replace("weight = 100", "weight = 0")]),
@@ -90,6 +107,10 @@ pub(super) const MISTAKES: &[Change] = &[
     ("merge conflict marker", &[Replace("[[policies]]", "=======\n[[policies]]")]),
     // Zones
     ("typo in a zone's name", &[Replace("name = \"blog.example\"", "name = \"bolg.example\"")]),
+    ("zone moved to a primary that is not running", &[Replace(
+        "records = \"\"\"\n@ 300 SOA ns1.shop.example. hostmaster 1 7200 900 1209600 60\n@ 300 NS ns1.shop.example.\n@ 300 A 198.51.100.29\n\"\"\"",
+        "primaries = [\"<dead1>:<closed>\"]",
+    )]),
     ("apex loses its address", &[Replace("@ 300 A 198.51.100.29\n", "")]),
     ("MX record deleted", &[Replace("@ 300 MX 10 mail\n", "")]),
     ("typo in the MX target", &[Replace("MX 10 mail", "MX 10 mial")]),
@@ -127,7 +148,7 @@ pub(super) const HARMLESS: &[(Change, [&str; 3])] = &[
         Replace("store 300 CNAME www\n", ""), Append("[[names]]\nname = \"store.shop.example\"\npool = \"web\"\npolicy = \"home\""),
     ]), ["store.shop.example.", "A", "<fra1>"]),
     (("new name on a pool that is not running yet", &[
-        Append("[[pools]]\nid = \"next\"\nmonitor = \"api\"\nendpoints = [{ id = \"next-1\", region = \"fra\", address = \"<dead1>\" }]"),
+        Append(DEAD_POOL),
         Append("[[names]]\nname = \"next.shop.example\"\npool = \"next\""),
     ]), ["next.shop.example.", "A", "<dead1>"]),
     (("new endpoint", &[Replace("  { id = \"web-iad-1\"", "  { id = \"web-fra-3\", region = \"fra\", address = \"<spare1>\" },\n  { id = \"web-iad-1\"")]),

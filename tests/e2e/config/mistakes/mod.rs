@@ -91,10 +91,6 @@ impl Site {
         let file = self.cluster.write("changed.toml", self.fill_in(&edited(edits)));
         self.cluster.operator.attempt("apply --wait -f", &[&file])
     }
-
-    fn undo(&self) {
-        self.cluster.operator.run("undo --wait", &[]);
-    }
 }
 
 fn edited(edits: &[Edit]) -> String {
@@ -117,7 +113,7 @@ fn make_mistake(site: &Site, clients: &Clients, (label, edits): &Change) -> Vec<
     let mut failures = BTreeSet::new();
     if output.code == 0 {
         failures.extend(clients.take_failures());
-        site.undo();
+        site.cluster.operator.run("undo --wait", &[]);
     }
     failures.extend(clients.take_failures());
     failures
@@ -143,7 +139,8 @@ fn make_change(
     if !answer.iter().any(|record| record.contains(&data)) {
         failures.insert(format!("{name} {rtype} returns {answer:?} instead of {data}"));
     }
-    site.undo();
+    // Without the flag, `max-removal` would protect a new name that has been queried.
+    site.cluster.operator.run("undo --wait --override-safety --reason test", &[]);
     failures.extend(clients.take_failures());
     failures.iter().map(|failure| format!("{label}: {failure}")).collect()
 }
