@@ -90,3 +90,15 @@ async fn cluster_without_the_rule_warns_until_the_answers_are_back() {
     assert_eq!(added["change"], "rule add protect-answers");
     node.request_refused("PUT", "/v1/config", &file, (409, "safety_rule")).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_that_the_alarm_prints_may_remove_a_name_in_use() {
+    let node = TestNode::start().await;
+    node.request_ok("DELETE", "/v1/rules/protect-answers?reason=x", "").await;
+    let wildcard = TRAFFIC.replace("www.g.example", "*.g.example");
+    put(&node, "", &wildcard).await;
+    let hiding = put(&node, "", &wildcard.replace("ns1 300", "www 300 TXT x\nns1 300")).await;
+    assert!(alarm(&node).await.unwrap().contains("hidden by the new records"));
+    node.request_ok("POST", &format!("/v1/history/{}/undo", text(&hiding["revision"])), "").await;
+    assert_eq!(alarm(&node).await, None);
+}

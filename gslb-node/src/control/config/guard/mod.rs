@@ -16,10 +16,11 @@ mod removal;
 pub(super) use impact::has_new_addresses;
 
 use super::replace::Candidate;
-use crate::context::{ApiError, Result};
+use crate::context::{ApiError, Result, now_ms};
 use crate::control::changes::Changes;
 use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams, Removal, ServingPart};
 use gslb_data_path::compare::Comparison;
+use gslb_state::history::RevertTarget;
 use gslb_state::safety::{LossDetails, Rule};
 use gslb_state::{Generation, RefusalCode, SafetyRule, State};
 use impact::{Impact, NOT_COMPARED};
@@ -39,8 +40,14 @@ impl Confirmed {
             && changes.context.pending.borrow().failed.contains(&ServingPart::Configuration);
         // A revert causes no warning or alarm. Only the rule `max-removal` applies to it.
         let is_free = candidate.is_revert() && candidate.before.rule(&Rule::MaxRemoval).is_none();
+        // The command that the alarm prints must work, even if the apply also added a name that is in use by now.
+        let ends_alarm = candidate.before.unconfirmed_losses.iter().any(|loss| {
+            candidate.put.past == Some(RevertTarget::Undo(loss.revision))
+                && loss.is_recent(now_ms(&candidate.before))
+        });
+        let is_exempt = ends_fallback || is_free || ends_alarm;
         Self {
-            removal: params.confirmed || params.override_safety || ends_fallback || is_free,
+            removal: params.confirmed || params.override_safety || is_exempt,
             losses: params.confirm_losses || params.override_safety || candidate.is_revert(),
         }
     }
