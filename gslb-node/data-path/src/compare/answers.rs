@@ -57,6 +57,9 @@ pub(super) struct Answers {
     pub(super) owner: Option<DnsName>,
     /// The first target, if the query name is an alias.
     pub(super) alias: Option<DnsName>,
+    /// The target of the DNAME record, if the query name is the wildcard below that record and no wildcard below the
+    /// target matches. The query name then stands for the names that exist below the target.
+    pub(super) stands_for: Option<DnsName>,
 }
 
 impl Answers {
@@ -70,6 +73,7 @@ impl Answers {
             encloser: name.clone(),
             owner: None,
             alias: None,
+            stands_for: None,
         };
         let mut resolver = Resolver { view, answers, chain: Vec::new(), done: BTreeSet::new() };
         resolver.follow(name, &Branch::default());
@@ -169,6 +173,7 @@ impl Resolver<'_, '_> {
         if self.chain.is_empty() && owner.wildcard_below().as_ref() == Some(name) {
             let Lookup { found, encloser } = self.view.lookup(&next);
             if matches!(found, Found::Missing) && encloser == *target {
+                self.answers.stands_for = Some(target.clone());
                 return self.add_foreign(target, &Branch { ttl: Some(ttl), ..Branch::default() });
             }
         }

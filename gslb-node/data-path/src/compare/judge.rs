@@ -88,13 +88,22 @@ impl<'v, 's> Judge<'v, 's> {
     fn whole_name(&self, pair: &Pair<'_>) -> Option<Finding> {
         let Pair { name, old, new } = pair;
         let introduced = new.failures.difference(&old.failures).next();
-        if !old.works() {
+        // A DNAME record stays, but a wildcard below its target starts or stops matching.
+        let is_rematched = |plain: &Answers, other: &Answers| {
+            let wildcard = plain.stands_for.as_ref().and_then(DnsName::wildcard_below);
+            wildcard.is_some() && wildcard == other.alias
+        };
+        if !old.works() || is_rematched(old, new) {
             let dangling = introduced.filter(|_| new.alias.is_some()).map(|(_, at)| at.clone());
             let targets = || new.rrsets.keys().find_map(|t| self.missing_target(pair, *t));
             return match dangling.or_else(targets) {
                 Some(target) => Some(Finding::new(AnswerEffect::Dangling, Some(target))),
                 None => new.works().then(|| Finding::plain(AnswerEffect::Added)),
             };
+        }
+        if is_rematched(new, old) || (new.stands_for.is_some() && !old.may_have(rtype::TXT)) {
+            let wildcard = new.stands_for.as_ref().and_then(DnsName::wildcard_below);
+            return Some(Finding::new(AnswerEffect::TargetMissing, wildcard));
         }
         if let Some((failure, at)) = introduced.or(new.failures.first().filter(|_| !new.works())) {
             let elsewhere = Some(at).filter(|at| at != name);
