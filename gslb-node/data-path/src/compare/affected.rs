@@ -7,7 +7,7 @@ use gslb_model::record::rtype;
 use gslb_model::zone::Records;
 use gslb_model::{DnsName, Endpoint, PoolId, RecordRef, SteeredName, Target, differing};
 use gslb_state::State;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 #[derive(Default)]
@@ -121,8 +121,17 @@ impl Search<'_, '_> {
         let wildcards = self.owners.iter().filter(|owner| owner.is_wildcard() && is_steered(owner));
         let dynamic: Vec<DnsName> = wildcards.flat_map(|name| dynamic_beside(new, name)).collect();
         self.owners.extend(dynamic);
+        // If nothing answers for the absent names below a parent, its children cannot hide or uncover anything.
+        let mut parents: HashMap<DnsName, bool> = HashMap::new();
         for owner in &self.owners {
-            affected.names.extend(self.rematched(owner));
+            let Some(sibling) = owner.parent().and_then(|parent| parent.wildcard_below()) else {
+                continue;
+            };
+            let is_matched =
+                |name: &DnsName| [old, new].iter().any(|view| view.lookup(name).is_answered());
+            if *parents.entry(sibling).or_insert_with_key(is_matched) {
+                affected.names.extend(self.rematched(owner));
+            }
         }
         affected.names.append(&mut self.owners);
         affected
@@ -135,9 +144,7 @@ impl Search<'_, '_> {
             true => (old, new),
             false => (new, old),
         };
-        if shallow.encloser == deep.encloser
-            || matches!(shallow.found, Found::Outside | Found::Failing | Found::Missing)
-        {
+        if shallow.encloser == deep.encloser || !shallow.is_answered() {
             return Vec::new();
         }
         let between = ancestry(owner).take_while(|name| name.depth() > shallow.encloser.depth());

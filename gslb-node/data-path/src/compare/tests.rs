@@ -268,18 +268,24 @@ fn chain_beyond_limit_counts_as_loop() {
 }
 
 #[test]
-fn redirected_and_listed_names_are_limited() {
+fn redirected_names_are_limited() {
+    let (state, target) = (state(FILE), name("g.example"));
     for count in [REDIRECTED_MAX, REDIRECTED_MAX + 1] {
-        let hosts = |data: &str| {
-            let records = format!("$GENERATE 1-{count} h$.many 60 {data}\nto 60 DNAME many");
-            edited(&[(";more", &records)])
-        };
-        let comparison = compare_answers(&hosts("A 192.0.2.1"), &hosts("AAAA 2001:db8::1"));
-        let redirected = comparison.findings.keys().filter(|owner| owner.is_in(&name("to.s")));
-        assert_eq!(redirected.count(), REDIRECTED_MAX);
-        let last: QueryRates = [(name("h999.many.s"), rtype::A, 1.0)].into_iter().collect();
-        let changes = comparison.with_rates(&last);
-        assert_eq!((changes.worst.len(), changes.total), (AnswerChanges::LISTED_MAX, 2 * count));
-        assert_eq!(changes.worst[0].name, "h999.many.s.");
+        let changed = (0..count).map(|number| name(&format!("h{number}.{target}"))).collect();
+        let found = Pointers::new(&state).leading_to(&changed);
+        assert_eq!(found.len(), REDIRECTED_MAX + 1);
+        assert!(found.contains(&name("*.old.s")), "the wildcard stands for the other names");
+    }
+}
+
+#[test]
+fn worst_changes_are_listed_up_to_the_limit() {
+    for count in [AnswerChanges::LISTED_MAX, AnswerChanges::LISTED_MAX + 1] {
+        let hosts = |data: &str| edited(&[(";more", &format!("$GENERATE 1-{count} h$ 60 {data}"))]);
+        let comparison = compare_answers(&hosts("A 192.0.2.1"), &hosts("A 10.0.0.1"));
+        let rates: QueryRates = [(name("h99.s"), rtype::A, 1.0)].into_iter().collect();
+        let changes = comparison.with_rates(&rates);
+        assert_eq!((changes.worst.len(), changes.total), (AnswerChanges::LISTED_MAX, count));
+        assert_eq!(changes.worst[0].name, "h99.s.");
     }
 }

@@ -5,6 +5,8 @@ use gslb_model::record::rtype;
 use gslb_model::{DnsName, RecordRef, SteeredName};
 use gslb_state::State;
 use gslb_state::records::{DynamicRecords, ServedZone};
+use std::cell::RefCell;
+use std::collections::HashMap;
 use std::iter::successors;
 use std::rc::Rc;
 
@@ -14,6 +16,16 @@ pub(super) struct View<'s> {
     /// Stands in for the dynamic records of secondary zones, which are not served.
     no_dynamic: DynamicRecords,
     steered: SteeredCache,
+    shared_nodes: RefCell<HashMap<DnsName, Node>>,
+}
+
+/// The role of a name in its zone.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Node {
+    Absent,
+    /// The name has records, is steered or is an empty non-terminal.
+    Present,
+    Cut,
 }
 
 /// The result of looking up a name.
@@ -21,6 +33,13 @@ pub(super) struct Lookup<'v> {
     pub(super) found: Found<'v>,
     /// The closest name that exists, which may be the name itself.
     pub(super) encloser: DnsName,
+}
+
+impl Lookup<'_> {
+    /// Returns whether the name exists, or a wildcard, DNAME record or zone cut answers for it.
+    pub(super) fn is_answered(&self) -> bool {
+        !matches!(self.found, Found::Outside | Found::Failing | Found::Missing)
+    }
 }
 
 pub(super) enum Found<'v> {
@@ -39,7 +58,12 @@ pub(super) enum Found<'v> {
 
 impl<'s> View<'s> {
     pub(super) fn new(state: &'s State) -> Self {
-        Self { state, no_dynamic: DynamicRecords::default(), steered: SteeredCache::default() }
+        Self {
+            state,
+            no_dynamic: DynamicRecords::default(),
+            steered: SteeredCache::default(),
+            shared_nodes: RefCell::default(),
+        }
     }
 
     /// Returns the apex of the most specific served zone that contains `name`.
@@ -75,14 +99,14 @@ impl<'s> View<'s> {
         };
         let path: Vec<DnsName> = ancestry(name).take_while(|below| *below != encloser).collect();
         for below in path.into_iter().rev() {
-            let own = records_of(zone, &below);
-            if own.is_empty() && !self.exists(zone, &below) {
-                return self.below_encloser(zone, encloser);
-            }
-            let is_cut = !below.is_wildcard() && own.iter().any(|record| record.rtype == rtype::NS);
-            encloser = below;
-            if is_cut {
-                return Lookup { found: Found::Delegated(zone), encloser };
+            let node = match below == *name {
+                true => self.node(zone, &below),
+                false => self.shared_node(zone, &below),
+            };
+            match node {
+                Node::Absent => return self.below_encloser(zone, encloser),
+                Node::Cut => return Lookup { found: Found::Delegated(zone), encloser: below },
+                Node::Present => encloser = below,
             }
         }
         owned_by(zone, encloser.clone(), encloser)
@@ -90,7 +114,8 @@ impl<'s> View<'s> {
 
     /// Looks up a name that does not exist, given its closest encloser.
     fn below_encloser<'v>(&self, zone: ServedZone<'v>, encloser: DnsName) -> Lookup<'v> {
-        if let Some(wildcard) = encloser.wildcard_below().filter(|name| self.exists(zone, name)) {
+        let exists = |name: &DnsName| self.shared_node(zone, name) != Node::Absent;
+        if let Some(wildcard) = encloser.wildcard_below().filter(exists) {
             return owned_by(zone, wildcard, encloser);
         }
         let dname = zone.zone.rrset(&encloser, rtype::DNAME).next();
@@ -101,13 +126,25 @@ impl<'s> View<'s> {
         Lookup { found: found.unwrap_or(Found::Missing), encloser }
     }
 
-    fn exists(&self, zone: ServedZone<'_>, name: &DnsName) -> bool {
+    fn node(&self, zone: ServedZone<'_>, name: &DnsName) -> Node {
+        let own = records_of(zone, name);
+        if !name.is_wildcard() && own.iter().any(|record| record.rtype == rtype::NS) {
+            return Node::Cut;
+        }
         // The members of catalogs are not in the configuration.
         let has_member = || {
             let mut following = self.state.secondary_zones.skipping(|apex| apex < name);
             following.next().is_some_and(|(apex, _)| apex.is_in(name))
         };
-        zone.one_at_or_below(name).is_some() || has_member()
+        match !own.is_empty() || zone.one_at_or_below(name).is_some() || has_member() {
+            true => Node::Present,
+            false => Node::Absent,
+        }
+    }
+
+    /// Like `node`, but caches the result, because many names share an ancestor or a wildcard.
+    fn shared_node(&self, zone: ServedZone<'_>, name: &DnsName) -> Node {
+        *self.shared_nodes.borrow_mut().entry(name.clone()).or_insert_with(|| self.node(zone, name))
     }
 
     /// Returns the names at and below `name` that have records or are steered, as far as the zone of `name` knows them.
