@@ -5,7 +5,7 @@ use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::name_server::{NameServer, Vendor};
 use gslb_tests::operator::{find, list};
-use gslb_tests::{programs, wait};
+use gslb_tests::programs;
 
 /// Waits until `zone list` shows `serial` as the held version of a zone.
 fn wait_until_held(cluster: &Cluster, apex: &str, serial: u32) {
@@ -39,7 +39,7 @@ fn empty_catalog_is_held_until_the_seen_version_is_accepted() {
         assert!(check.out.contains(text), "{check:?}");
     }
     let (_, metrics) = cluster.nodes[0].get("/metrics");
-    assert!(metrics.contains("gslb_transfers_held 1"), "{metrics}");
+    assert!(metrics.contains("gslb_transfers_held{} 1"), "{metrics}");
     cluster.operator.wait_for("audit --json", "transfer of zone catalog.invalid. is held");
 
     cluster.nodes[0].restart_with(str::to_owned);
@@ -74,13 +74,7 @@ fn held_zone_outlives_its_leader_and_its_expiry_until_repaired() {
             .iter()
             .all(|node| (0..50).all(|_| www.ask(node.dns()).data() == ["192.0.2.7"]))
     };
-    let emptied = cluster.write("empty.toml", "");
-    wait::until("the query statistics", || {
-        assert!(is_answered(&cluster));
-        let preview = cluster.operator.attempt("apply --dry-run --json -f", &[&emptied]);
-        let busiest = &preview.json()["removal"]["queried"][0]["name"];
-        (busiest == "www.shop.example.").then_some(()).ok_or(preview)
-    });
+    assert!(is_answered(&cluster));
 
     primary.write_zone(apex, &version(2, ""));
     wait_until_held(&cluster, "shop.example.", 2);

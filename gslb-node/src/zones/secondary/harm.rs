@@ -19,8 +19,10 @@ use std::sync::Arc;
 
 /// Number of names without queries that a transfer may always remove, even if the zone has few other names.
 const UNUSED_NAMES_MAX: usize = 10;
-/// Minimum number of recent queries for the lost answers. A stray lookup in an idle zone does not hold a transfer.
-const LOST_QUERIES_MIN: f64 = 3.0;
+/// Minimum number of queries per `LOST_QUERIES_PERIOD_S` for which a few lost answers can hold a transfer. A stray
+/// lookup in an idle zone stays below this rate.
+const LOST_QUERIES_MIN: f64 = 2.5;
+const LOST_QUERIES_PERIOD_S: u64 = 10;
 /// Maximum number of lost answers that a hold remembers.
 const REMEMBERED_MAX: usize = 32;
 /// The first label of the TXT records that ACME clients add and remove (RFC 8555 8.4), in wire format.
@@ -39,6 +41,15 @@ impl Queries {
     /// Returns whether an answer without queries can be taken to be unused. That is not so soon after a restart.
     fn is_conclusive(&self) -> bool {
         self.is_complete && self.covers_s >= WINDOW_S / 2
+    }
+
+    /// Returns whether `rate` is more than stray lookups cause. They weigh more in the first seconds of a node.
+    fn is_steady(&self, rate: f64) -> bool {
+        let period_s = match self.covers_s {
+            1..LOST_QUERIES_PERIOD_S => self.covers_s,
+            _ => LOST_QUERIES_PERIOD_S,
+        };
+        rate * period_s as f64 >= LOST_QUERIES_MIN
     }
 }
 
@@ -106,10 +117,9 @@ impl Losses {
             Self::Answers(lost) => lost,
         };
         let changes = lost.comparison.with_rates(&queries.rates);
-        let is_in_use =
-            (changes.lost_queries * queries.covers_s.max(1) as f64).round() >= LOST_QUERIES_MIN;
-        let in_use = is_in_use.then(|| lost.most_in_use(&queries.rates, &changes)).flatten();
-        match in_use.or_else(|| lost.most_names(is_in_use)) {
+        let is_steady = queries.is_steady(changes.lost_queries);
+        let in_use = is_steady.then(|| lost.most_in_use(&queries.rates, &changes)).flatten();
+        match in_use.or_else(|| lost.most_names(changes.lost_queries > 0.0)) {
             Some(description) => {
                 let description = description.chars().take(REASON_LEN_MAX).collect();
                 Some(TransferLoss { description, in_use: remembered(&changes) })

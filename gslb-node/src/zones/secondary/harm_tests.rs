@@ -36,9 +36,9 @@ fn serving(zones: &[Arc<Zone>]) -> State {
     zones.iter().fold(declared, |state, zone| state.with_transferred(zone))
 }
 
-/// Builds ten minutes of statistics from names and their numbers of A queries.
+/// Builds ten minutes of statistics from names and their A queries per minute.
 fn queries(counts: &[(&str, u32)]) -> Queries {
-    let rate = |(host, count): &(&str, u32)| (name(host), rtype::A, f64::from(*count) / 600.0);
+    let rate = |(host, count): &(&str, u32)| (name(host), rtype::A, f64::from(*count) / 60.0);
     Queries { rates: counts.iter().map(rate).collect(), covers_s: 600, is_complete: true }
 }
 
@@ -92,7 +92,7 @@ fn stray_queries_do_not_count() {
     let state = serving(&[with_hosts("old")]);
     let is_harmful =
         |count| harm(&state, &with_hosts(""), &queries(&[("old.a.example.", count)])).is_some();
-    assert_eq!([2, 3].map(is_harmful), [false, true]);
+    assert_eq!([14, 15].map(is_harmful), [false, true]);
 }
 
 #[test]
