@@ -78,4 +78,9 @@ fn slow_probes_delay_no_other_change() {
     operator.run("apply --no-probe -f", &[&file]);
     assert!(operator.run("audit", &[]).out.contains("with --no-probe"));
     assert!(operator.json("undo")["probes"].is_null());
+
+    operator.run("rule remove probe-first --reason test", &[]);
+    let warned = operator.run("apply -f", &[&file]).out;
+    assert!(warned.contains("only failing endpoints. To refuse such changes"), "{warned}");
+    assert!(list(&operator.json("health")["endpoints"]).iter().all(|it| it["state"] == "down"));
 }

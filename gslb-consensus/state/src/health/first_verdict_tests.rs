@@ -60,6 +60,22 @@ fn first_verdicts_do_not_engage_the_brake() {
 }
 
 #[test]
+fn first_verdicts_alone_do_not_require_an_admin() {
+    let name = r#"
+[[zones]]
+name = "x.example"
+records = "@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
+[[names]]
+name = "www.x.example"
+pool = "web"
+"#;
+    let mut bench = healthy("", name);
+    let verdicts = ALL.iter().map(|id| verdict(id, &[], &[1, 2, 3])).collect();
+    apply(&mut bench, &(renumbered("") + name), FirstProbes::Done(verdicts));
+    assert_eq!(bench.down(), ALL);
+}
+
+#[test]
 fn nodes_that_never_reported_vote_within_vantages() {
     let mut bench = cluster(3, "vantages = 2", "");
     let text = traffic("vantages = 2", "").replace("192.0.2.11", "198.51.100.11");

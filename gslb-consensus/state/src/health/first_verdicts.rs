@@ -11,7 +11,7 @@
 //! A first verdict bypasses the mass-failure brake, which protects only endpoints that were up at their address.
 
 use super::{Health, ProbingNode, ProbingNodes, Vote};
-use crate::{EndpointState, State};
+use crate::{EndpointState, Proposal, State};
 use gslb_model::{Config, Endpoint, EndpointId, Monitor, Pool, RegionId, Target, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,6 +93,17 @@ impl State {
     pub fn with_health_reconciled(mut self, old: &Config) -> Self {
         Arc::make_mut(&mut self.health).reconcile(old, &self.config);
         self
+    }
+
+    /// Returns the state as if `proposal` had carried no first verdicts, or `None` if it carried none.
+    pub(crate) fn without_first_verdicts(
+        &self,
+        before: &Self,
+        proposal: &Proposal,
+    ) -> Option<Self> {
+        let FirstProbes::Done(_) = proposal.details.probes else { return None };
+        let state = Self { health: Arc::clone(&before.health), ..self.clone() };
+        Some(state.with_health_reconciled(&before.config))
     }
 
     /// Returns whether probes decide the health of a pool's endpoints. Returns `false` if the pool has no monitor, or
