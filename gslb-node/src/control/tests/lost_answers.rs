@@ -1,12 +1,12 @@
-//! Tests of the guard for answers in use on a real single-node cluster. The node has seen A queries for `www`.
+//! Tests of the guard for answers in use on a real single-node cluster. The node has seen queries for `www`.
 
 use super::test_node::{TRAFFIC, TestNode, text};
 use gslb_identity::Peer;
 use serde_json::{Value, json};
 
-/// Returns a traffic file in which `www` has only IPv6 endpoints.
-fn without_ipv4() -> String {
-    TRAFFIC.replace("192.0.2.11", "2001:db8::11").replace("192.0.2.21", "2001:db8::21")
+/// Returns a traffic file in which `www` has private addresses.
+fn private_addresses() -> String {
+    TRAFFIC.replace("192.0.2.11", "10.0.0.11").replace("192.0.2.21", "10.0.0.21")
 }
 
 /// Returns the headline of `status` if it reports an unconfirmed loss.
@@ -22,14 +22,13 @@ async fn put(node: &TestNode, params: &str, file: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn lost_answers_need_their_own_confirmation() {
-    let (node, file) = (TestNode::with_traffic().await, without_ipv4());
+    let (node, file) = (TestNode::with_traffic().await, private_addresses());
     let preview = put(&node, "dry_run=true", &file).await;
     assert!(text(&preview["refused"]).ends_with("--confirm-losses"), "{preview}");
     assert!(put(&node, "dry_run=true&confirm_losses=true", &file).await["refused"].is_null());
     for path in ["/v1/config", "/v1/config?confirmed=true", "/v1/config?one_zone=true"] {
         let message = node.request_refused("PUT", path, &file, (409, "safety_rule")).await;
-        for part in ["rule protect-answers", "www.g.example becomes empty", "add --confirm-losses,"]
-        {
+        for part in ["rule protect-answers", "gets a private address", "add --confirm-losses,"] {
             assert!(message.contains(part), "{part}: {message}");
         }
     }
@@ -51,7 +50,7 @@ async fn lost_answers_need_their_own_confirmation() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn reverts_and_harmless_changes_need_no_confirmation() {
     let node = TestNode::start().await;
-    let first = put(&node, "", &without_ipv4()).await;
+    let first = put(&node, "", &private_addresses()).await;
     let restore = format!("/v1/history/{}/restore", text(&first["revision"]));
     for path in ["/v1/history/newest/undo", restore.as_str()] {
         node.apply().await;
@@ -60,15 +59,18 @@ async fn reverts_and_harmless_changes_need_no_confirmation() {
         node.request_ok("POST", path, "").await;
         assert_eq!(alarm(&node).await, None);
     }
-    // Nobody queries the AAAA records that the first file loses.
-    for file in [TRAFFIC.to_owned(), TRAFFIC.replace("192.0.2.11", "192.0.2.12")] {
+    // Nobody queries the TXT record that the second file removes.
+    for file in [
+        TRAFFIC.replace("ns1 300", "@ 300 TXT x\nns1 300"),
+        TRAFFIC.replace("192.0.2.11", "192.0.2.12"),
+    ] {
         assert_eq!(put(&node, "", &file).await["notes"], json!([]));
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn cluster_without_the_rule_warns_until_the_answers_are_back() {
-    let (node, file) = (TestNode::with_traffic().await, without_ipv4());
+    let (node, file) = (TestNode::with_traffic().await, private_addresses());
     node.request_ok("DELETE", "/v1/rules/protect-answers?reason=x", "").await;
     for params in ["dry_run=true", ""] {
         let reply = put(&node, params, &file).await;
