@@ -308,7 +308,14 @@ fn the_bytes_of_the_commands_are_golden() {
 /// versions split the data into different chunks.
 #[test]
 fn history_entry_bytes_are_golden() {
-    let mut bench = cluster(Generation::NEWEST);
+    let released = "696e3aa5138723b5b2521e6dc9e987675129fd7fa483c9687436b78ae1d56067";
+    assert_eq!(history_hash(Generation::FOURTEENTH), released);
+    let with_summaries = "4f3971488fed90e993c6d9338a2fbacc25aa9a0ac9cc91eb35ec2e1e0f6bf9f1";
+    assert_eq!(history_hash(Generation::FIFTEENTH), with_summaries);
+}
+
+fn history_hash(generation: Generation) -> String {
+    let mut bench = cluster(generation);
     let large = |first: u8| {
         let records: String =
             (0..4_000).map(|n| format!("r{n} 60 A {first}.0.{}.{}\n", n / 250, n % 250)).collect();
@@ -321,8 +328,7 @@ fn history_entry_bytes_are_golden() {
     bench.put(OTHER);
     let bytes = postcard::to_stdvec(&bench.state.applied).unwrap();
     assert!((130_000..160_000).contains(&bytes.len()), "{}", bytes.len());
-    let hash = hex(&sha256(&bytes));
-    assert_eq!(hash, "696e3aa5138723b5b2521e6dc9e987675129fd7fa483c9687436b78ae1d56067");
+    hex(&sha256(&bytes))
 }
 
 #[test]
