@@ -155,7 +155,7 @@ impl UdpWorker {
             self.worker.counters().unsent.add();
         }
         if let Some(batch) = lane.parsed_queries.get(..count).filter(|_| is_parsed) {
-            self.worker.sample_batch(batch, |n| lane.batch.answer(n));
+            self.worker.sample_batch(batch, |n| lane.batch.buffer(n));
         }
         if let Some(taps) = &mut self.taps {
             taps.write_samples(&lane.batch);

@@ -5,6 +5,7 @@
 use super::parsed_query::ParsedQuery;
 use crate::demand::SampledQuestion;
 use crate::wire::code::class;
+use crate::wire::header;
 use crate::wire::name::NameBuffer;
 use crate::wire::opt::SELF_CHECK_PAYLOAD;
 use gslb_model::DnsName;
@@ -68,8 +69,8 @@ impl QuestionRing {
         self.taken.store(next, Ordering::Release);
     }
 
-    /// Samples the queries of a batch, each with the same probability. `response` returns the response to the query at
-    /// an index, or an empty slice if the query got none. `random` must have 16 bits.
+    /// Samples the queries of a batch, each with the same probability. `response` returns the buffer of the query at an
+    /// index, which holds the response if the query got one. `random` must have 16 bits.
     #[inline]
     pub(super) fn sample<'r>(
         &self,
@@ -92,19 +93,19 @@ impl QuestionRing {
     /// Adds a query to the ring, unless the ring is full or the query is not an ordinary client query.
     #[inline(never)]
     fn push(&self, query: &ParsedQuery, response: &[u8], interval_log: u8) {
-        let (Some(question), Ok(edns), [_, _, _, flags, ..]) =
+        let (Some(question), Ok(edns), [_, _, flags, rcode, ..]) =
             (&query.question, &query.edns, response)
         else {
             return;
         };
-        let is_ignored =
-            edns.is_some_and(|edns| edns.payload == SELF_CHECK_PAYLOAD || edns.version > 0);
+        let is_ignored = flags & header::QR == 0
+            || edns.is_some_and(|edns| edns.payload == SELF_CHECK_PAYLOAD || edns.version > 0);
         let name_words = usize::from(question.name_length).div_ceil(8);
         if is_ignored || question.qclass != class::IN || name_words >= self.free_words() as usize {
             return;
         }
         let [t0, t1] = question.qtype.to_le_bytes();
-        let head = [t0, t1, flags & 0x0f, interval_log, question.name_length, 0, 0, 0];
+        let head = [t0, t1, rcode & 0x0f, interval_log, question.name_length, 0, 0, 0];
         let name = query.name.as_chunks::<8>().0.iter().take(name_words);
         let mut at = self.written.load(Ordering::Relaxed);
         for bytes in std::iter::once(&head).chain(name) {
@@ -135,6 +136,7 @@ mod tests {
     use crate::wire::records::request;
     use std::sync::Arc;
 
+    const QUERY: &[u8] = &[0, 0, 0, 0];
     const SERVFAIL: &[u8] = &[0, 0, 0x80, 2];
 
     fn parsed(name: &str, payload: u16) -> ParsedQuery {
@@ -171,7 +173,7 @@ mod tests {
         });
         // The rounds write more words than the ring holds, so the positions wrap around.
         for round in 0..1_000 {
-            ring.sample(&batch, |index| if index == 2 { &[] } else { SERVFAIL }, round * 65);
+            ring.sample(&batch, |index| if index == 2 { QUERY } else { SERVFAIL }, round * 65);
             assert_eq!(taken(&ring), expected);
         }
     }

@@ -71,8 +71,8 @@ impl Worker {
         Arc::clone(self.questions.get_or_insert_default())
     }
 
-    /// Samples the questions of an answered batch. `response` returns the response to the query at an index, or an
-    /// empty slice if the query got none.
+    /// Samples the questions of an answered batch. `response` returns the buffer of the query at an index, which holds
+    /// the response if the query got one.
     #[inline]
     pub fn sample_batch<'r>(
         &mut self,

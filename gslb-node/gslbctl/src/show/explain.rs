@@ -6,9 +6,11 @@ use crate::{Result, Session};
 use clap::Args;
 use geo::Place;
 use gslb_api::{
-    DecidedBy, ExplainParams, ExplainReply, Explanation, StepFilter, StepReasons, released_text,
+    AllDownAction, DecidedBy, ExplainParams, ExplainReply, Explanation, StepFilter, StepReasons,
+    released_text,
 };
 use gslb_api::{ExplainedEndpoint, ExplainedRegion};
+use gslb_data_path::wire::code::rcode;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
@@ -59,6 +61,13 @@ impl Explain {
             reply.answering_sites().iter().for_each(|sites| o.paragraph(Tone::Plain, sites));
             reply.records.iter().for_each(|record| o.line(&format!("  {record}")));
             if let Some(decision) = &reply.decision {
+                let fails = reply.rcode == Some(rcode::name(rcode::SERVFAIL));
+                if fails && decision.all_down != Some(AllDownAction::Servfail) {
+                    o.paragraph(
+                        Tone::Warn,
+                        "the steering below applies only once the SERVFAIL ends",
+                    );
+                }
                 facts(&reply, decision, o.wide()).iter().for_each(|line| o.line(line));
                 for (position, step) in steps(&reply.reasons, decision) {
                     o.line("");

@@ -280,6 +280,13 @@ impl Batch {
         if length < BUFFER_SIZE { &bytes[..length] } else { &[] }
     }
 
+    /// Returns the whole buffer of datagram `n`. It starts with the answer if one was written, whether or not the answer
+    /// was queued.
+    pub(crate) fn buffer(&self, n: usize) -> &[u8] {
+        // SAFETY: the index is below WIDTH, and the borrow of `self` prevents concurrent writes.
+        unsafe { &(*self.storage.as_ptr()).buffers[n.min(WIDTH - 1)].bytes }
+    }
+
     /// Sends the queued answers. Returns the number of datagrams that the kernel did not accept.
     pub(crate) fn send(&mut self, socket: BorrowedFd<'_>) -> usize {
         let (mut done, mut unsent, mut waited) = (0, 0, false);
