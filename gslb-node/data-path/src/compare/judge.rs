@@ -96,9 +96,14 @@ impl<'v, 's> Judge<'v, 's> {
         if !old.works() || is_rematched(old, new) {
             let dangling = introduced.filter(|_| new.alias.is_some()).map(|(_, at)| at.clone());
             let targets = || new.rrsets.keys().find_map(|t| self.missing_target(pair, *t));
+            // A name whose alias is repaired is not new, so list the types that it gains.
+            let gained = new.rrsets.keys().filter(|_| old.alias.is_some()).copied();
+            let types: Vec<u16> = gained.collect();
             return match dangling.or_else(targets) {
                 Some(target) => Some(Finding::new(AnswerEffect::Dangling, Some(target))),
-                None => new.works().then(|| Finding::plain(AnswerEffect::Added)),
+                None => {
+                    new.works().then(|| Finding { types, ..Finding::plain(AnswerEffect::Added) })
+                }
             };
         }
         if is_rematched(new, old) || (new.stands_for.is_some() && !old.may_have(rtype::TXT)) {
