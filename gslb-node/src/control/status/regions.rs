@@ -131,12 +131,13 @@ pub(crate) fn runtime_weight_line(set: &RuntimeWeight) -> RuntimeWeightLine {
 
 fn health_state(pools: &[RegionPool], override_kind: Option<OverrideKind>) -> HealthState {
     let is_below_min = |pool: &RegionPool, healthy: usize| healthy < usize::from(pool.min_healthy);
+    // A region that counts as up despite its failures is failing, even if the policies currently prefer other regions.
+    let is_failing =
+        |pool: &RegionPool| (pool.failing > 0 || pool.is_up) && is_below_min(pool, pool.sound);
     let up = pools.iter().filter(|pool| pool.is_up).count();
     match override_kind {
         _ if pools.is_empty() => HealthState::Unused,
-        _ if pools.iter().any(|pool| pool.failing > 0 && is_below_min(pool, pool.sound)) => {
-            HealthState::Failing
-        }
+        _ if pools.iter().any(is_failing) => HealthState::Failing,
         Some(OverrideKind::Drain) if up == 0 => HealthState::Drained,
         Some(OverrideKind::ForceDown) if up == 0 => HealthState::ForcedDown,
         _ if up == 0 => HealthState::Down,
@@ -225,6 +226,7 @@ mod tests {
             // brake, a force-up override, or the lack of an alternative.
             (vec![pool(2, 0, 2, 0)], None, Failing),
             (vec![pool(0, 0, 2, 0)], None, Failing),
+            (vec![pool(2, 0, 0, 0)], None, Failing),
             (vec![up, pool(2, 0, 2, 0)], None, Failing),
             (vec![pool(2, 1, 1, 0)], None, Partial),
             (vec![pool(2, 2, 0, 2)], None, Unknown),
