@@ -42,7 +42,8 @@ fn empty_catalog_is_held_until_the_seen_version_is_accepted() {
     assert!(metrics.contains("gslb_transfers_held{} 1"), "{metrics}");
     cluster.operator.wait_for("audit --json", "transfer of zone catalog.invalid. is held");
 
-    cluster.nodes[0].restart_with(str::to_owned);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
     primary.write_zone(catalog, &listing(3, 0));
     wait_until_held(&cluster, "catalog.invalid.", 3);
     members.iter().for_each(|apex| wait_for_serial(&cluster, apex, 1));
