@@ -74,7 +74,8 @@ fn slow_probes_delay_no_other_change() {
 
     let dead = traffic::servers();
     dead.iter().for_each(|server| server.answer_with(503));
-    let file = cluster.write("dead.toml", traffic::file(&dead));
+    let renumbered = traffic::file(&dead).replace("198.51.100.", "203.0.113.");
+    let file = cluster.write("dead.toml", renumbered.replace("db8::", "db8:1::"));
     operator.run("apply --no-probe -f", &[&file]);
     assert!(operator.run("audit", &[]).out.contains("with --no-probe"));
     assert!(operator.json("undo")["probes"].is_null());
