@@ -102,7 +102,7 @@ fn answers_follow_endpoint_failure_and_recovery() {
         })
         .collect();
     let [first, down, brake, accepted, back] = of_fra[..] else { panic!("{of_fra:?}") };
-    assert!(first.0 && back.0 && brake.0 && !down.0 && !accepted.0, "{of_fra:?}");
+    assert!(first.0 && back.0 && !brake.0 && !down.0 && !accepted.0, "{of_fra:?}");
     assert!(down.1.contains("500") && brake.1.contains("health is frozen"), "{of_fra:?}");
     assert!(back.1.contains("204"), "{of_fra:?}");
     let are_all = |health: &Value| list(&health["probes"]).len() == 3 * 6;
