@@ -55,7 +55,9 @@ async fn reverts_and_harmless_changes_need_no_confirmation() {
     for path in ["/v1/history/newest/undo", restore.as_str()] {
         node.apply().await;
         let preview = node.request_ok("POST", &format!("{path}?dry_run=true"), "").await;
-        assert!(preview["refused"].is_null(), "{preview}");
+        assert!(preview["refused"].is_null() && preview["answers"].is_null(), "{preview}");
+        let plan = node.request_ok("POST", &format!("{path}?plan=true"), "").await;
+        assert!(plan["refused"].is_null() && plan["answers"]["lost_in_use"] == 1, "{plan}");
         node.request_ok("POST", path, "").await;
         assert_eq!(alarm(&node).await, None);
     }

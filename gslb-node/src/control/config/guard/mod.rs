@@ -170,16 +170,21 @@ fn refuse(violations: &[Violation<'_>], state: &State) -> Result<()> {
     Err(ApiError::refused(RefusalCode::SafetyRule, message))
 }
 
-/// Adds the removed names to a preview, and predicts the refusal of these and other losses.
+/// Adds the removed names to a preview, and predicts the refusal of these and other losses. Reuses
+/// `comparison` if the preview has made one.
 pub(super) async fn preview(
     changes: &Changes,
     candidate: &Candidate,
     params: &ConfigParams,
-    comparison: Comparison,
+    comparison: Option<Comparison>,
     reply: &mut ConfigApplied,
 ) {
     let confirmed = Confirmed::new(changes, candidate, params);
-    let Some(impact) = Impact::new(changes, candidate, comparison, confirmed).await else {
+    let impact = match comparison {
+        Some(comparison) => Impact::new(changes, candidate, comparison, confirmed).await,
+        None => Impact::assess(changes, candidate, confirmed).await,
+    };
+    let Some(impact) = impact else {
         reply.notes.push(NOT_COMPARED.to_owned());
         return;
     };

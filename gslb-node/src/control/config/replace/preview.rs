@@ -27,9 +27,13 @@ pub(super) async fn preview(
     let mut reply = describe(changes, operator, &candidate, params).await?;
     rollback::preview(&candidate.proposal, refusal, &mut reply);
 
-    let after = candidate.before.with_config(Arc::clone(&candidate.put.config));
-    let (comparison, answers) = compare_for_preview(changes, &candidate.before, after).await?;
-    reply.answers = Some(answers);
+    // On a terminal, a dry run precedes every revert. Compare the answers only for a plan, so as not to delay it.
+    let mut comparison = None;
+    if params.plan || !candidate.is_revert() {
+        let after = candidate.before.with_config(Arc::clone(&candidate.put.config));
+        let (compared, answers) = compare_for_preview(changes, &candidate.before, after).await?;
+        (comparison, reply.answers) = (Some(compared), Some(answers));
+    }
     guard::preview(changes, &candidate, params, comparison, &mut reply).await;
 
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
