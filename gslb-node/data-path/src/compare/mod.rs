@@ -54,13 +54,13 @@ enum Follow {
 
 /// Compares the answers of two states, and finds every loss.
 ///
-/// The result omits names that only inherit a harmless change from the target of their alias. A harmless change
-/// therefore reads no zones other than the changed ones.
+/// The result omits new names, and names that only inherit a harmless change from the target of their alias. A harmless
+/// change therefore reads no zones other than the changed ones.
 pub fn compare_answers(old: &State, new: &State) -> Comparison {
     compare(old, new, Follow::Losses)
 }
 
-/// Like [`compare_answers`], but also finds the names that inherit a harmless change through an alias.
+/// Like [`compare_answers`], but also finds new names, and names that inherit a harmless change through an alias.
 pub fn compare_all_answers(old: &State, new: &State) -> Comparison {
     compare(old, new, Follow::AllChanges)
 }
@@ -88,6 +88,10 @@ fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
     // Each round goes one alias further away from the changed names.
     for _ in 0..=answers::CHAIN_MAX {
         for name in &next {
+            // A name without answers cannot lose any.
+            if follow == Follow::Losses && !old.lookup(name).is_answered() {
+                continue;
+            }
             let findings = judge.name(name);
             if findings.iter().any(|one| follow == Follow::AllChanges || one.effect.is_loss()) {
                 changed.insert(name.clone());
