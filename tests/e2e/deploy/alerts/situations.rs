@@ -206,15 +206,27 @@ fn one_node() -> Vec<Situation> {
 
     fs::remove_file(cluster.nodes[0].directory.join("cluster.key")).unwrap();
     restart(&mut cluster.nodes[0]);
+    // A scrape right after the start may precede the first attempt to sign.
+    let is_unanswered = |scrape: &Scrape| {
+        scrape
+            .samples
+            .iter()
+            .any(|((_, labels), share)| labels.contains("get=\"nothing\"") && *share > 0.0)
+    };
     recording.lasting.insert("GslbClientsGetFailing");
-    recording.record_lasting("lost cluster key", &["GslbSignaturesEnd"], &cluster.nodes, |_| true);
+    recording.record_lasting(
+        "lost cluster key",
+        &["GslbSignaturesEnd"],
+        &cluster.nodes,
+        is_unanswered,
+    );
 
     let left_s = Scrape::new(&cluster.nodes).values("gslb_certificate_left_seconds");
     let days = left_s.into_iter().fold(f64::MAX, f64::min) / 86_400.0 - 10.0;
     cluster.nodes[0].clock = Some(cluster.write("clock", format!("+{days:.0}d")).into());
     restart(&mut cluster.nodes[0]);
     let alerts = ["GslbCertificateExpires", "GslbOverrideForgotten"];
-    recording.record("years later", &alerts, &cluster.nodes, |_| true);
+    recording.record("years later", &alerts, &cluster.nodes, is_unanswered);
     recording.situations
 }
 
