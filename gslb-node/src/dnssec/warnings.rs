@@ -64,6 +64,7 @@ pub(crate) mod tests {
     use crate::control::tests::test_node::declared;
     use gslb_model::SigningAlgorithm;
     use gslb_state::dnssec::Rollover;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     /// Returns a zone that was signed at 1,000 ms. Caches may hold its unsigned answers until 61,000 ms.
@@ -77,9 +78,10 @@ pub(crate) mod tests {
             ds_allowed,
             ..SignedZone::default()
         };
-        let text = "[[zones]]\nname = \"shop.example\"\nrecords = \"@ 60 SOA ns1 h 1 2 3 4 5\\n@ 60 NS ns1\"\n";
+        let mut file = TrafficFile::default();
+        file.zone("shop.example").records("@ 60 SOA ns1 h 1 2 3 4 5\n@ 60 NS ns1");
         let dnssec = Arc::new([(zone.clone(), signed)].into());
-        (zone, State { dnssec, ..declared(text) })
+        (zone, State { dnssec, ..declared(&file.finish()) })
     }
 
     #[test]

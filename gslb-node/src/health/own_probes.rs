@@ -243,6 +243,7 @@ mod tests {
     use crate::probe::{ReferenceHosts, Rule, parse_config};
     use gslb_model::MonitorId;
     use gslb_state::{ProbingNode, Vote};
+    use gslb_test_traffic::TrafficFile;
     use tokio::time::timeout;
 
     #[test]
@@ -292,14 +293,20 @@ mod tests {
         }
     }
 
-    /// Traffic file with the pool `web`, whose endpoints `f` and `i` are in different regions, and the pool `other`
-    /// with the endpoint `o`.
-    const DOCUMENT: &str = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[monitors]]\nid = \"m\"\n\
-        kind = \"push\"\n[[pools]]\nid = \"web\"\nmonitor = \"m\"\nendpoints = [\n\
-        { id = \"f\", region = \"fra\", address = \"192.0.2.1\" },\n\
-        { id = \"i\", region = \"iad\", address = \"192.0.2.2\" },\n]\n\
-        [[pools]]\nid = \"other\"\nmonitor = \"m\"\nendpoints = [\n\
-        { id = \"o\", region = \"iad\", address = \"192.0.2.3\" },\n]\n";
+    /// Returns a traffic file with the pool `web`, whose endpoints `f` and `i` are in different regions, and the pool
+    /// `other` with the endpoint `o`.
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "push");
+        file.pool("web").monitor("m");
+        file.endpoint("f", "fra").address("192.0.2.1");
+        file.endpoint("i", "iad").address("192.0.2.2");
+        file.pool("other").monitor("m");
+        file.endpoint("o", "iad").address("192.0.2.3");
+        file.finish()
+    }
 
     /// Test node whose probes find the endpoint `f` down and all other endpoints up.
     struct Node {
@@ -311,7 +318,7 @@ mod tests {
 
     impl Node {
         fn start(when: WhenStale, references: ReferenceHosts) -> Self {
-            let config = parse_config(DOCUMENT);
+            let config = parse_config(&traffic_file());
             let board = Arc::<Board>::default();
             let rule = Rule::from_monitor(&config.monitors["m"]);
             let ids = ["f", "i", "o"].map(|id| id.parse::<EndpointId>().unwrap());

@@ -176,15 +176,17 @@ mod tests {
     use crate::control::tests::test_node::declared;
     use crate::members::alarms::tests::node;
     use gslb_api::{AnycastReport, Way};
+    use gslb_test_traffic::TrafficFile;
 
     /// Returns the warnings for a zone whose only name server has `address`, after `change` has modified two nodes.
     /// Node 1 (192.0.2.1) runs, and node 2 (192.0.2.2) is dead.
     fn warnings_for(address: &str, change: impl FnOnce(&mut [NodeStatus])) -> Vec<String> {
         let records = format!(
-            "@ 60 SOA ns h 1 2 3 4 5\\n@ 60 NS ns\\n@ 60 NS ns.other.test.\\nns 60 A {address}"
+            "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\n@ 60 NS ns.other.test.\nns 60 A {address}"
         );
-        let state =
-            declared(&format!("[[zones]]\nname = \"a.example\"\nrecords = \"{records}\"\n"));
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records(records);
+        let state = declared(&file.finish());
         let mut nodes = [1, 2].map(|id| node(id, BTreeMap::new()));
         nodes[1].heard = false;
         change(&mut nodes);

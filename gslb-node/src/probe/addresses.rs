@@ -76,14 +76,17 @@ mod tests {
     use crate::probe::target::targets;
     use futures::FutureExt;
     use gslb_state::State;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     #[tokio::test]
     async fn host_name_is_up_if_any_address_passes() {
-        let text = "regions = [{ id = \"eu\" }]\nmonitors = [{ id = \"m\", kind = \"tcp\", port = 1 }]\n\
-                    [[pools]]\nid = \"web\"\nmonitor = \"m\"\n\
-                    endpoints = [{ id = \"a\", region = \"eu\", alias = \"lb.example.net\" }]\n";
+        let mut file = TrafficFile::default();
+        file.region("eu");
+        file.monitor("m", "tcp").value("port", 1);
+        file.pool("web").monitor("m");
+        file.endpoint("a", "eu").string("alias", "lb.example.net");
         let (probes, well) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(6)));
         let (count, answers) = (Arc::clone(&probes), Arc::clone(&well));
         let checker: Checker = Arc::new(move |target| {
@@ -97,7 +100,7 @@ mod tests {
             };
             async move { result }.boxed()
         });
-        let mut state = State { config: parse_config(text), ..State::default() };
+        let mut state = State { config: parse_config(&file.finish()), ..State::default() };
         let unknown = targets(&state, &|_, _| true);
         assert!(unknown.is_empty(), "nothing is probed before its addresses are known");
         let name = "lb.example.net".parse().unwrap();

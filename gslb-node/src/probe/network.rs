@@ -55,22 +55,23 @@ impl Network {
 mod tests {
     use super::*;
     use crate::probe::parse_config;
+    use gslb_test_traffic::TrafficFile;
     use std::net::TcpListener;
 
     #[tokio::test]
     async fn reference_or_endpoint_proves_network_works() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = server.local_addr().unwrap().port();
-        let text = format!(
-            "[[regions]]\nid = \"eu\"\n[[monitors]]\nid = \"m\"\nkind = \"tcp\"\nport = {port}\n\
-             [[monitors]]\nid = \"p\"\nkind = \"push\"\n\
-             [[pools]]\nid = \"web\"\nmonitor = \"m\"\nendpoints = [\n\
-             {{ id = \"there\", region = \"eu\", address = \"192.0.2.1\", probe = \"127.0.0.1\" }},\n\
-             {{ id = \"gone\", region = \"eu\", address = \"192.0.2.2\", probe = \"127.0.0.1:1\" }},\n]\n\
-             [[pools]]\nid = \"own\"\nmonitor = \"p\"\nendpoints = [\n\
-             {{ id = \"beats\", region = \"eu\", address = \"192.0.2.3\" }},\n]\n"
-        );
-        let state = State { config: parse_config(&text), ..State::default() };
+        let mut file = TrafficFile::default();
+        file.region("eu");
+        file.monitor("m", "tcp").value("port", port);
+        file.monitor("p", "push");
+        file.pool("web").monitor("m");
+        file.endpoint("there", "eu").address("192.0.2.1").probe("127.0.0.1");
+        file.endpoint("gone", "eu").address("192.0.2.2").probe("127.0.0.1:1");
+        file.pool("own").monitor("p");
+        file.endpoint("beats", "eu").address("192.0.2.3");
+        let state = State { config: parse_config(&file.finish()), ..State::default() };
         // Port 1 on loopback is closed, and a refused connection counts as a response from a reference.
         let reached = ReferenceHosts::new(vec!["127.0.0.1:1".to_owned()]);
         reached.clone().learn().await;

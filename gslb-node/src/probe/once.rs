@@ -154,17 +154,18 @@ mod tests {
     use super::*;
     use crate::probe::{Failure, parse_config, targets};
     use gslb_state::State;
+    use gslb_test_traffic::TrafficFile;
     use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;
 
     /// Returns a job that expects the greeting `ok` from a port on loopback.
     fn job(port: u16) -> Job {
-        let config = parse_config(&format!(
-            "regions = [{{ id = \"eu\" }}]\n\
-             [[monitors]]\nid = \"m\"\nkind = \"tcp\"\nport = {port}\nexpect = \"ok\"\n\
-             [[pools]]\nid = \"web\"\nmonitor = \"m\"\n\
-             endpoints = [{{ id = \"e\", region = \"eu\", address = \"127.0.0.1\" }}]\n"
-        ));
+        let mut file = TrafficFile::default();
+        file.region("eu");
+        file.monitor("m", "tcp").value("port", port).string("expect", "ok");
+        file.pool("web").monitor("m");
+        file.endpoint("e", "eu").address("127.0.0.1");
+        let config = parse_config(&file.finish());
         let monitor = Arc::clone(&config.monitors["m"]);
         let targets = targets(&State { config, ..State::default() }, &|_, _| true);
         let targets = targets.into_values().collect();

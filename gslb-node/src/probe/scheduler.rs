@@ -299,11 +299,11 @@ mod tests {
 
     /// Builds a configuration with the monitors in `text`, and a pool of one endpoint that uses monitor `m`.
     fn monitored(text: &str) -> Arc<Config> {
-        let text = format!(
-            "{text}\n[[regions]]\nid = \"eu\"\n[[pools]]\nid = \"web\"\nmonitor = \"m\"\n\
-             endpoints = [{{ id = \"a\", region = \"eu\", address = \"127.0.0.1\" }}]\n"
-        );
-        parse_config(&text)
+        let mut file = TrafficFile::extending(text);
+        file.region("eu");
+        file.pool("web").monitor("m");
+        file.endpoint("a", "eu").address("127.0.0.1");
+        parse_config(&file.finish())
     }
 
     #[tokio::test]

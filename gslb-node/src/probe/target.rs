@@ -143,28 +143,21 @@ pub(crate) fn parse_config(text: &str) -> Arc<Config> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_test_traffic::TrafficFile;
     use std::collections::BTreeSet;
 
     #[test]
     fn withheld_secret_headers_are_not_sent() {
-        let text = r#"
-[[regions]]
-id = "fra"
-[[monitors]]
-id = "m"
-kind = "http"
-host = "x"
-headers = ["authorization: Basic YTpi", "x-probe: yes"]
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "a", region = "fra", address = "192.0.2.1" },
-  { id = "b", region = "fra", address = "192.0.2.2" },
-]
-"#;
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "http")
+            .string("host", "x")
+            .strings("headers", ["authorization: Basic YTpi", "x-probe: yes"]);
+        file.pool("web").monitor("m");
+        file.endpoint("a", "fra").address("192.0.2.1");
+        file.endpoint("b", "fra").address("192.0.2.2");
         let withheld = BTreeSet::from(["b".parse().unwrap()]);
-        let (config, secrets_withheld) = (parse_config(text), Arc::new(withheld));
+        let (config, secrets_withheld) = (parse_config(&file.finish()), Arc::new(withheld));
         let state = State { config, secrets_withheld, ..State::default() };
         let targets = targets(&state, &|_, _| true);
         let headers = targets.values().map(|target| match &target.monitor.check {

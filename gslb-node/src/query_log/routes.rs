@@ -60,15 +60,15 @@ fn may_read(grant: &Grant, wanted: &SearchFilter, config: &Config) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn client_addresses_need_operator_role_for_zone() {
-        let zone = |name| {
-            format!(
-                "[[zones]]\nname = \"{name}\"\nrecords = '''\n@ 60 SOA ns.test. h 1 2 3 4 5\n@ 60 NS ns.test.\n'''\n"
-            )
-        };
-        let text = ["a.example", "sub.a.example"].map(zone).concat();
+        let mut file = TrafficFile::default();
+        for apex in ["a.example", "sub.a.example"] {
+            file.zone(apex).records("@ 60 SOA ns.test. h 1 2 3 4 5\n@ 60 NS ns.test.\n");
+        }
+        let text = file.finish();
         let config = gslb_model::document::read(&text, None, &|path| Err(path.to_owned())).unwrap();
         let operator = || Grant::new(Role::Operator);
         let team = Grant { zones: ["a.example".parse().unwrap()].into(), ..operator() };

@@ -7,6 +7,7 @@ use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::dnssec::SignedZone;
 use gslb_state::history::RevertTarget;
 use gslb_state::{Command, Generation, NodeRecord, Proposal, Revert};
+use gslb_test_traffic::TrafficFile;
 use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,22 +40,24 @@ fn refusal(result: Result<(), Reply>, expected: RefusalCode) -> String {
 }
 
 fn zone(name: &str, records: usize) -> String {
-    let mut text = format!(
-        "[[zones]]\nname = \"{name}\"\nrecords = '''\n@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n"
-    );
-    (0..records).for_each(|number| writeln!(text, "host-{number} 60 A 192.0.2.1").unwrap());
-    text + "'''\n"
+    let mut lines = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n".to_owned();
+    (0..records).for_each(|number| writeln!(lines, "host-{number} 60 A 192.0.2.1").unwrap());
+    let mut file = TrafficFile::default();
+    file.zone(name).records(lines);
+    file.finish()
 }
 
 fn pools(count: usize) -> String {
-    let mut text = "[[regions]]\nid = \"fra\"\n".to_owned();
+    let mut file = TrafficFile::default();
+    file.region("fra");
     for number in 0..count {
-        let endpoint =
-            format!("{{ id = \"e{number}\", region = \"fra\", address = \"192.0.2.1\" }}");
-        let name = format!("[[names]]\nname = \"n{number}.g.example\"\npool = \"p{number}\"");
-        writeln!(text, "[[pools]]\nid = \"p{number}\"\nendpoints = [{endpoint}]\n{name}").unwrap();
+        // The endpoint is an inline table, so that the test of the parser's memory estimate covers that syntax.
+        let endpoints =
+            format!(r#"[{{ id = "e{number}", region = "fra", address = "192.0.2.1" }}]"#);
+        file.pool(format!("p{number}")).value("endpoints", endpoints);
+        file.name(format!("n{number}.g.example"), format!("p{number}"));
     }
-    text
+    file.finish()
 }
 
 fn put(text: &str) -> Command {
@@ -202,10 +205,11 @@ fn parser_memory_estimate_covers_measured_peak() {
 
 #[test]
 fn objects_of_similar_cost_are_one_cause() {
-    let mut text = zone("g.example", 0) + &pools(1);
+    let mut file = TrafficFile::extending(zone("g.example", 0) + &pools(1));
     for number in 1..50 {
-        writeln!(text, "[[names]]\nname = \"n{number}.g.example\"\npool = \"p0\"").unwrap();
+        file.name(format!("n{number}.g.example"), "p0");
     }
+    let text = file.finish();
     let names = (0..30).map(|number| (format!("steered name n{number}.g.example."), 100));
     let policies = (10..30).map(|number| (format!("policy y{number}"), 10));
     let objects: Vec<(String, u64)> =

@@ -5,6 +5,7 @@ use super::lab::{Lab, TIMEOUT};
 use super::primary::{Content, Primary, receive, send};
 use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::records::request;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::wait;
 use std::net::TcpStream;
 
@@ -15,8 +16,11 @@ const SMALL_ZONES: Content = Content::Zones { records: 12, text_bytes: 3 };
 const ATTEMPTS: usize = 3;
 
 fn declare(primary: &Primary, zones: usize) -> String {
-    let address = primary.address;
-    repeat(zones, |n| format!("[[zones]]\nname = \"z{n}.example\"\nprimaries = [\"{address}\"]\n"))
+    let mut file = TrafficFile::default();
+    for n in 0..zones {
+        file.zone(format!("z{n}.example")).strings("primaries", [primary.address]);
+    }
+    file.finish()
 }
 
 /// Applies a traffic file, and waits until `zones` zones are transferred and served.
@@ -47,10 +51,9 @@ pub(super) fn steered_secondary_zones(lab: &mut Lab, count: usize) {
 
 pub(super) fn catalog_members(lab: &mut Lab, members: usize) {
     let address = Primary::start(Content::Catalog { members }).address;
-    let catalog = format!(
-        "[[zones]]\nname = \"catalog.invalid\"\nprimaries = [\"{address}\"]\ncatalog = true\n"
-    );
-    transfer_in(lab, &catalog, members);
+    let mut file = TrafficFile::default();
+    file.zone("catalog.invalid").strings("primaries", [address]).value("catalog", true);
+    transfer_in(lab, &file.finish(), members);
 }
 
 pub(super) fn records_in_many_zones(lab: &mut Lab, count: usize) {

@@ -3,6 +3,7 @@
 use crate::failures::crashes::{Load, wait_for_sync};
 use crate::traffic;
 use gslb_state::Generation;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::old::RELEASED;
 use gslb_tests::operator::Operator;
@@ -42,17 +43,17 @@ impl MixedCluster {
     /// leader. A node that is stopped meanwhile must catch up from that leader's snapshot.
     fn write_large_change(&mut self, next_leader: usize) {
         let (records, bytes) = LARGE_ZONE;
-        let mut zone =
-            "[[zones]]\nname = \"large.example.\"\nrecords = \"\"\"\n@ 300 SOA ns1 host 1 \
-                        7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n"
+        let mut lines =
+            "@ 300 SOA ns1 host 1 7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n"
                 .to_owned();
         let content = format!("{:04x}", self.weight).repeat(bytes / 2);
         for record in 0..records {
-            let _ = writeln!(zone, "x{record} 300 TYPE65280 \\\\# {bytes} {content}");
+            let _ = writeln!(lines, "x{record} 300 TYPE65280 \\# {bytes} {content}");
         }
-        zone.push_str("\"\"\"\n");
+        let mut zone = TrafficFile::default();
+        zone.zone("large.example.").records(lines);
         let file = self.cluster.directory().join("large.toml");
-        std::fs::write(&file, zone + &traffic::file(&[])).unwrap();
+        std::fs::write(&file, zone.finish() + &traffic::file(&[])).unwrap();
         let before = self.newest_snapshot(next_leader);
         assert_ne!(
             self.cluster.leader(),

@@ -3,6 +3,7 @@
 use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::traffic::{self, steers_to};
 use gslb_test_geoip::Database;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::name_server::{NameServer, Vendor};
@@ -36,6 +37,13 @@ fn records(count: usize) -> String {
         writeln!(text, "host-{number} 60 A 192.0.2.1").unwrap();
         text
     })
+}
+
+/// Returns a traffic file with only the zone `shop.example`, which has `count` more records and a TTL of 1 s.
+fn short_lived_zone(count: usize) -> String {
+    let mut file = TrafficFile::default();
+    file.zone("shop.example").records(zone(1, &records(count)).replace(" 60", " 1"));
+    file.finish()
 }
 
 /// Returns the usual traffic file with more static records.
@@ -88,9 +96,7 @@ fn budget_limits_signing_but_not_plain_rollover() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // Use a TTL of 1 s, because a key rollover can start only once the zone's unsigned records have expired from
     // caches.
-    let short_lived = zone(1, &records(300)).replace(" 60", " 1");
-    cluster
-        .apply(&format!("[[zones]]\nname = \"shop.example\"\nrecords = '''\n{short_lived}'''\n"));
+    cluster.apply(&short_lived_zone(300));
     shrink_budget(&mut cluster, 0);
     let operator = &cluster.operator;
     for line in ["--reason CHG-1 --plan", "--reason CHG-1"] {
@@ -206,9 +212,7 @@ fn catalog_and_member_zones_are_forced_separately() {
 fn refused_scheduled_rollover_is_reported_and_forced() {
     let Some(()) = programs::need_libfaketime() else { return };
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    let short_lived = zone(1, &records(2_000)).replace(" 60", " 1");
-    cluster
-        .apply(&format!("[[zones]]\nname = \"shop.example\"\nrecords = '''\n{short_lived}'''\n"));
+    cluster.apply(&short_lived_zone(2_000));
     cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);
     cluster.operator.retry("dnssec ds shop.example", &[]);
     cluster.operator.run("dnssec roll shop.example --every 30d --reason CHG-3", &[]);

@@ -130,9 +130,10 @@ fn check_delegation_reports_good_and_bad_zones(cluster: &Cluster, parent: IpAddr
     let json = cluster.operator.attempt(line, &[&parent, "--json"]);
     assert!(json.json().is_object() || json.json().is_array(), "{json:?}");
     // Add a zone that the parent does not delegate.
-    let lost = "[[zones]]\nname = \"lost.example.\"\nrecords = \"\"\"\n@ 300 SOA ns1 host 1 7200 900 86400 60\n\
-        @ 300 NS ns1\nns1 300 A 192.0.2.1\n\"\"\"\n";
-    let with_both = lost.to_owned() + &cluster.operator.run("export", &[]).out;
+    let mut lost = TrafficFile::default();
+    lost.zone("lost.example.")
+        .records("@ 300 SOA ns1 host 1 7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.1\n");
+    let with_both = lost.finish() + &cluster.operator.run("export", &[]).out;
     cluster.apply(&with_both);
     let bad = cluster.operator.attempt("zone check-delegation lost.example. --parent", &[&parent]);
     assert_eq!(bad.code, 1, "{bad:?}");

@@ -1,6 +1,7 @@
 //! Tests secondary zones from hidden primaries, with steered names on top of them.
 
 use crate::traffic;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::name_server::{KEY, NameServer, PROGRAMS, VENDORS, Vendor, dig, key_file};
@@ -18,9 +19,12 @@ pub(crate) fn with_key(nodes: usize) -> Cluster {
 
 /// Returns the traffic file section for a secondary zone of `primary`.
 pub(crate) fn secondary_zone_toml(zone: &str, primary: &NameServer) -> String {
-    let key =
-        if primary.vendor == Vendor::PowerDns { String::new() } else { format!("key = {KEY:?}\n") };
-    format!("[[zones]]\nname = {zone:?}\nprimaries = [\"{}\"]\n{key}", primary.address)
+    let mut file = TrafficFile::default();
+    let table = file.zone(zone).strings("primaries", [primary.address]);
+    if primary.vendor != Vendor::PowerDns {
+        table.string("key", KEY);
+    }
+    file.finish()
 }
 
 /// Returns a zone file that has its serial in a TXT record. Its SOA refresh interval is a day, so only a NOTIFY

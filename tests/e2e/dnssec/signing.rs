@@ -5,6 +5,7 @@ use crate::dnssec::signed_zone::{
     NAMES, QUERIES, UNSIGNED, ZONE, all_validate, assert_validates, resolver, wrong_answers,
 };
 use crate::traffic::{self, REGIONS};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -104,14 +105,17 @@ fn replacement_node_signs_zone() {
 
 /// Returns a traffic file with a zone and its parent, both with a TTL of one second.
 pub(crate) fn parent_and_child(ds: &str) -> String {
-    let zone = |name: &str, more: &str| {
-        format!(
-            "[[zones]]\nname = \"{name}\"\nrecords = \"\"\"\n@ 1 SOA ns1 host 1 7200 900 86400 1\n@ 1 NS ns1\n\
-             ns1 1 A 192.0.2.53\nwww 1 A 192.0.2.80\n{more}\n\"\"\"\n"
-        )
-    };
     let delegations = format!("shop 1 NS ns1.shop\nplain 1 NS ns1.plain\n{ds}");
-    zone("example.", &delegations) + &zone("shop.example.", "") + &zone("plain.example.", "")
+    let mut file = TrafficFile::default();
+    for (apex, more) in
+        [("example.", delegations.as_str()), ("shop.example.", ""), ("plain.example.", "")]
+    {
+        file.zone(apex).records(format!(
+            "@ 1 SOA ns1 host 1 7200 900 86400 1\n@ 1 NS ns1\n\
+             ns1 1 A 192.0.2.53\nwww 1 A 192.0.2.80\n{more}\n"
+        ));
+    }
+    file.finish()
 }
 
 /// Forms a one-node cluster that signs both the zone and its parent. The node is configured to check the DS records in

@@ -1,5 +1,6 @@
 //! Tests a frozen voter, such as one on a swapping machine or in a paused VM.
 
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::registers::first;
@@ -20,15 +21,15 @@ const GROWTH_MIB: f64 = 18.0;
 /// Returns a zone of about 1.4 MiB. Each value of `round` changes all of the zone's large records. The size comes from
 /// a few large records, because those are faster to process than many small ones.
 fn zone(round: u32) -> String {
-    let mut text = "[[zones]]\nname = \"shop.example\"\nrecords = '''\n".to_owned();
-    let _ = writeln!(text, "@ 60 SOA ns1 host {round} 7200 900 86400 60\n@ 60 NS ns1");
+    let mut text = format!("@ 60 SOA ns1 host {round} 7200 900 86400 60\n@ 60 NS ns1\n");
     let _ = writeln!(text, "ns1 60 A 192.0.2.53\nround 60 TXT \"{round}\"");
     let strings = format!(" \"{}\"", "x".repeat(250)).repeat(56);
     for n in 0..100_u32 {
         let _ = writeln!(text, "t{n} 60 TXT \"{round} {n}\"{strings}");
     }
-    text.push_str("'''\n");
-    text
+    let mut file = TrafficFile::default();
+    file.zone("shop.example").records(text);
+    file.finish()
 }
 
 fn memory_mib(process: u32) -> f64 {

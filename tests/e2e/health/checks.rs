@@ -1,11 +1,11 @@
 //! Tests every kind of health check against a real server, including each way in which it can fail.
 
 use gslb_slowdown::scaled;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::{loopback, programs, wait};
-use std::fmt::Write as _;
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -14,37 +14,32 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// A builder for a traffic file with monitors and single-endpoint pools.
-struct Traffic(String);
+/// Starts a traffic file with the zone `shop.example` and the region `fra`.
+fn base_file() -> TrafficFile {
+    let mut file = TrafficFile::default();
+    file.zone("shop.example")
+        .records("@ 60 SOA ns1 h 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+    file.region("fra");
+    file
+}
 
-impl Traffic {
-    fn new() -> Self {
-        let zone = "[[zones]]\nname = \"shop.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 h 1 2 3 4 5\n\
-                    @ 60 NS ns1\nns1 60 A 192.0.2.53\n\"\"\"\n";
-        Self(format!("{zone}[[regions]]\nid = \"fra\"\n"))
-    }
+/// Adds a monitor with short intervals, and a pool with one endpoint at `address`. All three have the ID `name`.
+fn add_pool(file: &mut TrafficFile, name: &str, address: IpAddr, kind: &str, settings: &str) {
+    file.monitor(name, kind)
+        .interval("300ms")
+        .recheck("100ms")
+        .timeout("500ms")
+        .fall(2)
+        .rise(2)
+        .cooldown("0ms")
+        .raw(settings);
+    file.pool(name).monitor(name);
+    file.endpoint(name, "fra").address(address);
+}
 
-    /// Adds an endpoint `name` with its own monitor, whose settings are in `monitor`.
-    fn add(&mut self, name: &str, address: SocketAddr, monitor: &str) {
-        self.monitor(name, &format!("port = {}\n{monitor}", address.port()));
-        self.endpoint(name, address.ip());
-    }
-
-    fn monitor(&mut self, name: &str, monitor: &str) {
-        let _ = write!(
-            self.0,
-            "[[monitors]]\nid = \"{name}\"\ninterval = \"300ms\"\nrecheck = \"100ms\"\n\
-             timeout = \"500ms\"\nfall = 2\nrise = 2\ncooldown = \"0ms\"\n{monitor}\n"
-        );
-    }
-
-    fn endpoint(&mut self, name: &str, address: IpAddr) {
-        let _ = write!(
-            self.0,
-            "[[pools]]\nid = \"{name}\"\nmonitor = \"{name}\"\nendpoints = [{{ id = \"{name}\", \
-             region = \"fra\", address = \"{address}\" }}]\n"
-        );
-    }
+/// Adds a pool as [`add_pool`] does, with a monitor that probes the port of `server`.
+fn add_server(file: &mut TrafficFile, name: &str, server: SocketAddr, kind: &str, settings: &str) {
+    add_pool(file, name, server.ip(), kind, &format!("port = {}\n{settings}", server.port()));
 }
 
 /// A TCP server that sends a greeting to each client. It can be switched to an error response or to silence.
@@ -117,25 +112,17 @@ fn each_check_detects_healthy_and_failing_servers() {
     let mail = Greeter::start("220 mail.shop.example ready\r\n", Some("554 no\r\n"));
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let node = &cluster.nodes[0];
-    let mut traffic = Traffic::new();
-    traffic.add("web", web.address(), "kind = \"http\"\npath = \"/health\"");
-    traffic.add("body", body.address, "kind = \"http\"\nbody_regex = \"^rea.y$\"");
-    traffic.add("hung", hung.address, "kind = \"http\"");
-    traffic.add(
-        "mail",
-        mail.address,
-        "kind = \"tcp\"\nsend = \"EHLO probe\\r\\n\"\nexpect = \"220 \"",
-    );
-    let dns = "kind = \"dns\"\nquery = \"ns1.shop.example\"\nexpect = \"192.0.2.53\"";
-    traffic.add("dns", node.dns(), dns);
-    traffic.add("nodata", node.dns(), &dns.replace("ns1", "nobody"));
-    traffic.monitor("both", "kind = \"calculated\"\nof = [\"web\", \"mail\"]\nneed = \"any\"");
-    cluster.apply(&traffic.0.replace(
-        // Remove the probe settings from the calculated monitor, which sends no probes and rejects them.
-        "id = \"both\"\ninterval = \"300ms\"\nrecheck = \"100ms\"\ntimeout = \"500ms\"\nfall = 2\n\
-         rise = 2\ncooldown = \"0ms\"\n",
-        "id = \"both\"\n",
-    ));
+    let mut file = base_file();
+    add_server(&mut file, "web", web.address(), "http", "path = \"/health\"");
+    add_server(&mut file, "body", body.address, "http", "body_regex = \"^rea.y$\"");
+    add_server(&mut file, "hung", hung.address, "http", "");
+    let dialog = "send = \"EHLO probe\\r\\n\"\nexpect = \"220 \"";
+    add_server(&mut file, "mail", mail.address, "tcp", dialog);
+    let dns = "query = \"ns1.shop.example\"\nexpect = \"192.0.2.53\"";
+    add_server(&mut file, "dns", node.dns(), "dns", dns);
+    add_server(&mut file, "nodata", node.dns(), "dns", &dns.replace("ns1", "nobody"));
+    file.monitor("both", "calculated").strings("of", ["web", "mail"]).string("need", "any");
+    cluster.apply(&file.finish());
     for (endpoint, reason) in [
         ("web", "HTTP 200"),
         ("body", "HTTP 200"),
@@ -247,16 +234,15 @@ fn expired_expiring_and_untrusted_certificates_are_reported() {
     assert_eq!(node.stop(), Some(0));
     node.start();
     cluster.wait_for_voters();
-    let mut traffic = Traffic::new();
+    let mut file = base_file();
     for (name, server) in &servers {
-        let monitor = format!("kind = \"https\"\nhost = \"www.shop.example\"\nca = '''\n{ca}'''");
-        traffic.add(name, server.1, &monitor);
+        let settings = format!("host = \"www.shop.example\"\nca = '''\n{ca}'''");
+        add_server(&mut file, name, server.1, "https", &settings);
     }
-    let handshake =
-        format!("kind = \"tls\"\nserver_name = \"elsewhere.example\"\nca = '''\n{ca}'''");
-    traffic.add("elsewhere", servers[0].1.1, &handshake);
-    traffic.add("public", servers[0].1.1, "kind = \"https\"\nhost = \"www.shop.example\"");
-    cluster.apply(&traffic.0);
+    let handshake = format!("server_name = \"elsewhere.example\"\nca = '''\n{ca}'''");
+    add_server(&mut file, "elsewhere", servers[0].1.1, "tls", &handshake);
+    add_server(&mut file, "public", servers[0].1.1, "https", "host = \"www.shop.example\"");
+    cluster.apply(&file.finish());
     wait_for(&cluster, "good", true, "HTTP 200");
     wait_for(&cluster, "soon", true, "HTTP 200");
     wait_for(&cluster, "ended", false, "expired");
@@ -276,11 +262,9 @@ fn expired_expiring_and_untrusted_certificates_are_reported() {
 fn heartbeats_to_any_node_keep_endpoint_up() {
     let Some(()) = programs::need(&["curl"]) else { return };
     let cluster = Cluster::form(&Setup::default());
-    let mut traffic = Traffic::new();
-    traffic.monitor("push", "kind = \"push\"");
-    traffic.0 = traffic.0.replace("interval = \"300ms\"", "interval = \"2s\"");
-    traffic.endpoint("push", "192.0.2.1".parse().unwrap());
-    cluster.apply(&traffic.0);
+    let mut file = base_file();
+    add_pool(&mut file, "push", "192.0.2.1".parse().unwrap(), "push", "");
+    cluster.apply(&file.finish().replace("interval = \"300ms\"", "interval = \"2s\""));
     let out = cluster.directory().join("push").display().to_string();
     cluster.operator.run("token add push --role operator --region fra --out", &[&out]);
     let secret = std::fs::read_to_string(cluster.directory().join("push/token")).unwrap();
@@ -318,12 +302,10 @@ fn heartbeats_to_any_node_keep_endpoint_up() {
 fn flapping_endpoint_is_held_down_longer() {
     let web = Endpoint::start(loopback::fresh());
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    let mut traffic = Traffic::new();
-    traffic.add("web", web.address(), "kind = \"http\"");
-    traffic.0 = traffic.0.replace("cooldown = \"0ms\"", "cooldown = \"2s\"\nhold = \"1h\"");
-    // Use a long timeout, so that a busy machine does not fail a probe.
-    traffic.0 = traffic.0.replace("timeout = \"500ms\"", "timeout = \"5s\"");
-    cluster.apply(&traffic.0);
+    let mut file = base_file();
+    add_server(&mut file, "web", web.address(), "http", "hold = \"1h\"");
+    let text = file.finish().replace("cooldown = \"0ms\"", "cooldown = \"2s\"");
+    cluster.apply(&text.replace("timeout = \"500ms\"", "timeout = \"5s\""));
     wait_for(&cluster, "web", true, "HTTP 200");
     let probe_field = |key: &str| cluster.operator.json("health")["probes"][0][key].clone();
     // Each flap doubles the cooldown: 2, 4 and 8 s.

@@ -3,6 +3,7 @@
 use crate::dns::secondary_zones::with_key;
 use crate::traffic;
 use gslb_slowdown::scaled;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::name_server::dig;
 use gslb_tests::{loopback, programs, wait};
 use hickory_proto::op::{Message, OpCode};
@@ -15,9 +16,9 @@ fn sections_3_6_and_3_10_retries_and_source_check() {
     let cluster = with_key(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let primary = loopback::fresh();
-    let other =
-        format!("[[zones]]\nname = \"other.example\"\nprimaries = \"{primary}\"\nkey = \"xfr\"\n");
-    cluster.apply(&(traffic::base(traffic::ZONE) + &other));
+    let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
+    file.zone("other.example").string("primaries", primary).string("key", "xfr");
+    cluster.apply(&file.finish());
     let secondary = UdpSocket::bind((loopback::fresh(), 0)).unwrap();
     secondary.set_read_timeout(Some(scaled(wait::DEFAULT_TIMEOUT))).unwrap();
     let address = secondary.local_addr().unwrap();

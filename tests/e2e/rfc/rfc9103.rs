@@ -1,6 +1,7 @@
 //! Zone transfers over TLS (RFC 9103).
 
 use crate::dns::secondary_zones::{wait_for_serial, with_key, zone};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::name_server::{NameServer, Vendor, dig};
 use gslb_tests::{loopback, programs};
@@ -43,10 +44,15 @@ fn section_7_transfers_in_and_out_over_tls() {
     primary.write_zone(APEX, &zone(1, ""));
     primary.start();
     let apply = |name: &str, ca: &str| {
-        let text = format!(
-            "[[zones]]\nname = {APEX:?}\nprimaries = \"127.0.0.1:{port}\"\nkey = \"xfr\"\ntls = true\n\
-             server_name = {name:?}\nca = {ca:?}\n"
-        );
+        let mut traffic = TrafficFile::default();
+        traffic
+            .zone(APEX)
+            .string("primaries", format!("127.0.0.1:{port}"))
+            .string("key", "xfr")
+            .value("tls", true)
+            .string("server_name", name)
+            .string("ca", ca);
+        let text = traffic.finish();
         cluster.operator.retry("apply --wait -f", &[&cluster.write("traffic.toml", text)]);
     };
     // Section 7.5: the primary is rejected if its name or its CA is wrong.

@@ -7,6 +7,7 @@
 //! - SOA, DNAME and DNSSEC records cannot be set by an update, so the test generates none.
 
 use super::message::{Key, Message};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::load::random::Random;
@@ -156,12 +157,12 @@ fn random_updates_match_knot() {
     let mut generators =
         SEEDS.map(|seed| Generator { random: Random::new(seed), zone: format!("z{seed}.example") });
     let (mut file, zones) =
-        (String::new(), generators.each_ref().map(|generator| generator.zone.clone()));
+        (TrafficFile::default(), generators.each_ref().map(|generator| generator.zone.clone()));
     for (generator, zone) in generators.iter_mut().zip(&zones) {
         cluster.write(&format!("{zone}.zone"), generator.zone_file());
-        writeln!(file, "[[zones]]\nname = \"{zone}\"\nfile = \"{zone}.zone\"").unwrap();
+        file.zone(zone).string("file", format!("{zone}.zone"));
     }
-    cluster.apply(&file);
+    cluster.apply(&file.finish());
     let key = Key::add(&cluster, "both", &format!("--transfer --zone {}", zones.join(" --zone ")));
     let (_knotd, knot) = start_knot(&cluster, &key, &zones);
     let (node, mut codes) = (cluster.nodes[0].dns(), BTreeMap::<&str, usize>::new());

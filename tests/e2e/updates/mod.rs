@@ -7,6 +7,7 @@ mod programs_in_python;
 
 use crate::traffic;
 use gslb_sync::IgnorePoison;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, find};
@@ -258,19 +259,18 @@ fn tsig_key_transfers_large_zone_and_signs_queries() {
 #[test]
 fn team_applies_only_its_own_zone() {
     let cluster = traffic::cluster(1);
-    let shop = traffic::file(&[]);
-    let other = "\n[[zones]]\nname = \"team.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n\
-                 @ 60 NS ns1\nns1 60 A 192.0.2.53\n\"\"\"\n";
-    cluster.apply(&(shop + other));
+    let mut own = TrafficFile::default();
+    own.zone("team.example")
+        .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+    let zone = own.finish();
+    cluster.apply(&(traffic::file(&[]) + &zone));
     let dir = cluster.directory().join("team");
     let out = dir.to_str().unwrap();
     cluster.operator.run("token add team --role operator --zone team.example --out", &[out]);
     let team = Operator::new(&dir.join("ctl.toml"));
-    let own = format!(
-        "{}\n[[names]]\nname = \"www.team.example\"\npool = \"web\"\n",
-        other.replace("\"\"\"\n\n", "")
-    );
-    let file = cluster.write("team.toml", &own);
+    let mut own = TrafficFile::extending(zone);
+    own.name("www.team.example", "web");
+    let file = cluster.write("team.toml", own.finish());
     team.run("apply --yes --wait --zone team.example -f", &[&file]);
     cluster.wait_for_answer(&[0], &Query::new("www.team.example.", "A"), |r| r.data().len() == 1);
     cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(0));

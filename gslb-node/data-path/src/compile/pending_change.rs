@@ -226,6 +226,7 @@ mod tests {
     use crate::tests::{TWO_REGIONS, set_health, state, with_override};
     use gslb_state::command::{PutConfig, SetWeight};
     use gslb_state::{Command, EndpointState};
+    use gslb_test_traffic::TrafficFile;
 
     fn applied(before: &State, configuration: &str) -> State {
         before.dry_run(Command::PutConfig(PutConfig::new(state(configuration).config))).unwrap()
@@ -293,13 +294,14 @@ mod tests {
 
     #[test]
     fn drain_deferred_only_where_replacement_is_pending() {
-        let small = |more: &str| {
-            let only = r#"{ id = "s1", region = "fra", address = "192.0.2.7" }"#;
-            format!("{TWO_REGIONS}[[pools]]\nid = \"small\"\nendpoints = [{only}{more}]\n")
-        };
-        let active = state(&small(""));
-        let latest =
-            applied(&active, &small(r#", { id = "s2", region = "iad", address = "192.0.2.8" }"#));
+        let mut file = TrafficFile::extending(TWO_REGIONS);
+        file.pool("small");
+        file.endpoint("s1", "fra").address("192.0.2.7");
+        let text = file.finish();
+        let active = state(&text);
+        let mut file = TrafficFile::extending(text);
+        file.endpoint("s2", "iad").address("192.0.2.8");
+        let latest = applied(&active, &file.finish());
         let latest = with_override(&latest, "fra", OverrideKind::Drain);
         let mut combined = with_structure_of(&latest, &active);
         for _ in 0..2 {

@@ -12,6 +12,7 @@ use gslb_model::zone::type_mnemonic;
 use gslb_model::{DnsName, document};
 use gslb_state::records::{Edit, UpdateRecords};
 use gslb_state::{Command, Generation, State};
+use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::ResponseCode;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -63,44 +64,38 @@ fn content() -> impl Strategy<Value = Content> {
     ]
 }
 
-const POOLS: &str = r#"
-{ id = "v4", endpoints = [{ id = "v", region = "fra", address = "192.0.2.1" }] },
-{ id = "both", endpoints = [
-    { id = "b4", region = "fra", address = "192.0.2.7" },
-    { id = "b0", region = "fra", address = "192.0.2.8", weight = 0 },
-    { id = "b6", region = "fra", address = "2001:db8::7" },
-] },
-"#;
-
 /// Returns the traffic file for one content per owner.
 fn file(contents: &[Content]) -> String {
     let apex = "@ 60 SOA ns.example.net. host 1 7200 900 86400 60\n@ 60 NS ns.example.net.\n";
-    let (mut zones, mut names, mut pools) =
-        ([apex; 2].map(String::from), String::new(), POOLS.to_owned());
+    let mut zones = [apex; 2].map(String::from);
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.pool("v4");
+    file.endpoint("v", "fra").address("192.0.2.1");
+    file.pool("both");
+    file.endpoint("b4", "fra").address("192.0.2.7");
+    file.endpoint("b0", "fra").address("192.0.2.8").value("weight", 0);
+    file.endpoint("b6", "fra").address("2001:db8::7");
     for (number, (owner, content)) in OWNERS.iter().zip(contents).enumerate() {
         let zone = &mut zones[usize::from(owner.ends_with("y."))];
         let mut add = |data: &str| zone.push_str(&format!("{owner} 60 {data}\n"));
-        let mut steer =
-            |pool: &str| names.push_str(&format!("{{ name = '{owner}', pool = '{pool}' }},"));
         match content {
             Content::Records(records) => records.iter().for_each(|data| add(data)),
             Content::Cname(target) => add(&format!("CNAME {target}")),
             Content::Subtree(data) if *owner == "d.z." => add(data),
-            Content::Pool(pool) => steer(pool),
+            Content::Pool(pool) => _ = file.name(owner, pool),
             Content::AliasPool(target) if !target.contains('*') => {
-                let endpoint =
-                    format!("{{ id = 'e{number}', region = 'fra', alias = '{target}' }}");
-                pools.push_str(&format!("{{ id = 'p{number}', endpoints = [{endpoint}] }},"));
-                steer(&format!("p{number}"));
+                file.pool(format!("p{number}"));
+                file.endpoint(format!("e{number}"), "fra").string("alias", target);
+                file.name(owner, format!("p{number}"));
             }
             _ => {}
         }
     }
     let [z, y] = zones;
-    format!(
-        "regions = [{{ id = 'fra' }}]\nnames = [{names}]\npools = [{pools}]\n\
-         [[zones]]\nname = 'z'\nrecords = '''\n{z}'''\n[[zones]]\nname = 'y'\nrecords = '''\n{y}'''"
-    )
+    file.zone("z").records(z);
+    file.zone("y").records(y);
+    file.finish()
 }
 
 /// Returns the state with these contents, or `None` if validation rejects the file.

@@ -8,6 +8,7 @@ use gslb_data_path::compile::{Compiler, Published};
 use gslb_model::document;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
 /// The names under `z.example` whose regions are ranked at query time, as pairs of first label and policy filters.
@@ -28,40 +29,36 @@ pub(crate) const RANKED: [(&str, &str); 4] = [
 /// located at region `r7`, and 10.2.0.0/24 spans two locations. Region `r0` has a runtime weight of 50, and region `r1`
 /// has a running drill.
 pub(crate) fn published(regions: u8) -> Published {
-    let mut text = r#"
-        zones = [{ name = "z.example", records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.253" }]
-        places = [
-            { prefix = "10.1.0.0/16", country = "DE", location = { lat = 1.0, lon = 3.5 } },
-            { prefix = "10.2.0.0/25", country = "DE", location = { lat = 1.0, lon = 0.0 } },
-            { prefix = "10.2.0.128/25", country = "FR", location = { lat = 1.0, lon = 1.0 } },
-        ]
-        [[pools]]
-        id = "filler"
-        endpoints = [{ id = "filler", region = "r0", address = "192.0.2.0" }]
-    "#
-    .to_owned();
-    let mut endpoints = String::new();
-    for n in 0..regions {
-        let lon = f64::from(n) / 2.0;
-        text += &format!("[[regions]]\nid = \"r{n}\"\nlocation = {{ lat = 1.0, lon = {lon:?} }}\n");
-        endpoints += &format!("{{ id = \"e{n}\", region = \"r{n}\", address = \"192.0.2.{n}\" }},");
+    let mut file = TrafficFile::default();
+    file.zone("z.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.253");
+    for (prefix, country, lon) in
+        [("10.1.0.0/16", "DE", 3.5), ("10.2.0.0/25", "DE", 0.0), ("10.2.0.128/25", "FR", 1.0)]
+    {
+        let location = format!("{{ lat = 1.0, lon = {lon:?} }}");
+        file.place(prefix).string("country", country).value("location", location);
     }
-    text += &format!("[[pools]]\nid = \"web\"\nendpoints = [{endpoints}]\n");
-    let steered = |name: &str, pool: &str, filters: &str| {
-        format!(
-            "[[policies]]\nid = {name:?}\nfilters = [{filters}]\n\
-             [[names]]\nname = \"{name}.z.example\"\npool = {pool:?}\npolicy = {name:?}\n"
-        )
+    file.pool("filler");
+    file.endpoint("filler", "r0").address("192.0.2.0");
+    file.pool("web");
+    for n in 0..regions {
+        file.region(format!("r{n}")).location(1.0, f64::from(n) / 2.0);
+        file.endpoint(format!("e{n}"), format!("r{n}")).address(format!("192.0.2.{n}"));
+    }
+    let mut steer = |name: &str, pool: &str, filters: &str| {
+        file.policy(name).value("filters", format!("[{filters}]"));
+        file.name(format!("{name}.z.example"), pool).policy(name);
     };
     for n in 0..64 {
         let filters = format!(
             r#"{{ kind = "asn", rules = [{{ asn = [{}], regions = ["r0"] }}] }}, {{ kind = "all" }}"#,
             n + 1
         );
-        text += &steered(&format!("filler{n}"), "filler", &filters);
+        steer(&format!("filler{n}"), "filler", &filters);
     }
-    text.extend(RANKED.map(|(name, filters)| steered(name, "web", filters)));
-    let config = document::read(&text, None, &|_| Err(String::new()));
+    for (name, filters) in RANKED {
+        steer(name, "web", filters);
+    }
+    let config = document::read(&file.finish(), None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     let dial = SetWeight {
         region: "r0".parse().unwrap(),

@@ -9,10 +9,10 @@ use gslb_state::Command;
 use gslb_state::command::PutConfig;
 use gslb_state::records::{Edit, UpdateRecords};
 use gslb_state::secondary_zones::{NoteRefresh, PutTransfer};
+use gslb_test_traffic::TrafficFile;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use proptest::test_runner::RngSeed;
-use std::fmt::Write as _;
 use std::sync::Arc;
 
 const STEERED: &str = r#"
@@ -66,12 +66,11 @@ fn apply(fixture: &mut Fixture, command: Command) {
 }
 
 fn secondary_zones(apexes: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    let mut file = STEERED.to_owned();
+    let mut file = TrafficFile::extending(STEERED);
     for apex in apexes {
-        writeln!(file, "[[zones]]\nname = \"{}\"\nprimaries = \"192.0.2.53\"", apex.as_ref())
-            .unwrap();
+        file.zone(apex.as_ref()).string("primaries", "192.0.2.53");
     }
-    file
+    file.finish()
 }
 
 fn declare(fixture: &mut Fixture, file: &str) {

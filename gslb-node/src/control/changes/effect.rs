@@ -321,40 +321,28 @@ mod tests {
     use crate::control::tests::test_node::{declared, set_weight};
     use gslb_state::Generation;
     use gslb_state::command::{ClearOverride, PutConfig, SetOverride};
+    use gslb_test_traffic::TrafficFile;
 
-    const DOCUMENT: &str = r#"
-[[zones]]
-name = "shop.example"
-records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n"
-[[regions]]
-id = "fra"
-[[regions]]
-id = "iad"
-[[regions]]
-id = "sin"
-[[regions]]
-id = "spare"
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "f2", region = "fra", address = "192.0.2.2" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-  { id = "s1", region = "sin", address = "192.0.2.4" },
-]
-[[policies]]
-id = "order"
-[[policies.filters]]
-kind = "failover"
-order = ["fra", "iad", "sin"]
-[[names]]
-name = "www.shop.example"
-pool = "web"
-policy = "order"
-"#;
+    fn traffic_file() -> TrafficFile {
+        let mut file = TrafficFile::default();
+        file.zone("shop.example")
+            .records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n");
+        for region in ["fra", "iad", "sin", "spare"] {
+            file.region(region);
+        }
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("f2", "fra").address("192.0.2.2");
+        file.endpoint("i1", "iad").address("192.0.2.3");
+        file.endpoint("s1", "sin").address("192.0.2.4");
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad", "sin"]);
+        file.name("www.shop.example", "web").policy("order");
+        file
+    }
 
     fn state() -> State {
-        state_from(DOCUMENT)
+        state_from(&traffic_file().finish())
     }
 
     fn state_from(text: &str) -> State {
@@ -377,10 +365,11 @@ policy = "order"
 
     #[test]
     fn summary_mentions_clients_that_stay() {
-        let text = format!(
-            "{DOCUMENT}[[pools]]\nid = \"old\"\nendpoints = [{{ id = \"o1\", region = \"fra\", address = \"192.0.2.9\" }}]\n\
-             [[names]]\nname = \"old.shop.example\"\npool = \"old\"\n"
-        );
+        let mut file = traffic_file();
+        file.pool("old");
+        file.endpoint("o1", "fra").address("192.0.2.9");
+        file.name("old.shop.example", "old");
+        let text = file.finish();
         let cells = UniformDemand::default().cells(&state());
         let state = state_from(&text);
         let command = drain(OverrideTarget::Region("fra".parse().unwrap()));

@@ -60,14 +60,18 @@ fn shared_addresses<'c>(
 mod tests {
     use super::*;
     use crate::control::tests::test_node::{declared, set_weight};
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn shared_address_noted_when_weight_is_lowered() {
-        let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[pools]]\nid = \"web\"\nendpoints = [\
-                    { id = \"a\", region = \"fra\", address = \"192.0.2.1\" },\
-                    { id = \"b\", region = \"iad\", address = \"192.0.2.1\" },\
-                    { id = \"c\", region = \"iad\", address = \"192.0.2.2\" }]\n";
-        let state = declared(text);
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.pool("web");
+        file.endpoint("a", "fra").address("192.0.2.1");
+        file.endpoint("b", "iad").address("192.0.2.1");
+        file.endpoint("c", "iad").address("192.0.2.2");
+        let state = declared(&file.finish());
         let notes = shared_notes(&state, &set_weight("iad", 0));
         assert!(
             notes.len() == 1 && notes[0].starts_with("192.0.2.1 also belongs to fra:"),

@@ -41,6 +41,7 @@ pub(crate) fn staying_after_config(before: &State, put: &Command) -> Vec<Staying
 #[cfg(test)]
 mod tests {
     use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 
     const STAYS: &str =
@@ -49,9 +50,11 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn stuck_names_appear_in_preview_reply_and_status() {
         let node = TestNode::start().await;
-        let old = "[[pools]]\nid = \"old\"\nendpoints = [{ id = \"old-fra-1\", region = \"fra\", address = \"192.0.2.9\" }]\n\
-                   [[names]]\nname = \"old.g.example\"\npool = \"old\"\n";
-        node.request_ok("PUT", "/v1/config", &format!("{TRAFFIC}{old}")).await;
+        let mut file = TrafficFile::extending(TRAFFIC);
+        file.pool("old");
+        file.endpoint("old-fra-1", "fra").address("192.0.2.9");
+        file.name("old.g.example", "old");
+        node.request_ok("PUT", "/v1/config", &file.finish()).await;
         let set_override = |kind| {
             let fields = json!({ "target": "fra", "kind": kind, "reason": "x", "for": "1h" });
             json!({ "override": fields })

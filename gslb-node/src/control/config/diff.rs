@@ -149,6 +149,7 @@ fn differing_records(old: &Records, new: &Records) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
+    use gslb_test_traffic::TrafficFile;
 
     fn config(text: &str) -> Arc<Config> {
         declared(text).config
@@ -175,11 +176,12 @@ mod tests {
     #[test]
     fn pool_diff_names_the_endpoint() {
         let pool = |a: u8, b: u8| {
-            config(&format!(
-                "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [\n\
-                 {{ id = \"a\", region = \"fra\", address = \"192.0.2.{a}\" }},\n\
-                 {{ id = \"b\", region = \"fra\", address = \"192.0.2.{b}\" }}]\n"
-            ))
+            let mut file = TrafficFile::default();
+            file.region("fra");
+            file.pool("web");
+            file.endpoint("a", "fra").address(format!("192.0.2.{a}"));
+            file.endpoint("b", "fra").address(format!("192.0.2.{b}"));
+            config(&file.finish())
         };
         let lines = &diff(&pool(1, 2), &pool(2, 1))[0].lines;
         assert_eq!(
@@ -192,8 +194,11 @@ mod tests {
             ]
         );
         let order = |first: &str, second: &str| {
-            let filter = |kind: &str| format!("[[policies.filters]]\nkind = \"{kind}\"\n");
-            config(&format!("[[policies]]\nid = \"p\"\n{}{}", filter(first), filter(second)))
+            let mut file = TrafficFile::default();
+            file.policy("p");
+            file.filter(first);
+            file.filter(second);
+            config(&file.finish())
         };
         let lines =
             &diff(&order("weighted", "proximity"), &order("proximity", "weighted"))[0].lines;
@@ -203,9 +208,10 @@ mod tests {
     #[test]
     fn zone_diff_shows_record_lines() {
         let zone = |records: &str| {
-            config(&format!(
-                "[[zones]]\nname = \"a.example.\"\nrecords = \"\"\"\n$TTL 60\n@ SOA n h 1 2 3 4 5\n@ NS n\n{records}\"\"\"\n"
-            ))
+            let mut file = TrafficFile::default();
+            file.zone("a.example.")
+                .records(format!("$TTL 60\n@ SOA n h 1 2 3 4 5\n@ NS n\n{records}"));
+            config(&file.finish())
         };
         let (old, new) = (
             zone("b A 192.0.2.1\nc A 192.0.2.1\n"),

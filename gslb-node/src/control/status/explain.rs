@@ -327,15 +327,20 @@ fn fallback_summary(decision: &Explanation, reason: &str) -> Option<String> {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn cname_chain_resolves_to_steered_name() {
-        let text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
-                    ns1 60 A 192.0.2.53\nfar 60 CNAME near\nnear 60 CNAME WWW\nplain 60 CNAME ns1\nloop 60 CNAME loop\n\
-                    \"\"\"\n[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
-                    endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
-                    [[names]]\nname = \"www.a.example\"\npool = \"web\"\n";
-        let config = declared(text).config;
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records(
+            "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n\
+             far 60 CNAME near\nnear 60 CNAME WWW\nplain 60 CNAME ns1\nloop 60 CNAME loop\n",
+        );
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.name("www.a.example", "web");
+        let config = declared(&file.finish()).config;
         let end = |name: &str| {
             let name: DnsName = format!("{name}.a.example").parse().unwrap();
             steered_target(&config, &name).to_string()

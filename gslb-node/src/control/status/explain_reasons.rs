@@ -93,14 +93,18 @@ mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
     use gslb_state::{RuntimeWeight, Weights};
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     #[test]
     fn runtime_weight_shown_with_pool_weight() {
-        let text = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"own\"\nweights = { fra = 3 }\n\
-                    endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
-                    [[pools]]\nid = \"web\"\nendpoints = [{ id = \"f2\", region = \"fra\", address = \"192.0.2.2\" }]\n";
-        let mut state = declared(text);
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.pool("own").value("weights", "{ fra = 3 }");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.pool("web");
+        file.endpoint("f2", "fra").address("192.0.2.2");
+        let mut state = declared(&file.finish());
         let describe = |state: &State, pool: &str| {
             let region = &state.config.regions["fra"];
             let weight = state.share(&state.config.pools[pool], &region.id);

@@ -43,55 +43,35 @@ mod tests {
     use crate::telemetry::{Metrics, Source};
     use gslb_model::EndpointId;
     use gslb_state::Health;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     /// Traffic file with three names that have different policies. Its pool `web` has endpoints in the regions `fra`,
     /// `iad` and `sin`.
-    const DOCUMENT: &str = r#"
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[regions]]
-id = "fra"
-[[regions]]
-id = "iad"
-[[regions]]
-id = "sin"
-[[monitors]]
-id = "m"
-kind = "icmp"
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "f2", region = "fra", address = "192.0.2.2" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-  { id = "i2", region = "iad", address = "192.0.2.4" },
-  { id = "s1", region = "sin", address = "192.0.2.5" },
-]
-[[policies]]
-id = "tiers"
-all_down = "nodata"
-[[policies.filters]]
-kind = "failover"
-spill = "proportion"
-tiers = [{ regions = ["fra", "iad"], min_healthy = "100%" }, { regions = ["sin"] }]
-[[names]]
-name = "a.g.example"
-pool = "web"
-policy = "tiers"
-[[names]]
-name = "b.g.example"
-pool = "web"
-[[names]]
-name = "c.g.example"
-pool = "web"
-"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("g.example").records(
+            "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n",
+        );
+        for region in ["fra", "iad", "sin"] {
+            file.region(region);
+        }
+        file.monitor("m", "icmp");
+        file.pool("web").monitor("m");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("f2", "fra").address("192.0.2.2");
+        file.endpoint("i1", "iad").address("192.0.2.3");
+        file.endpoint("i2", "iad").address("192.0.2.4");
+        file.endpoint("s1", "sin").address("192.0.2.5");
+        let tiers =
+            r#"[{ regions = ["fra", "iad"], min_healthy = "100%" }, { regions = ["sin"] }]"#;
+        file.policy("tiers").string("all_down", "nodata");
+        file.filter("failover").string("spill", "proportion").value("tiers", tiers);
+        file.name("a.g.example", "web").policy("tiers");
+        file.name("b.g.example", "web");
+        file.name("c.g.example", "web");
+        file.finish()
+    }
 
     struct StateSource(State);
 
@@ -104,7 +84,7 @@ pool = "web"
     /// Returns the metric lines while the endpoints in `down` are down. If `awaits_failback` is set, region `fra`
     /// awaits manual failback.
     fn metric_lines(down: &[&str], awaits_failback: bool) -> Vec<String> {
-        let mut state = State { config: parse_config(DOCUMENT), ..State::default() };
+        let mut state = State { config: parse_config(&traffic_file()), ..State::default() };
         let failed =
             |id: &&str| (id.parse::<EndpointId>().unwrap(), Health { up: false, since_ms: 1 });
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));

@@ -12,6 +12,7 @@ use gslb_api::{
     WeightRequest,
 };
 use gslb_identity::Authority;
+use gslb_test_traffic::TrafficFile;
 use gslbctl::client::Client;
 use gslbctl::context::{Context, FILE_NAME};
 use gslbctl::error::CtlError;
@@ -127,16 +128,16 @@ async fn status(context: &Context, screen: Option<(usize, usize)>) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn status_with_2500_pools_fits_terminal_and_pipe() {
     let mut node = TestNode::start().await;
-    let mut traffic = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n".to_owned();
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.region("iad");
     for pool in 0..2_500 {
-        let id = format!("storefront-checkout-{pool}");
         let [fra, iad] = [1, 2].map(|net| format!("10.{net}.{}.{}", pool / 250, pool % 250));
-        traffic += &format!(
-            "[[pools]]\nid = \"{id}\"\nendpoints = [\n{{ id = \"f{pool}\", region = \"fra\", address = \"{fra}\" }},\n\
-             {{ id = \"i{pool}\", region = \"iad\", address = \"{iad}\" }},\n]\n"
-        );
+        file.pool(format!("storefront-checkout-{pool}"));
+        file.endpoint(format!("f{pool}"), "fra").address(fra);
+        file.endpoint(format!("i{pool}"), "iad").address(iad);
     }
-    let (code, reply) = node.request("PUT", "/v1/config", &traffic).await;
+    let (code, reply) = node.request("PUT", "/v1/config", &file.finish()).await;
     assert_eq!(code, 200, "{reply}");
     let (address, _stop, _) = serve(&mut node, None);
     let context = context(&node, &[&address]);

@@ -104,14 +104,18 @@ mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
     use gslb_state::Health;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     #[test]
     fn address_family_outage_warns() {
-        let text = "[[regions]]\nid = \"fra\"\n[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[pools]]\nid = \"web\"\n\
-                    monitor = \"m\"\nendpoints = [\n{ id = \"a\", region = \"fra\", address = \"192.0.2.1\" },\n\
-                    { id = \"b\", region = \"fra\", address = \"2001:db8::1\" },\n]\n";
-        let mut state = declared(text);
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "icmp");
+        file.pool("web").monitor("m");
+        file.endpoint("a", "fra").address("192.0.2.1");
+        file.endpoint("b", "fra").address("2001:db8::1");
+        let mut state = declared(&file.finish());
         assert_eq!(family_warnings(&state), Vec::<String>::new());
         let fail = |state: &mut State, id: &str| {
             let down = Health { up: false, since_ms: 1 };

@@ -14,6 +14,7 @@ use geo::{Place, Point, Prefix};
 use gslb_model::Client;
 use gslb_model::latency::{Connections, Measured, Sample, Samples, typical_rtt_tenths};
 use gslb_state::State;
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -87,23 +88,21 @@ fn world(rule: Rule) -> World {
     let point_of = |row: &[&str]| {
         Point::from_degrees(row[2].parse().unwrap(), row[3].parse().unwrap()).unwrap()
     };
-    let (mut regions, mut endpoints) = (String::new(), String::new());
+    let mut file = TrafficFile::default();
+    file.name("www.g.example", "web").policy("fast");
+    file.pool("web");
     let mut rng = Rng(SEED);
     let mut free: Vec<&Vec<&str>> = rows.iter().collect();
     for n in 0..REGIONS {
         let row = free.remove((rng.next_f64() * free.len() as f64) as usize);
-        let id = row[0];
-        regions +=
-            &format!("{{ id = \"{id}\", location = {{ lat = {}, lon = {} }} }},", row[2], row[3]);
-        endpoints += &format!("{{ id = \"e{n}\", region = \"{id}\", address = \"192.0.2.{n}\" }},");
+        let location = format!("{{ lat = {}, lon = {} }}", row[2], row[3]);
+        file.region(row[0]).value("location", location);
+        file.endpoint(format!("e{n}"), row[0]).address(format!("192.0.2.{n}"));
     }
-    let declared = |table: &str| {
-        state(&format!(
-            "regions = [{regions}]\nnames = [{{ name = \"www.g.example\", pool = \"web\", policy = \"fast\" }}]\n\
-             [[pools]]\nid = \"web\"\nendpoints = [{endpoints}]\n\
-             [[policies]]\nid = \"fast\"\n[[policies.filters]]\nkind = \"latency\"\n{table}"
-        ))
-    };
+    file.policy("fast");
+    file.filter("latency");
+    let text = file.finish();
+    let declared = |table: &str| state(&format!("{text}{table}"));
     let mut state = declared("");
     let ms = |row: &Vec<&str>, id: &String| {
         let column = head.iter().position(|heading| heading == id).unwrap();
