@@ -116,6 +116,16 @@ fn endpoint_does_not_wait_if_clients_would_move() {
 }
 
 #[test]
+fn endpoint_in_renamed_pool_keeps_its_verdict() {
+    let mut bench = healthy("", "");
+    let text = renumbered("11").replace("\"web\"", "\"shop\"");
+    apply(&mut bench, &text, FirstProbes::Done(vec![verdict("fra-1", &[1, 2, 3], &[])]));
+    assert!(bench.state.config.pools.contains_key("shop"));
+    assert_eq!(bench.state_of("fra-2"), (EndpointState::Up, StateSource::Probes));
+    assert!(bench.state.awaiting_verdict.is_empty());
+}
+
+#[test]
 fn waiting_ends_when_the_region_needs_the_endpoint() {
     let steps: [fn(&mut Bench); 3] = [
         |bench| (1..=3).for_each(|node| bench.vote(node, false, &["fra-2"])),

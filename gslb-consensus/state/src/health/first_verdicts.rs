@@ -176,8 +176,15 @@ impl State {
         }
         let old = before.config.pools.get(&pool.id).into_iter().flat_map(|old| &old.endpoints);
         let served: BTreeSet<String> = old.map(|endpoint| endpoint.target.to_string()).collect();
+        // An endpoint that only changes pools keeps its votes, so no node would report on it and end its wait.
+        let keeps_verdict = |endpoint: &Endpoint| {
+            before.config.endpoint(&endpoint.id).is_some_and(|(old_pool, old)| {
+                old.target == endpoint.target && old_pool.monitor == pool.monitor
+            })
+        };
         let is_unknown = |endpoint: &Endpoint| {
             !decided.contains(&endpoint.id)
+                && !keeps_verdict(endpoint)
                 && self.health.is_up(&endpoint.id)
                 && !self.is_probe_paused(&endpoint.id)
                 && !self.previous_targets.contains_key(&endpoint.id)
