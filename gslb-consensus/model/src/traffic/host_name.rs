@@ -14,7 +14,7 @@ use crate::dns::record::rtype;
 use crate::traffic::endpoint::{Endpoint, Target};
 use crate::traffic::pool::{Families, Pool};
 use crate::traffic::steered::SteeredName;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Maximum number of CNAME records that a node follows within the cluster's zones.
@@ -33,7 +33,10 @@ pub enum HostName {
 impl Config {
     /// Returns whether the aliases in a name's pool are resolved to addresses instead of being returned as a CNAME.
     pub fn resolves_aliases(&self, name: &DnsName, pool: &Pool) -> bool {
-        let families = pool.families(None);
+        self.flattens(name, pool.families(None))
+    }
+
+    fn flattens(&self, name: &DnsName, families: Families) -> bool {
         let has_records = || {
             self.names.get(name).is_some_and(|name| !name.records.is_empty())
                 || self.zone_of(name).is_some_and(|zone| zone.records_of(name).next().is_some())
@@ -51,20 +54,14 @@ impl Config {
 
     /// Returns the steered names whose aliases are resolved to addresses.
     pub fn resolved_names(&self) -> Vec<&SteeredName> {
-        let has_alias = |pool: &Pool| {
-            pool.endpoints.iter().any(|endpoint| matches!(endpoint.target, Target::Alias(_)))
-        };
-        let pools = self.pools.iter().filter(|(_, pool)| has_alias(pool));
-        let aliased: BTreeSet<_> = pools.map(|(id, _)| id).collect();
+        // Scan each pool once, because thousands of names may share one large pool.
+        let pools = self.pools.iter().map(|(id, pool)| (id, pool.families(None)));
+        let aliased: BTreeMap<_, Families> = pools.filter(|(_, all)| all.alias).collect();
         if aliased.is_empty() {
             return Vec::new();
         }
         let is_resolved = |name: &&SteeredName| {
-            aliased.contains(&name.pool)
-                && self
-                    .pools
-                    .get(&name.pool)
-                    .is_some_and(|pool| self.resolves_aliases(&name.name, pool))
+            aliased.get(&name.pool).is_some_and(|families| self.flattens(&name.name, *families))
         };
         self.names.values().map(AsRef::as_ref).filter(is_resolved).collect()
     }
