@@ -83,5 +83,5 @@ fn slow_probes_delay_no_other_change() {
     operator.run("rule remove probe-first --reason test", &[]);
     let warned = operator.run("apply -f", &[&file]).out;
     assert!(warned.contains("only failing endpoints. To refuse such changes"), "{warned}");
-    assert!(list(&operator.json("health")["endpoints"]).iter().all(|it| it["state"] == "down"));
+    assert!(list(&operator.json("health")["endpoints"]).iter().all(|it| it["agreed_up"] == false));
 }
