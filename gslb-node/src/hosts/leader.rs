@@ -8,6 +8,7 @@ use gslb_model::DnsName;
 use gslb_state::hosts::PutHosts;
 use gslb_state::{Command, Generation, State};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -40,6 +41,7 @@ pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
                 reports.iter().filter_map(|report| report.get(name)).collect();
             let before = state.hosts.get(name);
             let now = merge_lookups(before, &found, state.nodes.len());
+            let now = now.map(|addresses| or_served_addresses(&state, name, addresses));
             let now = now.filter(|_| !expired.contains(name));
             if now.as_ref() != before {
                 hosts.insert(name.clone(), now);
@@ -49,6 +51,19 @@ pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
             context.propose_as_leader(Command::PutHosts(PutHosts { hosts })).await;
         }
     }
+}
+
+/// Returns the `resolved` addresses of a name. If the resolvers report that a name with committed addresses does not
+/// exist, returns its addresses in the cluster's secondary zone instead, because the resolvers may not see that zone.
+fn or_served_addresses(state: &State, name: &DnsName, resolved: Vec<IpAddr>) -> Vec<IpAddr> {
+    if !resolved.is_empty() || !state.resolves(name) {
+        return resolved;
+    }
+    let declared = state.config.zone_of(name).filter(|zone| zone.is_secondary());
+    let served = declared.and_then(|zone| state.zone(&zone.name));
+    let mut addresses = served.map(|zone| zone.addresses_of(name)).unwrap_or_default();
+    addresses.sort_unstable();
+    addresses
 }
 
 /// The names that have committed addresses but are not in use, with the time at which this leader noticed that.
@@ -75,8 +90,24 @@ impl UnusedNames {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::probe::parse_config;
     use gslb_state::Hosts;
     use std::sync::Arc;
+
+    #[test]
+    fn secondary_zone_overrules_nxdomain() {
+        let zone = "[[zones]]\nname = \"a.example\"\n";
+        let records = "records = \"\"\"\n@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n\"\"\"\n";
+        let own = State { config: parse_config(&format!("{zone}{records}")), ..State::default() };
+        let mut state =
+            own.with_config(parse_config(&format!("{zone}primaries = [\"192.0.2.9\"]\n")));
+        let name: DnsName = "ns1.a.example".parse().unwrap();
+        assert!(or_served_addresses(&state, &name, Vec::new()).is_empty());
+        let (served, other) = (IpAddr::from([192, 0, 2, 53]), IpAddr::from([192, 0, 2, 1]));
+        state.hosts = Arc::new(Hosts::from([(name.clone(), vec![other])]));
+        assert_eq!(or_served_addresses(&state, &name, Vec::new()), [served]);
+        assert_eq!(or_served_addresses(&state, &name, vec![other]), [other]);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn unused_name_is_retained_for_undo() {

@@ -22,7 +22,8 @@ pub(crate) struct Lookups {
     /// The addresses of the names that answers or probes need.
     pub(crate) addresses: Hosts,
     pub(crate) failures: BTreeMap<DnsName, LookupFailure>,
-    /// The targets of unmonitored CNAME endpoints that failed, although the aliases that they replace resolve.
+    /// The names that do not exist, and the targets of unmonitored CNAME endpoints that failed although the aliases that
+    /// they replace resolve.
     missing: BTreeSet<DnsName>,
 }
 
@@ -139,7 +140,10 @@ impl NewNames {
         for name in self.needed.iter().filter(|name| requested.contains(*name)) {
             match merge_answers(name, reports, members) {
                 Ok(addresses) => drop(lookups.addresses.insert(name.clone(), addresses)),
-                Err(failure) => drop(lookups.failures.insert(name.clone(), failure)),
+                Err(failure) => {
+                    lookups.missing.extend(failure.is_certain.then(|| name.clone()));
+                    lookups.failures.insert(name.clone(), failure);
+                }
             }
         }
         // Clients resolve a CNAME themselves, so one node that finds an address is proof enough.

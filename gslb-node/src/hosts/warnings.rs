@@ -34,8 +34,12 @@ pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<String> {
         let others = others.filter(|endpoint| !after.previous_targets.contains_key(&endpoint.id));
         notes.extend(others.filter_map(|endpoint| {
             let (name, failure) = lookups.failure_of(&after.config, endpoint)?;
+            let kept = match after.resolves(name) {
+                true => "; until the name resolves, the endpoint keeps its addresses",
+                false => "",
+            };
             Some(format!(
-                "{name} of endpoint {} does not resolve ({})",
+                "{name} of endpoint {} does not resolve ({}){kept}",
                 endpoint.id, failure.reason
             ))
         }));

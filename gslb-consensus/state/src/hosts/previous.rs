@@ -11,7 +11,7 @@ use super::Hosts;
 use crate::State;
 use gslb_model::endpoint::{ProbeAddress, ProbeHost};
 use gslb_model::host_name::HostName;
-use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, Target};
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, Target, Zone};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,8 +35,8 @@ pub type PreviousTargets = BTreeMap<EndpointId, PreviousTarget>;
 pub struct NewHosts {
     /// The addresses of the new names that answers or probes need.
     pub addresses: Hosts,
-    /// The new targets of unmonitored CNAME endpoints that did not resolve. The nodes do not otherwise look up such
-    /// names.
+    /// The new names that do not exist, and the new targets of unmonitored CNAME endpoints that did not resolve. The
+    /// nodes do not otherwise look up such targets.
     pub missing: BTreeSet<DnsName>,
     /// Whether unmonitored CNAME endpoints switch although their names do not resolve for the nodes.
     pub forces_cnames: bool,
@@ -52,8 +52,30 @@ impl NewHosts {
                 Arc::make_mut(&mut state.hosts).insert(name.clone(), addresses.clone());
             }
         }
+        self.keep_own_addresses(before, state);
         let previous = self.previous_targets(before, state);
         state.set_previous_targets(previous);
+    }
+
+    /// Stores the addresses that host names had in the cluster's own zones, if the names must be looked up from now on.
+    /// That happens when their zone becomes a secondary or is removed. Successful lookups replace the addresses.
+    fn keep_own_addresses(&self, before: &State, state: &mut State) {
+        let (old, new) = (&before.config, Arc::clone(&state.config));
+        let is_same_kind = |(apex, zone): (&DnsName, &Arc<Zone>)| {
+            old.zones.get(apex).is_some_and(|was| was.is_secondary() == zone.is_secondary())
+        };
+        if old.zones.len() == new.zones.len() && new.zones.iter().all(is_same_kind) {
+            return;
+        }
+        for name in new.foreign_names() {
+            let HostName::Own(mut addresses) = old.host_name(&name) else { continue };
+            // The leader would remove the addresses of such a name, so its endpoints need previous targets instead.
+            let is_gone = self.missing.contains(&name) && new.zone_of(&name).is_none();
+            if !addresses.is_empty() && !is_gone && !state.resolves(&name) {
+                addresses.sort_unstable();
+                Arc::make_mut(&mut state.hosts).insert(name, addresses);
+            }
+        }
     }
 
     fn previous_targets(&self, before: &State, state: &State) -> PreviousTargets {

@@ -166,3 +166,25 @@ fn older_generations_switch_at_once() {
     bench.put(&APEX.replace("blue", "green"));
     assert_eq!(served(&bench), "green.example.net.");
 }
+
+#[test]
+fn name_that_leaves_the_own_zones_keeps_its_addresses() {
+    // The pool also serves a CNAME, so an address cannot stand in for the alias.
+    let base = APEX.replace("names = [", "names = [{ name = \"www.a.example\", pool = \"lb\" }, ");
+    let zone = "[[zones]]\nname = \"example.net\"\n";
+    let records = "records = \"\"\"\n@ 60 SOA ns1.a.example. host 1 2 3 4 5\n@ 60 NS ns1.a.example.\n\
+        blue 60 A 192.0.2.1\nblue 60 AAAA 2001:db8::1\n\"\"\"\n";
+    for new in [format!("{base}{zone}primaries = [\"192.0.2.53\"]\n"), base.clone()] {
+        let mut bench = Bench::new(Generation::NEWEST, 1, &format!("{base}{zone}{records}"));
+        bench.put(&new);
+        assert_eq!(served(&bench), "192.0.2.1", "{new}");
+        assert_eq!(bench.state.addresses_of(&host("blue")).unwrap().len(), 2, "{new}");
+        resolve(&mut bench, "blue", 2);
+        assert_eq!(served(&bench), "192.0.2.2", "{new}");
+    }
+    // If the name disappears with its zone, the endpoint follows its previous address.
+    let mut bench = Bench::new(Generation::NEWEST, 1, &format!("{APEX}{zone}{records}"));
+    put_with(&mut bench, APEX, NewHosts { missing: [host("blue")].into(), ..NewHosts::default() });
+    bench.done(Command::PutHosts(PutHosts { hosts: [(host("blue"), Some(Vec::new()))].into() }));
+    assert_eq!(served(&bench), "192.0.2.1");
+}
