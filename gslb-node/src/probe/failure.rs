@@ -12,8 +12,10 @@ pub enum Evidence {
     /// No evidence: this node lacks a resource for the check, such as permission to send ICMP or a free file
     /// descriptor.
     NotTried,
-    /// This node has no route to the endpoint, or no compatible TLS setup. Such a failure only counts against the
-    /// endpoint if the check has passed from this node before.
+    /// This node has no route to the endpoint. Regular probes treat this like `Unable`.
+    NoRoute,
+    /// This node has no source address for the endpoint, or no compatible TLS setup. Such a failure only counts against
+    /// the endpoint if the check has passed from this node before.
     Unable,
     /// The endpoint is rate limiting the probes (HTTP 429).
     TooSoon,
@@ -67,7 +69,8 @@ impl Evidence {
             ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => Self::Refusal,
             ErrorKind::TimedOut => Self::Silence,
             // These errors occur, for example, on a machine without IPv6.
-            ErrorKind::NetworkUnreachable | ErrorKind::AddrNotAvailable => Self::Unable,
+            ErrorKind::NetworkUnreachable => Self::NoRoute,
+            ErrorKind::AddrNotAvailable => Self::Unable,
             _ => Self::Doubtful,
         }
     }
@@ -102,7 +105,8 @@ mod tests {
             (ErrorKind::ConnectionReset, Evidence::Refusal),
             (ErrorKind::TimedOut, Evidence::Silence),
             (ErrorKind::HostUnreachable, Evidence::Doubtful),
-            (ErrorKind::NetworkUnreachable, Evidence::Unable),
+            (ErrorKind::NetworkUnreachable, Evidence::NoRoute),
+            (ErrorKind::AddrNotAvailable, Evidence::Unable),
             // `InvalidData` is the error kind of a rejected certificate.
             (ErrorKind::InvalidData, Evidence::Doubtful),
         ] {

@@ -53,7 +53,9 @@ impl Job {
 pub enum Outcome {
     Passed(String),
     Failed(String),
-    /// The probes show nothing about the endpoint, for example because the node has no route to it.
+    /// The node has no route to the endpoint. Either the address is wrong, or the node cannot reach that network.
+    NoRoute(String),
+    /// The probes show nothing about the endpoint, for example because the endpoint limits their rate.
     Inconclusive(String),
 }
 
@@ -78,10 +80,11 @@ impl OneOffProber {
         let references = self.references.clone();
         let reached = tokio::spawn(async move { references.any_reachable().await });
         let mut outcomes = join_all(jobs.iter().map(|job| self.run_job(job, &paces))).await;
-        let has_failures = outcomes.iter().any(|outcome| matches!(outcome, Outcome::Failed(_)));
+        let has_failures =
+            outcomes.iter().any(|it| matches!(it, Outcome::Failed(_) | Outcome::NoRoute(_)));
         if has_failures && matches!(reached.await, Ok(Some(false))) {
             for outcome in &mut outcomes {
-                if let Outcome::Failed(reason) = outcome {
+                if let Outcome::Failed(reason) | Outcome::NoRoute(reason) = outcome {
                     *outcome =
                         Outcome::Inconclusive(format!("{reason}; no reference is reachable"));
                 }
@@ -128,6 +131,12 @@ impl OneOffProber {
 
 /// Combines the observations of a job's targets by the rule of its monitor.
 fn combine(job: &Job, observations: Vec<Observation>) -> Outcome {
+    if let Some(first) = observations.first()
+        && !job.monitor.invert
+        && observations.iter().all(|it| !it.ok && it.evidence == Evidence::NoRoute)
+    {
+        return Outcome::NoRoute(first.reason.clone());
+    }
     // HTTP 429 is inconclusive too, because all nodes probe and retry at the same time.
     let weakest = if job.lacks_secrets { Evidence::Silence } else { Evidence::Doubtful };
     let mut verdicts: BTreeMap<MonitorId, OwnVerdict> = BTreeMap::new();
@@ -208,6 +217,7 @@ mod tests {
     fn only_observed_failures_count() {
         for (evidence, lacks_secrets, took_s, counts) in [
             (Evidence::NotTried, false, 0, false),
+            (Evidence::NoRoute, false, 0, false),
             (Evidence::Unable, false, 0, false),
             (Evidence::TooSoon, false, 0, false),
             (Evidence::Doubtful, false, 0, true),
@@ -221,6 +231,7 @@ mod tests {
             let observation = Observation::failed(failure, Duration::from_secs(took_s));
             let outcome = combine(&Job { lacks_secrets, ..job(80) }, vec![observation]);
             assert_eq!(matches!(outcome, Outcome::Failed(_)), counts, "{evidence:?}");
+            assert_eq!(matches!(outcome, Outcome::NoRoute(_)), evidence == Evidence::NoRoute);
         }
     }
 

@@ -106,7 +106,7 @@ pub(super) async fn run_probes(
         let counts = match observation.evidence {
             _ if observation.ok => true,
             Evidence::NotTried => false,
-            Evidence::Unable => has_passed,
+            Evidence::NoRoute | Evidence::Unable => has_passed,
             _ => true,
         };
         has_passed |= observation.ok;

@@ -6,6 +6,7 @@ use super::findings::Findings;
 use super::judge::{FailingName, Judge, Observed, Service, failing_names};
 use super::names::{Dependent, dependents, pools_of};
 use super::round::Round;
+use super::routes::count_missing_routes;
 use super::sample::{self, Group};
 use crate::context::budget::run_low_priority;
 use crate::context::{Principal, Result};
@@ -168,12 +169,13 @@ impl ProbeFirst {
         };
         log(&plan.sample, caller, mode);
         let sample = std::mem::take(&mut plan.sample);
-        let round = self.run_round(&plan.next, caller, sample).await?;
+        let mut round = self.run_round(&plan.next, caller, sample).await?;
         // An operator may have drained a region during the probes.
         let now = self.context.cluster.state();
         (plan.next.overrides, plan.next.drills) =
             (Arc::clone(&now.overrides), Arc::clone(&now.drills));
         let judge = move || {
+            count_missing_routes(&plan.before, &mut round);
             let observed = plan.observed(&round);
             let failing = plan.failing_names(&observed);
             let unproven =

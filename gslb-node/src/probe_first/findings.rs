@@ -63,7 +63,8 @@ impl Findings {
 ///
 /// If a whole pool fails, two kinds of endpoints are left to the regular probes. For an address that is already served,
 /// the monitor is the likely cause, and the mass-failure brake must be able to keep the address. In a pool that no
-/// working name uses, the servers may still be starting.
+/// working name uses, the servers may still be starting. An address without a route always gets its verdict, because
+/// the regular probes abstain.
 fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstVerdict> {
     let judge = Judge::new(&plan.next, observed);
     let mut down: BTreeSet<&PoolId> = round.probed.iter().map(|it| &it.subject.pool).collect();
@@ -72,8 +73,9 @@ fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstV
         plan.before.config.endpoint(&new.id).is_some_and(|(_, old)| old.target == new.target)
     };
     let counts = |Probed { subject, votes }: &&Probed| {
-        let is_left_out =
-            down.contains(&subject.pool) && (subject.job.is_brief || is_served(&subject.endpoint));
+        let is_left_out = down.contains(&subject.pool)
+            && !votes.is_unroutable
+            && (subject.job.is_brief || is_served(&subject.endpoint));
         let has_votes = votes.passed.nodes.len() + votes.failed.nodes.len() > 0;
         has_votes && !subject.is_fallback && !is_left_out
     };
@@ -81,6 +83,7 @@ fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstV
         endpoint: subject.endpoint.id.clone(),
         passed: votes.passed.clone(),
         failed: votes.failed.clone(),
+        is_unroutable: votes.is_unroutable,
     };
     round.probed.iter().filter(counts).map(verdict).collect()
 }
@@ -128,7 +131,7 @@ fn results(
     results
 }
 
-fn reason(Votes { passed, failed, inconclusive }: &Votes) -> String {
+fn reason(Votes { passed, failed, inconclusive, .. }: &Votes) -> String {
     let (passes, failures) = (passed.nodes.len(), failed.nodes.len());
     match (passes, failures) {
         (0, 0) if inconclusive.is_empty() => "no assigned node sent a result".to_owned(),

@@ -16,6 +16,7 @@ mod judge;
 mod names;
 pub(crate) mod progress;
 pub(crate) mod round;
+mod routes;
 mod sample;
 #[cfg(test)]
 mod tests;

@@ -33,6 +33,10 @@ pub(super) struct Votes {
     pub(super) failed: FirstVotes,
     /// The reason why a node has no result. Empty if no node gave one.
     pub(super) inconclusive: String,
+    /// The nodes that have no route to the subject.
+    pub(super) without_route: Vec<u64>,
+    /// Whether the failures are missing routes.
+    pub(super) is_unroutable: bool,
 }
 
 impl Votes {
@@ -40,6 +44,11 @@ impl Votes {
         let (side, reason) = match outcome {
             Outcome::Passed(reason) => (&mut self.passed, reason),
             Outcome::Failed(reason) => (&mut self.failed, reason),
+            Outcome::NoRoute(reason) => {
+                self.without_route.push(node);
+                self.inconclusive = reason;
+                return;
+            }
             Outcome::Inconclusive(reason) => {
                 self.inconclusive = reason;
                 return;

@@ -4,6 +4,7 @@ use super::changed::Subject;
 use super::examine::Plan;
 use super::findings::RESULTS_LISTED_MAX;
 use super::round::{Probed, Round, Votes};
+use super::routes::count_missing_routes;
 use super::sample::{PER_ADDRESS_MAX, PER_GROUP_MAX, PROBES_MAX};
 use super::{Findings, Mode, Proposed};
 use crate::hosts::Lookups;
@@ -11,7 +12,10 @@ use crate::probe::{Outcome, parse_config};
 use gslb_model::document::has_secrets;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::health::FirstProbes;
-use gslb_state::{Command, Generation, Grant, Health, OverrideKind, OverrideTarget, Role, State};
+use gslb_state::{
+    Command, Generation, Grant, Health, OverrideKind, OverrideTarget, ProbingNode, Role, State,
+    Vote,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -78,18 +82,25 @@ fn sample(before: &State, text: &str, mode: Mode) -> Vec<Subject> {
 }
 
 fn findings_with(before: &State, text: &str, fails: impl Fn(&str) -> bool) -> Findings {
+    findings_from(before, text, |address| match fails(address) {
+        true => vec![Outcome::Failed("refused".to_owned())],
+        false => vec![Outcome::Passed("200".to_owned())],
+    })
+}
+
+/// Returns the findings of a change. `outcomes` returns the results of the nodes 1, 2 and so on for an address.
+fn findings_from(before: &State, text: &str, outcomes: impl Fn(&str) -> Vec<Outcome>) -> Findings {
     let Some(mut plan) = plan(before, text, Mode::Commit) else { return Findings::default() };
     let probe = |subject: Subject| {
-        let outcome = match fails(&subject.job.targets[0].address.to_string()) {
-            true => Outcome::Failed("refused".to_owned()),
-            false => Outcome::Passed("200".to_owned()),
-        };
         let mut votes = Votes::default();
-        votes.add(1, outcome);
+        for (node, outcome) in (1..).zip(outcomes(&subject.job.targets[0].address.to_string())) {
+            votes.add(node, outcome);
+        }
         Probed { subject, votes }
     };
     let probed = std::mem::take(&mut plan.sample).into_iter().map(probe).collect();
-    let round = Round { probed, ..Round::default() };
+    let mut round = Round { probed, ..Round::default() };
+    count_missing_routes(before, &mut round);
     let observed = plan.observed(&round);
     let failing = plan.failing_names(&observed);
     Findings::new(&plan, round, &observed, failing)
@@ -269,4 +280,33 @@ fn failed_sample_stands_for_its_group() {
             (size, RESULTS_LISTED_MAX, unlisted)
         );
     }
+}
+
+#[test]
+fn missing_route_fails_a_new_address_of_a_reached_family() {
+    // Node 1 passes a probe over IPv4, and none over IPv6.
+    let mut before = serving(FILE, &[]);
+    let health = Arc::make_mut(&mut before.health);
+    health.probing_nodes.insert(1, ProbingNode { incarnation: 1, seq: 1, live: true });
+    let vote = Vote { up: true, since_ms: 1, reason: "200".to_owned(), is_confirmed: false };
+    health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into());
+    let no_route = || Outcome::NoRoute("Network is unreachable".to_owned());
+    let mistyped = FILE.replace("198.51.100.", "198.15.100.");
+    for (text, failed, is_refused) in [
+        (mistyped.clone(), 2, true),
+        (FILE.replace("198.51.100.1", "198.15.100.1"), 1, false),
+        (format!("{FILE}{DEAD_POOL}"), 1, false),
+        (FILE.replace("2001:db8::1", "2001:db8::2"), 0, false),
+        (FILE.replace("/up", "/ready"), 0, false),
+    ] {
+        let found = findings_from(&before, &text, |_| vec![no_route()]);
+        assert_eq!(found.violation.is_some(), is_refused, "{text}");
+        let FirstProbes::Done(verdicts) = found.first_probes else { panic!("{text}") };
+        assert_eq!(verdicts.len(), failed, "{text}");
+        assert!(verdicts.iter().all(|it| it.is_unroutable && it.failed.nodes == [1]));
+    }
+    // An address that another node reaches is correct.
+    let found =
+        findings_from(&before, &mistyped, |_| vec![no_route(), Outcome::Passed("200".to_owned())]);
+    assert_eq!(found.report.unwrap().passed, 2);
 }

@@ -19,7 +19,7 @@ fn verdict(endpoint: &str, passed: &[u64], failed: &[u64]) -> FirstVerdict {
     let votes =
         |nodes: &[u64], reason: &str| FirstVotes { nodes: nodes.to_vec(), reason: reason.into() };
     let (passed, failed) = (votes(passed, "connected"), votes(failed, "refused"));
-    FirstVerdict { endpoint: endpoint.parse().unwrap(), passed, failed }
+    FirstVerdict { endpoint: endpoint.parse().unwrap(), passed, failed, is_unroutable: false }
 }
 
 fn apply(bench: &mut Bench, text: &str, probes: FirstProbes) {
@@ -157,4 +157,15 @@ fn undo_serves_the_previous_address_at_once() {
         }));
         assert_eq!(bench.state_of("fra-1").0, EndpointState::Up);
     }
+}
+
+#[test]
+fn unroutable_endpoint_is_down_until_any_node_reaches_it() {
+    let mut bench = healthy("", "");
+    let verdict = FirstVerdict { is_unroutable: true, ..verdict("fra-1", &[], &[1, 2, 3]) };
+    apply(&mut bench, &renumbered("11"), FirstProbes::Done(vec![verdict]));
+    (1..=3).for_each(|node| bench.vote(node, false, &["fra-2"]));
+    assert_eq!(bench.down(), ["fra-1", "fra-2"]);
+    bench.vote(1, true, &["fra-1"]);
+    assert_eq!(bench.down(), ["fra-2"]);
 }

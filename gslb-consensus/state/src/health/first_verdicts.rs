@@ -34,6 +34,9 @@ pub struct FirstVerdict {
     pub endpoint: EndpointId,
     pub passed: FirstVotes,
     pub failed: FirstVotes,
+    /// Whether the failures are missing routes. They decide the endpoint's health but are not kept as votes, because a
+    /// node that never gets a route would never replace its vote.
+    pub is_unroutable: bool,
 }
 
 /// The nodes with the same result for an endpoint. They share one reason, which keeps the log entry small.
@@ -146,6 +149,9 @@ impl State {
                     Arc::make_mut(&mut self.brakes).recent_failures.remove(id);
                 }
                 decided.insert(id.clone());
+            }
+            if verdict.is_unroutable {
+                Arc::make_mut(&mut self.health).votes.remove(id);
             }
             self.update_dispute(id);
         }
