@@ -71,6 +71,8 @@ pub(super) struct Judge<'s> {
 struct PoolFacts {
     has_aliases: bool,
     has_failures: bool,
+    /// The address families of the endpoints whose addresses are known.
+    families: ByFamily<bool>,
 }
 
 impl<'s> Judge<'s> {
@@ -214,9 +216,16 @@ impl<'s> Judge<'s> {
         let facts = self.state.config.pools.get(id).map(|pool| PoolFacts {
             has_aliases: pool.families(None).alias,
             has_failures: self.pool(pool, false).into_iter().any(Service::fails),
+            families: (pool.endpoints.iter())
+                .filter_map(|endpoint| self.families(endpoint, true))
+                .fold([false; 2], either),
         });
         *self.pools.entry(id.clone()).or_insert(facts.unwrap_or_default())
     }
+}
+
+fn either(one: ByFamily<bool>, other: ByFamily<bool>) -> ByFamily<bool> {
+    [one[0] || other[0], one[1] || other[1]]
 }
 
 /// Returns the names that work in `before`, and that have only failing endpoints in an address family in `next`.
@@ -231,9 +240,18 @@ pub(super) fn failing_names(
     let mut failing = Vec::new();
     for Dependent { name, old: source, new } in dependents {
         let old = old_judge.source(source);
-        let types = new_judge.failing_types(new, old);
+        let mut types = new_judge.failing_types(new, old);
         if types.is_empty() || !old.into_iter().any(Service::may_work) {
             continue;
+        }
+        // A CNAME fails for both types, although its target may have only one of them.
+        let mut families = new_judge.facts(&new.pool).families;
+        if let Source::Steered(steered) = source {
+            families = either(families, old_judge.facts(&steered.pool).families);
+        }
+        if types == TYPES && families.contains(&true) {
+            types =
+                TYPES.into_iter().zip(families).filter(|(_, has)| *has).map(|(it, _)| it).collect();
         }
         let is_proven = old.contains(&Service::Working) || old.contains(&Service::Fallback);
         let unproven_pool = match source {

@@ -310,3 +310,11 @@ fn missing_route_fails_a_new_address_of_a_reached_family() {
         findings_from(&before, &mistyped, |_| vec![no_route(), Outcome::Passed("200".to_owned())]);
     assert_eq!(found.report.unwrap().passed, 2);
 }
+
+#[test]
+fn cname_is_reported_with_the_families_of_its_target() {
+    let text = format!("{FILE}{DEAD_POOL}")
+        .replace("address = \"203.0.113.9\"", "alias = \"lb.x.example\"");
+    let dead = text.replace("192.0.2.81", "203.0.113.81");
+    assert_eq!(broken(&serving(&text, &[]), &dead), "new.x.example (A)");
+}
