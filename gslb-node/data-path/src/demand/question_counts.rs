@@ -75,7 +75,7 @@ impl QuestionCounts {
     fn count(&mut self, published: &Published, question: &SampledQuestion, origin: &Origin<'_>) {
         let (query_name, now_s) = (question.name.wire(), self.now_s);
         if let Some(target) = origin.alias_of.and_then(|id| published.steered.get(id.0 as usize)) {
-            self.existing.count(target.key, question, now_s);
+            self.existing.count(target.key, question, now_s, &self.covered);
         }
         let owner = match origin.owner {
             Owner::Missing => return,
@@ -84,18 +84,18 @@ impl QuestionCounts {
             Owner::FailedZone => None,
         };
         if let Some(owner) = owner {
-            self.existing.count(Steered::key_of(owner), question, now_s);
+            self.existing.count(Steered::key_of(owner), question, now_s, &self.covered);
         }
         if origin.owner == Owner::QueryName {
             return;
         }
-        self.covered.count(Steered::key_of(query_name), question, now_s);
+        self.covered.count(Steered::key_of(query_name), question, now_s, &self.existing);
         let depth = name::labels(query_name).saturating_sub(name::labels(origin.encloser));
         let ancestors = name::ancestry(query_name).skip(1).take(depth);
         for ancestor in ancestors.skip(depth.saturating_sub(ANCESTORS_MAX)) {
             let wildcard = [b"\x01*".as_slice(), ancestor].concat();
             if owner != Some(wildcard.as_slice()) && wildcard != query_name {
-                self.covered.count(Steered::key_of(&wildcard), question, now_s);
+                self.covered.count(Steered::key_of(&wildcard), question, now_s, &self.existing);
             }
         }
     }
@@ -111,8 +111,11 @@ impl QuestionCounts {
 }
 
 impl Table {
-    fn count(&mut self, key: u64, question: &SampledQuestion, now_s: u64) {
-        let new = || NameCounts { first_s: now_s, counts: Vec::with_capacity(2) };
+    /// Counts a question for a name. The name may also be in the `other` table, for example after its zone has failed.
+    /// The rates of both tables are added, so both must be averaged over the same period.
+    fn count(&mut self, key: u64, question: &SampledQuestion, now_s: u64, other: &Self) {
+        let first_s = || other.0.get(&key).map_or(now_s, |name| name.first_s);
+        let new = || NameCounts { first_s: first_s(), counts: Vec::with_capacity(2) };
         let counts = &mut self.0.entry(key).or_insert_with(new).counts;
         let rcode = question.rcode;
         let find = |qtype| counts.iter().position(|c| (c.qtype, c.rcode) == (qtype, rcode));
@@ -262,6 +265,22 @@ mod tests {
     }
 
     #[test]
+    fn rate_stays_constant_when_a_name_changes_tables() {
+        // Without its own entry, the name is covered by the wildcard.
+        let is_covered = compiled(&state(TWO_REGIONS));
+        let own_entry = r#"names = [{ name = "x.any.g.example", pool = "web" },"#;
+        let has_entry = compiled(&state(&TWO_REGIONS.replace("names = [", own_entry)));
+        for (before, after) in [(&has_entry, &is_covered), (&is_covered, &has_entry)] {
+            let mut counts = QuestionCounts::default();
+            for now_s in 1_000..1_310 {
+                let published = if now_s < 1_300 { before } else { after };
+                counts.add(now_s, published, &[question("x.any.g", A, 10)]);
+            }
+            assert_eq!(rate(&rates(&counts, 100), "x.any.g", A), 10.0);
+        }
+    }
+
+    #[test]
     fn random_names_displace_only_covered_names() {
         let (mut counts, published) = (QuestionCounts::default(), published());
         let junk: Vec<_> =
@@ -279,7 +298,8 @@ mod tests {
     fn full_table_keeps_the_busiest_names() {
         let (mut counts, published) = (QuestionCounts::default(), published());
         let quiet = question("ns1.g", A, 1);
-        (0..NAMES_MAX as u64).for_each(|key| counts.existing.count(key, &quiet, 1));
+        (0..NAMES_MAX as u64)
+            .for_each(|key| counts.existing.count(key, &quiet, 1, &counts.covered));
         counts.add(1, &published, &[]);
         assert_eq!(counts.existing.0.len(), NAMES_MAX);
         counts.add(1, &published, &[question("ns1.g", A, 2)]);
