@@ -4,8 +4,8 @@ use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, ServfailLine, percent};
 use gslb_data_path::compile::shortage::all_down_names;
-use gslb_data_path::demand::SERVFAIL_WINDOW_S;
-use gslb_model::DnsName;
+use gslb_data_path::demand::{QueryRates, SERVFAIL_WINDOW_S};
+use gslb_model::{DnsName, Filter, SteeredName};
 use gslb_state::State;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,19 +27,23 @@ pub(crate) struct ClusterFailure {
     pub(crate) line: ServfailLine,
     /// The names of the nodes that report the failure.
     nodes: Vec<String>,
+    /// Number of recent queries on these nodes, for any name.
+    node_queries: u64,
 }
 
 impl ClusterServfail {
     pub(crate) fn new(nodes: &[NodeStatus]) -> Self {
         let (mut merged, mut queries) = (BTreeMap::new(), 0_u64);
         for report in reachable_reports(nodes) {
-            queries = queries.saturating_add(report.recent_queries.unwrap_or_default());
+            let recent = report.recent_queries.unwrap_or_default();
+            queries = queries.saturating_add(recent);
             for line in &report.servfail {
                 let failure = merged.entry((line.whole_zone, &line.name)).or_insert_with(|| {
                     let line = ServfailLine { queries: 0, ..line.clone() };
-                    ClusterFailure { line, nodes: Vec::new() }
+                    ClusterFailure { line, nodes: Vec::new(), node_queries: 0 }
                 });
                 failure.line.queries = failure.line.queries.saturating_add(line.queries);
+                failure.node_queries = failure.node_queries.saturating_add(recent);
                 failure.nodes.push(report.name.clone());
             }
         }
@@ -49,9 +53,37 @@ impl ClusterServfail {
     }
 
     /// Returns the fraction of all recent queries that the failures affected.
-    pub(crate) fn share(&self) -> f64 {
+    fn share(&self) -> f64 {
         let failed: f64 = self.failures.iter().map(|failure| failure.line.queries as f64).sum();
         (failed / self.queries.max(1) as f64).min(1.0)
+    }
+
+    /// Estimates the fraction of the queries that fail now. A failing steered name counts with its whole demand on the
+    /// nodes that report the failure, however recently the failure began. The result is at least the fraction of all
+    /// recent queries that failed.
+    pub(crate) fn current_share(&self, state: &State, rates: &QueryRates) -> f64 {
+        if self.failures.is_empty() {
+            return 0.0;
+        }
+        // A failure without a reason, like a failure behind a fence, affects only some of the name's clients.
+        let general = self.failures.iter().filter(|failure| !failure.line.reason.is_empty());
+        let node_shares: BTreeMap<(bool, &DnsName), f64> = general
+            .map(|failure| {
+                let share = failure.node_queries as f64 / self.queries.max(1) as f64;
+                ((failure.line.whole_zone, &failure.line.name), share)
+            })
+            .collect();
+        let (mut failed, mut all) = (0.0_f64, 0.0_f64);
+        for steered in state.config.names.values() {
+            let (name, rate) = (&steered.name, rates.name_rate(&steered.name));
+            let zone = state.config.zone_of(name).map_or(name, |zone| &zone.name);
+            let of_zone = node_shares.get(&(true, zone)).map_or(0.0, |share| share * rate);
+            let of_name = node_shares.get(&(false, name)).filter(|_| !is_fenced(state, steered));
+            let of_name = of_name.map_or(0.0, |share| share * rates.failed_types_rate(name));
+            failed += f64::max(of_zone, of_name);
+            all += rate;
+        }
+        (failed / all.max(f64::MIN_POSITIVE)).clamp(self.share(), 1.0)
     }
 
     pub(crate) fn has_zones(&self) -> bool {
@@ -117,6 +149,13 @@ impl ClusterFailure {
     }
 }
 
+fn is_fenced(state: &State, name: &SteeredName) -> bool {
+    let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
+    policy.is_some_and(|policy| {
+        policy.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
+    })
+}
+
 /// Returns `SERVFAIL`, followed by the reason in parentheses if there is one.
 pub(crate) fn describe_servfail(reason: &str) -> String {
     if reason.is_empty() { "SERVFAIL".to_owned() } else { format!("SERVFAIL ({reason})") }
@@ -125,6 +164,7 @@ pub(crate) fn describe_servfail(reason: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::control::tests::test_node::{TRAFFIC, declared};
     use gslb_api::{NodeLine, NodeReport};
 
     fn node(name: &str, heard: bool, failing_zones: usize) -> NodeStatus {
@@ -154,6 +194,19 @@ mod tests {
                        the last 2 minutes";
         assert_eq!(servfail.warnings(&State::default()), [warning]);
         assert_eq!(ClusterServfail::new(&nodes[2..]).summary(), None);
+    }
+
+    #[test]
+    fn failed_zone_counts_with_its_whole_demand_on_the_failing_nodes() {
+        let state = declared(&TRAFFIC.replace("g.example", "z0.example"));
+        let name: DnsName = "www.z0.example".parse().unwrap();
+        let rates: QueryRates = [(name, 1, 8.0)].into_iter().collect();
+        let share = |failing_zones: [usize; 2], rates: &QueryRates| {
+            let nodes = failing_zones.map(|zones| node("a", true, zones));
+            ClusterServfail::new(&nodes).current_share(&state, rates)
+        };
+        assert_eq!([[1, 1], [1, 0], [0, 0]].map(|zones| share(zones, &rates)), [1.0, 0.5, 0.0]);
+        assert_eq!(share([1, 1], &QueryRates::default()), 30.0 / 80.0);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The recent query rates of the whole cluster, by name and query type.
 
 use crate::compile::Steered;
+use crate::wire::code::rcode;
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
@@ -50,6 +51,16 @@ impl QueryRates {
         codes
     }
 
+    /// Returns the queries per second for those types of a name that recently got SERVFAIL, whatever their response
+    /// code was.
+    pub fn failed_types_rate(&self, name: &DnsName) -> f64 {
+        let has_failed = |rate: &&QuestionRate| {
+            let failed = (rate.qtype, Some(rcode::SERVFAIL));
+            self.of(name).any(|other| (other.qtype, other.rcode) == failed)
+        };
+        total(self.of(name).filter(has_failed))
+    }
+
     pub(super) fn add(&mut self, rate: QuestionRate) {
         let rates = self.0.entry(rate.name).or_default();
         match rates.iter_mut().find(|known| (known.qtype, known.rcode) == (rate.qtype, rate.rcode))
@@ -78,5 +89,23 @@ impl FromIterator<(DnsName, u16, f64)> for QueryRates {
             rates.add(QuestionRate { name, qtype, rcode: None, queries: rate as f32 });
         }
         rates
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::code::rtype::{A, AAAA};
+
+    #[test]
+    fn failed_type_counts_with_its_earlier_queries() {
+        let (name, mut rates) = ("g.example".parse::<DnsName>().unwrap(), QueryRates::default());
+        let key = Steered::key_of(name.wire());
+        for (qtype, code, queries) in
+            [(A, rcode::NOERROR, 9.0), (A, rcode::SERVFAIL, 1.0), (AAAA, rcode::NOERROR, 5.0)]
+        {
+            rates.add(QuestionRate { name: key, qtype, rcode: Some(code), queries });
+        }
+        assert_eq!(rates.failed_types_rate(&name), 10.0);
     }
 }

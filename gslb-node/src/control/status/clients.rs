@@ -17,7 +17,7 @@ use crate::features::Features;
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
-use gslb_data_path::demand::{Cells, ClientAnswers, ClientShares};
+use gslb_data_path::demand::{Cells, ClientAnswers, ClientShares, QueryRates, Tally};
 use gslb_model::{DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
 use gslb_state::{Checks, State};
@@ -25,6 +25,7 @@ use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 /// The current answers of this node, and their effect on clients.
 #[derive(Default)]
@@ -36,6 +37,8 @@ pub(crate) struct CurrentAnswers {
     pub(crate) clients: Option<ClientsNow>,
     /// Endpoints that are in answers although they fail their health checks.
     pub(crate) failing: BTreeSet<EndpointId>,
+    /// The recent query rates of the cluster. Empty if collecting the demand timed out.
+    pub(crate) rates: QueryRates,
 }
 
 #[cfg(test)]
@@ -48,6 +51,7 @@ impl CurrentAnswers {
             subtracted,
             own_verdicts: own,
             cells,
+            tally: None,
             servfail,
         };
         inputs.answers(|state| Arc::new(Cells::uniform(state)))
@@ -59,6 +63,8 @@ struct Inputs {
     subtracted: Arc<Subtracted>,
     own_verdicts: OwnVerdicts,
     cells: Option<Arc<Cells>>,
+    /// The demand from which `cells` was computed.
+    tally: Option<Arc<Tally>>,
     /// Zones for which this node answers every query with SERVFAIL.
     servfail: BTreeSet<DnsName>,
 }
@@ -109,7 +115,9 @@ impl Inputs {
         };
         let shares = measured.as_ref().or(uniform.as_ref()).map(|answers| answers.shares);
         let clients = shares.map(|shares| clients_now(&shares, measured.is_some()));
-        CurrentAnswers { clients, failing: uniform.unwrap_or_default().failing, state, checks }
+        let rates = self.tally.as_deref().map(Tally::query_rates).unwrap_or_default();
+        let failing = uniform.unwrap_or_default().failing;
+        CurrentAnswers { state, checks, clients, failing, rates }
     }
 }
 
@@ -136,7 +144,8 @@ impl Clients {
         committed: Arc<State>,
     ) -> Arc<CurrentAnswers> {
         let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
-        let cells = capacity.recent_demand(DEMAND_TIMEOUT).await;
+        let demand = timeout(DEMAND_TIMEOUT, capacity.demand()).await.ok();
+        let (cells, tally) = demand.map(|demand| (demand.cells, demand.tally)).unzip();
         let raft = context.cluster.status();
         // Use this node's local probe results only while it has no quorum and therefore cannot commit them.
         let lacks_quorum = has_lost_quorum(&raft) && !context.cluster.is_observer();
@@ -151,6 +160,7 @@ impl Clients {
             subtracted: serving.subtracted(),
             own_verdicts: own,
             cells,
+            tally,
             servfail,
         };
         if let Some(last) = self.last_answers.get(&inputs) {
@@ -180,7 +190,7 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
     ClientsNow { state, healthy, failing, unchecked, fallback, unanswered, away, measured }
 }
 
-/// Raises the share of clients without an address to `servfail`, the measured share of all queries that got SERVFAIL.
+/// Raises the share of clients without an address to `servfail`, the measured share of the queries that get SERVFAIL.
 /// The other shares shrink in proportion.
 pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
     let ClientsNow { healthy, failing, unchecked, fallback, unanswered, away, .. } = clients;

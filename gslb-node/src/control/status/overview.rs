@@ -70,12 +70,13 @@ pub(crate) async fn status(
         stale_reason: stale_reason(&features, &raft),
         lost_quorum: is_quorum_lost.then_some((&raft, features.context.when_stale)),
     };
+    let failed = servfail.current_share(state, &answers.rates);
     let unknown = |clients| ClientsNow { state: ClientsState::Unknown, ..clients };
     Ok(Json(StatusReply {
         summary: inputs.summary(),
         clients: match inputs.stale_reason {
             Some(_) => answers.clients.clone().map(unknown),
-            None => answers.clients.clone().map(|all| with_servfail(all, servfail.share())),
+            None => answers.clients.clone().map(|all| with_servfail(all, failed)),
         },
         cluster: features.context.identity.cluster.clone(),
         asked: features.context.node_id(),
