@@ -7,6 +7,7 @@
 //!         `-> clients, names, explain, ready, metrics
 //! ```
 
+pub(crate) mod affected_names;
 pub(crate) mod clients;
 pub(crate) mod endpoints;
 pub(crate) mod explain;

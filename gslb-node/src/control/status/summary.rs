@@ -1,5 +1,8 @@
 //! Builds the first line of `status`, which reports either that all is well or how clients are affected.
 
+use super::affected_names::{
+    Problem, busiest_first, describe_busiest, format_leading, format_names,
+};
 use super::clients::CurrentAnswers;
 use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
@@ -92,15 +95,7 @@ impl SummaryInputs<'_> {
     }
 
     fn client_impact(&self) -> Option<String> {
-        let causes = [
-            Self::without_key,
-            Self::zone_servfail,
-            Self::all_down,
-            Self::name_servfail,
-            Self::frozen,
-            Self::failing,
-            Self::moved,
-        ];
+        let causes = [Self::without_key, Self::zone_servfail, Self::failing_names, Self::moved];
         causes.iter().find_map(|cause| cause(self)).or_else(|| held_summary(&self.answers.state))
     }
 
@@ -189,17 +184,22 @@ impl SummaryInputs<'_> {
         self.servfail.summary().filter(|_| self.servfail.has_zones())
     }
 
-    fn name_servfail(&self) -> Option<String> {
-        self.servfail.summary()
+    /// Describes the names whose clients get SERVFAIL, no address or failing endpoints.
+    fn failing_names(&self) -> Option<String> {
+        let all_down = self.all_down();
+        self.servfail.summary().filter(|_| all_down.is_none()).or_else(|| {
+            let problems = [all_down, self.frozen(), self.failing()].into_iter().flatten();
+            describe_busiest(&problems.collect::<Vec<_>>(), &self.answers.rates)
+        })
     }
 
-    fn all_down(&self) -> Option<String> {
+    fn all_down(&self) -> Option<Problem<'_>> {
         let down = all_down_names(&self.answers.state);
         let gets: BTreeSet<&str> =
             down.iter().map(|group| group.all_down_answer.description()).collect();
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
-        let names: Vec<&DnsName> =
-            down.iter().flat_map(|group| &group.names).map(|name| &name.name).collect();
+        let names = down.iter().flat_map(|group| group.names.iter().copied());
+        let names = busiest_first(names.map(|name| &name.name), &self.answers.rates);
         let config = &self.answers.state.config;
         let pools: BTreeSet<_> =
             names.iter().filter_map(|name| Some(&config.names.get(*name)?.pool)).collect();
@@ -226,37 +226,39 @@ impl SummaryInputs<'_> {
         } else {
             format!(" ({})", taken_out.join(", "))
         };
-        (!names.is_empty())
-            .then(|| format!("No region is up for {}{taken_out}: {gets}.", format_names(&names)))
+        let sentence =
+            format!("No region is up for {}{taken_out}: {gets}.", format_leading(&names));
+        (!names.is_empty()).then_some(Problem { names, sentence })
     }
 
-    /// Returns the steered names whose pool matches `predicate`.
+    /// Returns the steered names whose pool matches `predicate`, busiest first.
     fn names_with_pool(&self, predicate: impl Fn(&Pool) -> bool) -> Vec<&DnsName> {
         let config = &self.answers.state.config;
         let pools = config.pools.values().filter(|pool| predicate(pool));
         let pools: BTreeSet<&PoolId> = pools.map(|pool| &pool.id).collect();
         let names = config.names.values().filter(|name| pools.contains(&name.pool));
-        names.map(|name| &name.name).collect()
+        busiest_first(names.map(|name| &name.name), &self.answers.rates)
     }
 
     /// Describes the names whose clients may get failed endpoints because the mass-failure brake has frozen the health
     /// results.
-    fn frozen(&self) -> Option<String> {
+    fn frozen(&self) -> Option<Problem<'_>> {
         let names =
             self.names_with_pool(|pool| !self.answers.state.held_by_brake(&pool.id).is_empty());
         (!names.is_empty()).then(|| {
-            let names = format_names(&names);
+            let listed = format_leading(&names);
             let mut frozen = self.answers.state.brakes.pools.keys();
             let cause = match frozen.any(|pool| self.suspects.of_pool(pool).is_some()) {
                 true => "",
                 false => ": so many failed at once that the health checks may be wrong",
             };
-            format!("Clients of {names} may be sent to failed endpoints{cause}.")
+            let sentence = format!("Clients of {listed} may be sent to failed endpoints{cause}.");
+            Problem { names, sentence }
         })
     }
 
     /// Describes the names whose clients get failing endpoints for a reason other than the mass-failure brake.
-    fn failing(&self) -> Option<String> {
+    fn failing(&self) -> Option<Problem<'_>> {
         let (state, failing) = (&*self.answers.state, &self.answers.failing);
         let names = self.names_with_pool(|pool| {
             pool.endpoints.iter().any(|endpoint| failing.contains(&endpoint.id))
@@ -279,17 +281,18 @@ impl SummaryInputs<'_> {
             }
             None => "they stay in the answers".to_owned(),
         };
-        let names = format_names(&names);
-        Some(format!(
-            "Some clients of {names} get endpoints that fail their health checks: {reason}."
-        ))
+        let listed = format_leading(&names);
+        let sentence = format!(
+            "Some clients of {listed} get endpoints that fail their health checks: {reason}."
+        );
+        Some(Problem { names, sentence })
     }
 
     fn moved(&self) -> Option<String> {
         let moved = moved(&self.answers.state);
         let names: BTreeSet<&DnsName> =
             moved.iter().flat_map(|entry| &entry.names).copied().collect();
-        let names = format_names(&names.into_iter().collect::<Vec<_>>());
+        let names = format_names(&busiest_first(names, &self.answers.rates));
         let away: Vec<&RegionId> = moved.iter().map(|entry| entry.region).collect();
         let mut instead: Vec<&RegionId> = Vec::new();
         for region in moved.iter().flat_map(|entry| &entry.instead) {
@@ -388,17 +391,6 @@ impl SummaryInputs<'_> {
     }
 }
 
-pub(crate) fn format_names(names: &[&DnsName]) -> String {
-    // Omit the trailing dot, as users do when they type a name.
-    let first = names.first().map_or_else(String::new, ToString::to_string);
-    let first = first.strip_suffix('.').filter(|name| !name.is_empty()).unwrap_or(&first);
-    match names.len() {
-        0 | 1 => first.to_owned(),
-        2 => format!("{first} and 1 more name"),
-        all => format!("{first} and {} more names", all - 1),
-    }
-}
-
 fn format_regions(regions: &[&RegionId], conjunction: &str) -> String {
     match regions {
         [] => String::new(),
@@ -474,7 +466,7 @@ mod tests {
             "Clients of api.g.example and 1 more name get iad instead of fra: fra has been down for 5 minutes."
         );
         let all = summary_of(&state_with_down(&["web-fra-1", "web-iad-1"]), &["x"]);
-        let expected = "No region is up for api.g.example and 1 more name: clients still get endpoints that are \
+        let expected = "No region is up for api.g.example and www.g.example: clients still get endpoints that are \
                         down.";
         assert_eq!(all, expected);
         assert!(summary_of(&State::default(), &[]).starts_with("Nothing is declared yet"));

@@ -1,7 +1,7 @@
 //! Warnings about pools that lack an address family, a region or a failover tier, or that await a failback.
 
 use crate::context::text::format_span;
-use crate::control::status::summary::format_names;
+use crate::control::status::affected_names::format_names;
 use gslb_data_path::compile::shortage::{ShortTier, all_down_names, short_tiers};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, RegionId, Target};
