@@ -243,6 +243,7 @@ impl Core {
             term: metrics.current_term,
             last_log_index: metrics.last_log_index.unwrap_or(0),
             members: metrics.membership_config.nodes().map(member).collect(),
+            joint_voters: if configs.len() > 1 { configs.clone() } else { Vec::new() },
             ..RaftStatus::stopped(metrics.id)
         }
     }

@@ -42,6 +42,10 @@ pub struct RaftStatus {
     pub last_log_index: u64,
     pub applied_index: u64,
     pub members: Vec<Member>,
+    /// The old and the new set of voters during a membership change (joint consensus), and otherwise empty. A quorum
+    /// then needs a majority of each set.
+    #[serde(skip)]
+    pub joint_voters: Vec<BTreeSet<u64>>,
     /// Time since this node last confirmed a quorum, in ms. `None` if there has been no quorum since startup.
     ///
     /// In statuses from [`super::Cluster::status_changes`], this value is updated only when another field changes.
@@ -75,6 +79,7 @@ impl RaftStatus {
             last_log_index: 0,
             applied_index: 0,
             members: Vec::new(),
+            joint_voters: Vec::new(),
             quorum_age_ms: None,
             halted: None,
             has_wrong_data_folder: false,

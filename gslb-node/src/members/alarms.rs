@@ -99,6 +99,7 @@ pub(crate) mod tests {
                 last_log_index: 1,
                 applied_index: 1,
                 members: (1..=voters).map(member).collect(),
+                joint_voters: Vec::new(),
                 quorum_age_ms: Some(0),
                 halted: None,
                 has_wrong_data_folder: false,
@@ -271,6 +272,17 @@ pub(crate) mod tests {
         old.raft.quorum_age_ms = Some(9_000);
         let alarms = old.alarms();
         assert!(alarms[0].starts_with("no quorum for 9 s, as seen from this node"), "{alarms:?}");
+    }
+
+    #[test]
+    fn lost_quorum_alarm_names_a_voter_that_failed_while_joining() {
+        let mut cluster = TestCluster::new(2).with_unreachable(2, Miss::Refused);
+        cluster.raft.members[1].voter = false;
+        cluster.raft.joint_voters = vec![BTreeSet::from([1]), BTreeSet::from([1, 2])];
+        cluster.raft.quorum_age_ms = Some(45_000);
+        let alarms = cluster.alarms();
+        let advice = "needs 2 of 2 voters; n1 reaches 1, including itself. If n2 is running";
+        assert!(alarms[0].contains(advice), "{alarms:#?}");
     }
 
     #[test]

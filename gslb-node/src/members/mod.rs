@@ -18,6 +18,7 @@ use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeRole, NodeStatus};
 use gslb_consensus::raft::{RaftStatus, Timers};
+use std::collections::BTreeSet;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Members<'a> {
@@ -44,15 +45,23 @@ impl Members<'_> {
         reachable_reports(self.nodes)
     }
 
-    /// Returns the voters that are unreachable or unable to vote, and the total number of voters.
+    /// Returns the voters that are unreachable or unable to vote, and the total number of voters. During a membership
+    /// change, both refer to the set of voters that can tolerate the fewest further failures.
     pub(crate) fn lost_voters(&self) -> (Vec<u64>, usize) {
-        let voters: Vec<u64> = self.raft.members.iter().filter(|m| m.voter).map(|m| m.id).collect();
         let stopped = |report: &NodeReport| report.is_stranger || report.role == NodeRole::Stopped;
         let lost = |id: &u64| {
             let status = self.status(*id);
             status.is_some_and(|n| !n.heard || n.report.as_ref().is_some_and(stopped))
         };
-        (voters.iter().copied().filter(lost).collect(), voters.len())
+        let count = |voters: &BTreeSet<u64>| {
+            (voters.iter().copied().filter(lost).collect::<Vec<u64>>(), voters.len())
+        };
+        let spare = |(missing, voters): &(Vec<u64>, usize)| {
+            (voters.saturating_sub(1) / 2) as i64 - missing.len() as i64
+        };
+        self.raft.joint_voters.iter().map(count).min_by_key(spare).unwrap_or_else(|| {
+            count(&self.raft.members.iter().filter(|m| m.voter).map(|m| m.id).collect())
+        })
     }
 
     pub(crate) fn names(&self, ids: &[u64]) -> String {

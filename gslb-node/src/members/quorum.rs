@@ -59,6 +59,14 @@ impl Members<'_> {
             );
         }
         let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
+        if lost.len() == 1 {
+            return format!(
+                "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
+                 {names} is running, check the network between the nodes. Otherwise start {names} again. If it \
+                 has a new address, list that address as `peers` in [raft] of every node.toml, and restart the \
+                 nodes. If it is lost for good: gslbctl snapshot restore --help"
+            );
+        }
         format!(
             "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
              {names} are running, {own_name} is cut off: check its network. Otherwise start them again. \
