@@ -5,7 +5,7 @@ use gslb_api::{AnswerState, AnswerStatus, NameLine, PoolLine};
 use gslb_data_path::demand::{AnswerQuality, Cells, PossibleAnswers, QueryRates, possible_answers};
 use gslb_data_path::wire::code::rcode;
 use gslb_model::{DnsName, Pool, PoolId, RegionId, Target};
-use gslb_state::{CheckResult, Checks, EndpointState, State};
+use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Maximum number of answers that are listed for a name or pool.
@@ -91,12 +91,32 @@ impl Inputs<'_> {
         let (up, endpoints) = (pool.endpoints.iter().filter(is_up).count(), pool.endpoints.len());
         let (state, problem) = match up == endpoints {
             true => (AnswerState::Ok, None),
-            false => (AnswerState::Degraded, Some(format!("{up} of {endpoints} endpoints up"))),
+            false => {
+                let problem = format!("{up} of {endpoints} endpoints up{}", self.taken_out(pool));
+                (AnswerState::Degraded, Some(problem))
+            }
         };
         let base = (state.clone(), problem.clone());
         let status = AnswerStatus { state, problem, ..AnswerStatus::default() };
         let line = PoolLine { pool: pool.id.to_string(), names: 0, up, endpoints, status };
         PoolSum { line, base, regions: BTreeSet::new(), targets: BTreeSet::new() }
+    }
+
+    /// Counts the endpoints that an operator or a drill took out of service, as in `, 2 drained`.
+    fn taken_out(&self, pool: &Pool) -> String {
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+        for endpoint in &pool.endpoints {
+            let label = match self.state.endpoint_state(pool, endpoint) {
+                (EndpointState::Up | EndpointState::Sick, _) => continue,
+                (_, StateSource::Drill) => "in a drill",
+                (EndpointState::Drained, _) => "drained",
+                (EndpointState::ForcedDown, _) => "forced down",
+            };
+            *counts.entry(label).or_default() += 1;
+        }
+        let parts: Vec<_> =
+            counts.iter().map(|(label, count)| format!(", {count} {label}")).collect();
+        parts.concat()
     }
 }
 
@@ -157,7 +177,8 @@ impl PoolSum {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::{TRAFFIC, declared};
-    use gslb_state::Health;
+    use gslb_state::command::SetOverride;
+    use gslb_state::{Command, Health, OverrideKind};
     use std::sync::Arc;
 
     fn statuses(down: &[&str], zone_failure: Option<&str>) -> Statuses {
@@ -166,11 +187,15 @@ mod tests {
         let mut state = declared(&format!("{probed}{more}"));
         let failed = |id: &&str| (id.parse().unwrap(), Health { up: false, since_ms: 1 });
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
+        statuses_in(&state, zone_failure)
+    }
+
+    fn statuses_in(state: &State, zone_failure: Option<&str>) -> Statuses {
         let rates = [("www.g.example", 3.0), ("api.g.example", 2.0)];
         let inputs = Inputs {
-            state: &state,
-            checks: &Checks::from_state(&state),
-            uniform: &Cells::uniform(&state),
+            state,
+            checks: &Checks::from_state(state),
+            uniform: &Cells::uniform(state),
             measured: &Cells::default(),
             rates: &rates
                 .into_iter()
@@ -197,6 +222,24 @@ mod tests {
             assert_eq!((&status.state, status.regions.join(" ")), (&state, regions.to_owned()));
             assert_eq!(status.problem.is_none(), state == AnswerState::Ok);
         }
+    }
+
+    #[test]
+    fn drained_endpoints_are_distinguished_from_failed_ones() {
+        let state = declared(TRAFFIC);
+        let drain = SetOverride {
+            target: state.override_target("fra").unwrap(),
+            kind: OverrideKind::Drain,
+            reason: "CHG-1".into(),
+            for_ms: Some(60_000),
+        };
+        let state = state.dry_run_as("ann", Command::SetOverride(drain)).unwrap();
+        let Statuses { names, pools } = statuses_in(&state, None);
+        for status in [&names[0].status, &pools[0].status] {
+            assert_eq!(status.problem.as_deref(), Some("1 of 2 endpoints up, 1 drained"));
+        }
+        let failed = statuses(&["web-fra-1"], None);
+        assert_eq!(failed.pools[0].status.problem.as_deref(), Some("1 of 2 endpoints up"));
     }
 
     #[test]
