@@ -49,7 +49,7 @@ pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let (revision, deadline) = (pending.revision, utc(pending.deadline_ms));
         format!(
             "the rollback of {revision} was due at {deadline} and is not committed yet. It needs a quorum, and the \
-             leader logs any other cause. To retry it now: gslbctl undo {revision}"
+             leader logs any other cause. To retry it: gslbctl undo {revision}"
         )
     });
     warnings.collect()

@@ -66,3 +66,14 @@ pub(crate) fn print_pending(rollback: &RollbackLine, now_ms: u64, output: Output
     output.line(&format!("  to keep it:      gslbctl confirm {revision}"));
     output.line(&format!("  to go back now:  gslbctl undo {revision}"));
 }
+
+/// Prints a pending rollback that can be neither committed nor cancelled, because there is no quorum.
+pub(crate) fn print_blocked(rollback: &RollbackLine, output: Output) {
+    let RollbackLine { revision, actor, .. } = rollback;
+    let text = format!(
+        "the apply of {revision} (by {actor}) is due to be rolled back at {}. The rollback needs a quorum, and so \
+         do confirm and undo: restore the quorum first",
+        utc(rollback.deadline_ms)
+    );
+    output.paragraph(Tone::Warn, &text);
+}

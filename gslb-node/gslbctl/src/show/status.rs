@@ -1,9 +1,9 @@
 //! The `gslbctl status` command.
 
-use super::status_check::CheckResult;
+use super::status_check::{CheckResult, has_quorum};
 use super::status_tables::{LIST_ROWS_MAX, balancers, down, nodes, regions};
 use super::watch::Watch;
-use crate::config::rollback::print_pending;
+use crate::config::rollback::{print_blocked, print_pending};
 use crate::latency::status as latency;
 use crate::print::{Output, Tone, count, plural};
 use crate::read::{Read, print_staleness};
@@ -81,7 +81,10 @@ fn print_status(reply: &StatusReply, o: Output) {
     }
     if let Some(rollback) = &reply.rollback {
         o.line("");
-        print_pending(rollback, reply.now_ms, o);
+        match has_quorum(reply) {
+            true => print_pending(rollback, reply.now_ms, o),
+            false => print_blocked(rollback, o),
+        }
     }
     print_warnings(reply, o);
     if !reply.down.is_empty() {

@@ -80,6 +80,14 @@ impl CheckResult {
     }
 }
 
+/// Returns whether the queried node has recently had contact with a quorum.
+pub(super) fn has_quorum(reply: &StatusReply) -> bool {
+    let responder = reply.nodes.iter().find(|node| node.node.id == reply.asked);
+    let feed = responder.and_then(|node| node.report.as_ref()?.feed.as_ref());
+    (feed.is_some() || reply.leader.is_some())
+        && reply.read.age_ms.is_none_or(|ms| ms <= QUORUM_AGE_MS_MAX)
+}
+
 /// Determines the severity. The critical conditions match the critical Prometheus alerts.
 fn severity(reply: &StatusReply) -> Severity {
     let responder = reply.nodes.iter().find(|node| node.node.id == reply.asked);
@@ -88,11 +96,9 @@ fn severity(reply: &StatusReply) -> Severity {
     if clients == Some(ClientsState::Unknown) || feed.is_some_and(|feed| feed.upstream.is_none()) {
         return Severity::Unknown;
     }
-    let has_quorum = (feed.is_some() || reply.leader.is_some())
-        && reply.read.age_ms.is_none_or(|ms| ms <= QUORUM_AGE_MS_MAX);
     let mut reports = reply.nodes.iter().filter_map(|node| node.report.as_ref());
     let has_region = |state| reply.regions.iter().any(|region| region.state == state);
-    let is_critical = !has_quorum
+    let is_critical = !has_quorum(reply)
         || clients == Some(ClientsState::Failing)
         || has_region(HealthState::Down)
         || reply.nodes.iter().any(|node| !node.heard && node.node.member == MemberKind::Voter)

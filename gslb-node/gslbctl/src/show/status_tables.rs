@@ -64,10 +64,10 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         let places = format!("{label} [{id}]");
         let answers = report.answers.values().map(Answers::per_second).sum::<f64>() + 0.0;
         let (answers, uptime) = (format!("{answers:.1}"), span(report.uptime_ms));
-        // Show "was leader" if a node's last report claims leadership but the node no longer leads. This happens when
-        // the node is unreachable and another node has taken over.
+        // Show "was leader" if a node's last report claims leadership but the node no longer leads. An unreachable
+        // node does not count as the leader, even if no other node has taken over.
         let role = match &report.role {
-            NodeRole::Leader if !status.node.leads => "was leader",
+            NodeRole::Leader if !(status.node.leads && status.heard) => "was leader",
             role => role.as_str(),
         };
         let revision = &report.revision;

@@ -20,10 +20,19 @@ use crate::{
     anycast, capacity, certificates, dns, dnssec, drills, geoip, health, hosts, members, rollback,
     serving, trial, zones,
 };
+use gslb_api::released_text::split_command;
 use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
 use suspects::Suspects;
+
+/// The warnings that end with a command that changes the replicated state.
+const ADVISING_A_CHANGE: [WarningCode; 4] = [
+    WarningCode::UnconfirmedLoss,
+    WarningCode::SuspectChange,
+    WarningCode::VerdictsFrozen,
+    WarningCode::RollbackOverdue,
+];
 
 pub(crate) struct ClusterView<'a> {
     pub(crate) state: &'a State,
@@ -108,6 +117,11 @@ impl ClusterView<'_> {
         let coded = groups
             .into_iter()
             .flat_map(|(code, texts)| texts.into_iter().map(move |text| (code.clone(), text)));
+        let lacks_quorum = is_stale && !features.context.was_removed();
+        let coded = coded.map(|(code, text)| {
+            let must_wait = lacks_quorum && ADVISING_A_CHANGE.contains(&code);
+            (code, if must_wait { defer_advice(&text) } else { text })
+        });
         (is_stale, coded.collect())
     }
 
@@ -126,6 +140,14 @@ impl ClusterView<'_> {
     }
 }
 
+/// Adds to a warning that its command has to wait for a quorum.
+fn defer_advice(warning: &str) -> String {
+    match split_command(warning) {
+        (problem, Some(command)) => format!("{problem}, once there is a quorum: {command}"),
+        (problem, None) => problem.to_owned(),
+    }
+}
+
 /// Returns a warning if this node is an observer without an upstream node.
 fn disconnected_warning(features: &Features) -> Option<String> {
     let feed = feed_line(features).filter(|feed| feed.upstream.is_none())?;
@@ -135,4 +157,15 @@ fn disconnected_warning(features: &Features) -> Option<String> {
          node in its [observe] from is running and reachable",
         features.context.served()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deferred_advice_still_ends_with_its_command() {
+        let deferred = defer_advice("To go back: gslbctl undo 0.4");
+        assert_eq!(deferred, "To go back, once there is a quorum: gslbctl undo 0.4");
+    }
 }
