@@ -65,6 +65,8 @@ fn members() -> Vec<Situation> {
     });
     let status = cluster.operator.retry("status", &[]).out;
     assert!(status.starts_with("No quorum"), "{status}");
+    let names = cluster.operator.retry("names", &[]).out;
+    assert!(names.contains("www.shop.example."), "{names}");
     recording.situations
 }
 
