@@ -1,14 +1,19 @@
-//! Automatic rollbacks of unconfirmed configurations: the leader's task, the warning and the metric.
+//! Automatic rollbacks of unconfirmed configurations: the leader's task, the check for `undo`, the warning and the
+//! metric.
 
 use crate::context::{ApiError, Context, Result, now_ms};
 use crate::telemetry::Exposition;
 use gslb_consensus::raft::Origin;
 use gslb_model::moment::utc;
 use gslb_state::State;
+use gslb_state::history::RevertTarget;
 use std::fmt;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
+
+/// The actor of an automatic rollback in the history.
+const ACTOR: &str = "leader";
 
 /// Delay before the leader retries a rollback that failed.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -35,9 +40,31 @@ async fn roll_back(context: &Context) -> Result<()> {
     let due = spawn_blocking(move || state.due_rollback()).await.map_err(ApiError::internal)?;
     let Some(proposal) = due else { return Ok(()) };
     let change = proposal.summary();
-    let (revision, _) = context.commit(proposal, Origin::new("leader")).await?;
+    let (revision, _) = context.commit(proposal, Origin::new(ACTOR)).await?;
     tracing::warn!(change, %revision, "rolled back a change that was not confirmed in time");
     Ok(())
+}
+
+/// Returns the refusal of an `undo` without a revision if the newest configuration is an automatic rollback. The failure
+/// handler of a pipeline would otherwise revert an older, working apply.
+pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
+    let newest = state.applied.iter().next_back().filter(|applied| applied.actor == ACTOR)?;
+    let at = newest.revision;
+    // A user may have the same name as the leader, but always has a role.
+    if state.audit.at(at).is_some_and(|entry| !entry.role.is_empty()) {
+        return None;
+    }
+    let older = match newest.past? {
+        RevertTarget::Undo(_) => state.applied.newest_in_effect(),
+        RevertTarget::At(_) => None,
+    };
+    let advice = older.map_or_else(
+        || "See gslbctl history".to_owned(),
+        |older| format!("To undo the older apply too: gslbctl undo {}", older.revision),
+    );
+    Some(format!(
+        "the newest apply was already rolled back automatically at {at}; nothing was changed. {advice}"
+    ))
 }
 
 /// Returns a warning if a rollback is overdue. A rollback that is not due yet is no warning, so that a pipeline can run
@@ -81,5 +108,26 @@ mod tests {
         assert!(overdue_warnings(&state, 60_000 + OVERDUE_MS).is_empty());
         let warnings = overdue_warnings(&state, 60_000 + OVERDUE_MS + 1);
         assert!(warnings[0].ends_with(": gslbctl undo 0.1"), "{warnings:?}");
+    }
+
+    #[test]
+    fn bare_undo_is_refused_between_an_automatic_rollback_and_the_next_apply() {
+        let put = |address: &str| {
+            let config = declared(&TRAFFIC.replace("2.21", address)).config;
+            Proposal::from(Command::PutConfig(PutConfig::new(config)))
+        };
+        let empty = State { generation: Generation::NEWEST, ..State::default() };
+        let good = empty.dry_run(put("2.21")).unwrap();
+        let mut unconfirmed = put("2.22");
+        unconfirmed.details.rollback = Some(Rollback::After(60_000));
+        let due = State { time_ms: 60_000, ..good.dry_run(unconfirmed).unwrap() };
+        assert_eq!(bare_undo_refusal(&due), None);
+
+        let rollback = due.due_rollback().unwrap();
+        assert_eq!(bare_undo_refusal(&due.dry_run_as("ann", &rollback).unwrap()), None);
+        let rolled_back = due.dry_run_as(ACTOR, &rollback).unwrap();
+        let refusal = bare_undo_refusal(&rolled_back).unwrap();
+        assert!(refusal.ends_with(&format!(": gslbctl undo {}", good.revision())), "{refusal}");
+        assert_eq!(bare_undo_refusal(&rolled_back.dry_run(put("2.23")).unwrap()), None);
     }
 }

@@ -26,6 +26,8 @@ fn unconfirmed_apply_is_rolled_back_by_the_next_leader() {
     wait::until_true("the previous configuration", || cluster.operator.export() == before);
     let others: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
     cluster.wait_for_answer(&others, &traffic::www(), traffic::steers_to(1));
+    let bare = cluster.operator.attempt("undo", &[]);
+    assert!(bare.code == 1 && bare.err.contains("already rolled back"), "{bare:?}");
     let late = cluster.operator.attempt("confirm", &[revision]);
     assert!(late.code == 1 && late.err.contains("was rolled back"), "{late:?}");
 }

@@ -25,7 +25,8 @@ update or key, and the role of a user or node. Undoing an apply also restores th
 Later changes are kept; if they touch the same objects, the undo is refused. To redo a change, undo \
 its undo.
 
-On a terminal, `undo` without a revision asks first if the newest apply is not the newest change.
+On a terminal, `undo` without a revision asks first if the newest apply is not the newest change. \
+After an automatic rollback, a script must name the revision.
 
 Examples:
   gslbctl undo --plan                             preview: what would change

@@ -7,6 +7,7 @@ use crate::context::budget::run_low_priority;
 use crate::context::text::format_span;
 use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
 use crate::control::changes::Changes;
+use crate::rollback::bare_undo_refusal;
 use crate::trial::admission::rollback_warning;
 use axum::extract::Path;
 use axum::{Extension, Json};
@@ -85,6 +86,9 @@ pub(crate) async fn undo(
 ) -> Result<Json<ConfigApplied>> {
     let state = latest_state(&changes.context).await?;
     let to = if target == "newest" {
+        if let Some(refusal) = bare_undo_refusal(&state) {
+            return Err(ApiError::conflict(refusal));
+        }
         // Set `expect`, so that the undo fails if another configuration is applied in the meantime.
         params.expect.get_or_insert_with(|| state.config_index.to_string());
         let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
