@@ -56,6 +56,7 @@ mod show;
 pub mod snapshot;
 mod top;
 mod traffic;
+mod unsupported;
 mod values;
 mod zone;
 

@@ -21,6 +21,7 @@ pub(crate) use wait::Wait;
 pub(crate) use wait::{check_served, print as print_wait, retry_until};
 
 use crate::print::Output;
+use crate::unsupported::{explain, new_change};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{Applied, ChangeRequest, PlanReply, WaitReply};
@@ -104,7 +105,10 @@ impl Session {
     /// Applies a change. With `--wait`, also waits until the nodes serve it.
     pub(crate) async fn apply_change(&self, change: &ChangeRequest, wait: &Wait) -> Result<()> {
         let client = self.client()?;
-        let applied: Applied = client.change(change).await?;
+        let applied: Applied = match client.change(change).await {
+            Ok(applied) => applied,
+            Err(error) => return Err(explain(&client, new_change(change), error).await),
+        };
         if !self.output.json {
             print_applied(&applied, self.output);
         }
@@ -124,7 +128,11 @@ impl Session {
     }
 
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<()> {
-        let reply: PlanReply = self.client()?.plan(change).await?;
+        let client = self.client()?;
+        let reply: PlanReply = match client.plan(change).await {
+            Ok(reply) => reply,
+            Err(error) => return Err(explain(&client, new_change(change), error).await),
+        };
         self.output.show(&reply, |o| print_plan(&reply, None, o))?;
         if reply.refused.is_some() { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }

@@ -1,12 +1,10 @@
 //! The `gslbctl confirm` command, and the output for a pending automatic rollback.
 
 use crate::change::SettingArgs;
-use crate::client::Client;
 use crate::print::{Output, Tone, span, utc};
-use crate::{CtlError, Result, Session};
+use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, ConfirmRequest, ErrorBody, ErrorCode, RollbackLine};
-use gslb_state::Generation;
+use gslb_api::{ChangeRequest, ConfirmRequest, RollbackLine};
 
 /// Keep a change that was applied with --rollback-after.
 #[derive(Debug, Args)]
@@ -28,25 +26,8 @@ impl Confirm {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let SettingArgs { reason, preview } = self.setting;
         let change = ChangeRequest::Confirm(ConfirmRequest { revision: self.revision, reason });
-        match session.set(&change, preview, "").await {
-            Err(error) => Err(explain_unsupported(&session.client()?, error).await),
-            done => done,
-        }
+        session.set(&change, preview, "").await
     }
-}
-
-/// Returns a clear error if a node rejected a request because the cluster is too old for automatic rollbacks. Returns
-/// any other error unchanged.
-pub(super) async fn explain_unsupported(client: &Client, error: CtlError) -> CtlError {
-    let is_rejected = matches!(&error, CtlError::Refused { body, .. }
-        if matches!(body.code, ErrorCode::BadRequest | ErrorCode::NotFound));
-    if is_rejected && client.status().await.is_ok_and(|now| now.generation < Generation::FIFTEENTH)
-    {
-        let message = "automatic rollbacks need a newer version on every node; nothing was changed";
-        let body = ErrorBody::new(ErrorCode::UpgradeUnfinished, message);
-        return CtlError::Refused { status: 409, body };
-    }
-    error
 }
 
 /// Describes the time until a rollback, such as `in 9m 58s`.

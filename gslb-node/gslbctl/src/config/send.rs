@@ -1,12 +1,13 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
 use super::probing::{ProbeArgs, with_progress};
-use super::rollback::{explain_unsupported, print_pending};
+use super::rollback::print_pending;
 use super::traffic_file::TrafficFile;
 use crate::change::{Wait, print_answers, print_plan};
 use crate::client::Client;
 use crate::confirm;
 use crate::print::{Output, Tone, format_timestamps, utc};
+use crate::unsupported::{explain, new_flag};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{
@@ -40,9 +41,7 @@ impl Source {
             reply => reply,
         };
         match reply {
-            Err(error) if params.rollback_after.is_some() => {
-                Err(explain_unsupported(client, error).await)
-            }
+            Err(error) => Err(explain(client, new_flag(params), error).await),
             reply => reply,
         }
     }

@@ -3,6 +3,7 @@
 use super::watch::Watch;
 use crate::print::{Cell, Output, Table, Tone, count};
 use crate::read::{Read, print_staleness};
+use crate::unsupported::explain;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
@@ -77,7 +78,10 @@ impl Names {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply: NamesReply = client.get("/v1/names", &params).await?;
+            let reply: NamesReply = match client.get("/v1/names", &params).await {
+                Ok(reply) => reply,
+                Err(error) => return Err(explain(&client, Some("`names`"), error).await),
+            };
             output.show(&reply, |o| {
                 let mut table = table(&["NAME", "POOL"]).if_empty("no matching steered names");
                 for line in &reply.names {
@@ -96,7 +100,10 @@ impl Pools {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply: PoolsReply = client.get("/v1/pools", &params).await?;
+            let reply: PoolsReply = match client.get("/v1/pools", &params).await {
+                Ok(reply) => reply,
+                Err(error) => return Err(explain(&client, Some("`pools`"), error).await),
+            };
             output.show(&reply, |o| {
                 let mut table = table(&["POOL", "NAMES", "UP"]).if_empty("no matching pools");
                 for line in &reply.pools {
