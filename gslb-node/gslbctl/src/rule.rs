@@ -6,8 +6,11 @@ use crate::read::{Read, print_staleness};
 use crate::values::canonical;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, DefaultRulesRequest, RemoveRuleRequest, RuleRequest, RulesReply};
-use gslb_state::safety::Rule;
+use gslb_api::{
+    Applied, ChangeRequest, Consistency, DefaultRulesRequest, ReadParams, RemoveRuleRequest,
+    RuleRequest, RulesReply,
+};
+use gslb_state::safety::{DEFAULT_RULES, Rule};
 use jiff::Timestamp;
 
 commands! {
@@ -98,9 +101,28 @@ pub struct AddDefaults {
 
 impl AddDefaults {
     async fn run(self, session: &Session) -> Result<()> {
+        if !self.preview.plan {
+            let latest = ReadParams { consistency: Consistency::Linearizable };
+            let reply: RulesReply = session.client()?.get("/v1/rules", &latest).await?;
+            if includes_defaults(reply.rules.iter().map(|line| line.rule.as_str())) {
+                if !session.output.json {
+                    session
+                        .output
+                        .line("the cluster already has all default rules; nothing was changed");
+                }
+                let unchanged = Applied::new(reply.revision, "no changes".to_owned());
+                return session.finish_change(&unchanged, None);
+            }
+        }
         let defaults = DefaultRulesRequest { reason: self.reason };
         session.set(&ChangeRequest::DefaultRules(defaults), self.preview, "").await
     }
+}
+
+/// Returns whether every default rule is among the rule expressions.
+fn includes_defaults<'r>(expressions: impl Iterator<Item = &'r str>) -> bool {
+    let rules: Vec<Rule> = expressions.filter_map(|text| text.parse().ok()).collect();
+    DEFAULT_RULES.iter().all(|rule| rules.contains(rule))
 }
 
 /// Remove a safety rule.
@@ -203,5 +225,12 @@ mod tests {
             );
         }
         assert!(to_api_form("freeze tomorrow/never").is_err());
+    }
+
+    #[test]
+    fn defaults_are_complete_only_with_all_three_rules() {
+        let rules = ["max-removal", "freeze 5/6", "probe-first", "protect-answers"];
+        assert!(includes_defaults(rules.into_iter()));
+        assert!(!includes_defaults(rules.into_iter().take(3)));
     }
 }

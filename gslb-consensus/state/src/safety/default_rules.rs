@@ -5,7 +5,8 @@ use crate::command::change::{Change, Sender};
 use crate::{Command, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 
-const DEFAULT_RULES: [Rule; 3] = [Rule::MaxRemoval, Rule::ProtectAnswers, Rule::ProbeFirst];
+/// The safety rules that every new cluster has.
+pub const DEFAULT_RULES: [Rule; 3] = [Rule::MaxRemoval, Rule::ProtectAnswers, Rule::ProbeFirst];
 
 /// Creates, replaces or removes several safety rules, all or nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -28,7 +28,7 @@ mod remaining_tests;
 #[cfg(test)]
 mod tests;
 
-pub use default_rules::SetRules;
+pub use default_rules::{DEFAULT_RULES, SetRules};
 pub use lost_answers::{LossCause, LossDetails, LostAnswer, LostAnswers, UnconfirmedLoss};
 pub use remaining::{Family, Remaining};
 pub use rule::{Freeze, Rule, SafetyRule};
