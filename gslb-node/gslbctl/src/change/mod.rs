@@ -20,7 +20,7 @@ pub(crate) use routes::route;
 pub(crate) use wait::Wait;
 pub(crate) use wait::{check_served, print as print_wait, retry_until};
 
-use crate::print::Output;
+use crate::print::{Output, format_timestamps};
 use crate::unsupported::{explain, new_change};
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -142,6 +142,23 @@ pub(crate) fn print_applied(applied: &Applied, o: Output) {
     if let Some(effect) = &applied.effect {
         o.line(&effect.summary);
     }
-    o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
+    let change = format_timestamps(&applied.change);
+    o.line(&format!("{change}: committed at revision {}", applied.revision));
     applied.notes.iter().for_each(|note| o.line(&format!("note: {note}")));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reply_and_plan_show_a_freeze_with_dates() {
+        let change = "rule add fr: freeze 1798243200000/1798416000000".to_owned();
+        let (o, page) = Output::on_page(None);
+        print_applied(&Applied::new("1.42".parse().unwrap(), change.clone()), o);
+        print_plan(&PlanReply { change, ..PlanReply::default() }, None, o);
+        let text = page.take();
+        let dates = "freeze 2026-12-26 00:00:00Z/2026-12-28 00:00:00Z";
+        assert_eq!(text.matches(dates).count(), 2, "{text}");
+    }
 }

@@ -10,7 +10,7 @@ const COUNTRIES_MAX: usize = 6;
 
 /// Prints a plan. `answers` are the changes to answers that the caller has printed, if it has compared them.
 pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Output) {
-    let headline = format!("plan: {}; nothing was changed", reply.change);
+    let headline = format!("plan: {}; nothing was changed", format_timestamps(&reply.change));
     o.paragraph(Tone::Strong, &headline);
     reply.notes.iter().for_each(|note| o.paragraph(Tone::Plain, &format!("note: {note}")));
     if let Some(Settings { now, after }) = &reply.settings {

@@ -1,7 +1,7 @@
 //! The `gslbctl history` command.
 
 use super::send::print_changes;
-use crate::print::{Cell, Output, Table, Tone, ago};
+use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
@@ -100,7 +100,7 @@ fn table(applied: &[AppliedLine], changes: &[ChangeLine], now_ms: u64) -> Table 
             line.revision,
             line.at_ms,
             &line.actor,
-            line.change.as_str().into(),
+            Cell::new(Tone::Plain, format_timestamps(&line.change)),
             String::new(),
             &line.reason,
         )
@@ -156,5 +156,18 @@ REVISION  WHEN      WHO  WHAT                                     CHANGED    WHY
 1.41      2m ago    bob  set-weight fra 20                                   CHG-6
 ";
         assert_eq!(table(&[undo, line], &[weight], 120_000).render(false), expected);
+    }
+
+    #[test]
+    fn history_table_shows_a_freeze_with_dates() {
+        let freeze = ChangeLine {
+            revision: "1.41".parse().unwrap(),
+            at_ms: 0,
+            actor: "bob".into(),
+            change: "rule add fr: freeze 1798243200000/1798416000000".into(),
+            reason: String::new(),
+        };
+        let text = table(&[], &[freeze], 0).render(false);
+        assert!(text.contains("freeze 2026-12-26 00:00:00Z/2026-12-28 00:00:00Z"), "{text}");
     }
 }

@@ -70,7 +70,8 @@ fn table(entries: &[AuditLine]) -> Table {
         .at_most(usize::MAX)
         .if_empty("no changes in that time");
     for entry in entries {
-        let (when, at, change) = (utc(entry.at_ms), &entry.revision, &entry.change);
+        let (when, at, change) =
+            (utc(entry.at_ms), &entry.revision, format_timestamps(&entry.change));
         let [before, after] =
             [&entry.before, &entry.after].map(|text| truncated_cell(&format_timestamps(text)));
         let reason = &entry.reason;
@@ -80,7 +81,7 @@ fn table(entries: &[AuditLine]) -> Table {
             &entry.actor,
             &entry.proof,
             &entry.from,
-            change,
+            &change,
             &before,
             &after,
             reason,
@@ -113,20 +114,20 @@ mod tests {
             role: "operator".into(),
             proof: "token".into(),
             from: "192.0.2.9".into(),
-            change: "set-weight fra 20".into(),
+            change: "freeze 1798243200000/1798416000000".into(),
             reason: "CHG-1".into(),
             before: "x".repeat(41),
             after: "drain until 1000000000000 ms, by ann".into(),
             hash: String::new(),
         };
         let (whole, cut) = ("x".repeat(41), format!("{}...", "x".repeat(29)));
-        let (o, page) = Output::on_page(Some((200, 24)));
+        let (o, page) = Output::on_page(Some((240, 24)));
         o.table(&table(std::slice::from_ref(&line)));
         assert!(page.take().contains(&cut));
         let text = table(&[line]).render(false);
         let row = text.lines().nth(1).unwrap();
         let expected = format!(
-            "1970-01-01 00:00:00Z  1.42      ann  token  192.0.2.9  set-weight fra 20  {whole}  drain until 2001-09-09 01:46:40Z, by ann  CHG-1"
+            "1970-01-01 00:00:00Z  1.42      ann  token  192.0.2.9  freeze 2026-12-26 00:00:00Z/2026-12-28 00:00:00Z  {whole}  drain until 2001-09-09 01:46:40Z, by ann  CHG-1"
         );
         assert_eq!(row, expected);
     }

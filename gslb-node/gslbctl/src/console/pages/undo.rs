@@ -3,6 +3,7 @@
 use super::clients;
 use crate::console::frame::{Frame, Page, ReasonForm, render, status};
 use crate::console::serve::Console;
+use crate::print;
 use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
