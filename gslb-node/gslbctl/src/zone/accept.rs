@@ -8,7 +8,7 @@ use gslb_api::{AcceptTransferRequest, ChangeRequest};
 /// Serve a held transfer that removes most zones of a catalog, or most answers in use.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-`gslbctl status` shows what the transfer removes. If the removal is a mistake, repair the zone at its primary instead:
+`gslbctl zone list` shows what the transfer removes. If the removal is a mistake, repair the zone at its primary instead:
 the hold then ends by itself.
 
 Examples:

@@ -1,10 +1,12 @@
 //! The `gslbctl zone list` command.
 
-use crate::print::{Table, ago, now_ms, span};
+use crate::print::{Output, Table, Tone, ago, now_ms, span};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{PrimaryLine, ZonesReply};
+use gslb_model::DnsName;
+use gslb_state::secondary_zones::accept_command;
 
 /// List zones with their serials, and the transfer status of secondary zones.
 #[derive(Debug, Args)]
@@ -33,8 +35,26 @@ impl List {
                 table.row(&[&zone.zone, &serial, &signed, &from, &state]);
             }
             o.table(&table);
+            print_held(&reply, o);
             print_staleness(o, reply.revision, &reply.read);
         })
+    }
+}
+
+/// Prints the losses of each held transfer, which are too long for a table cell.
+fn print_held(reply: &ZonesReply, o: Output) {
+    for line in &reply.zones {
+        let Some(held) = line.primary.as_ref().and_then(|primary| primary.held.as_ref()) else {
+            continue;
+        };
+        let (zone, serial) = (line.zone.to_string(), held.serial);
+        o.paragraph(
+            Tone::Warn,
+            &format!("! serial {serial} of {zone} would remove {}", held.removes),
+        );
+        if let Ok(apex) = zone.parse::<DnsName>() {
+            o.line(&format!("  to accept the loss: {}", accept_command(&apex, serial)));
+        }
     }
 }
 
@@ -59,8 +79,7 @@ fn state(primary: &PrimaryLine) -> String {
     };
     if let Some(held) = &primary.held {
         let (serial, since) = (held.serial, span(now_ms.saturating_sub(held.since_ms)));
-        state =
-            format!("serial {serial} held for {since}: it would remove {}; {state}", held.removes);
+        state = format!("serial {serial} held for {since}; {state}");
     }
     if let Some(at_ms) = primary.expires_ms {
         state += &format!("; expires in {}", span(at_ms.saturating_sub(now_ms)));

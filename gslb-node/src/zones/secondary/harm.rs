@@ -25,6 +25,8 @@ const LOST_QUERIES_MIN: f64 = 2.5;
 const LOST_QUERIES_PERIOD_S: u64 = 10;
 /// Maximum number of lost answers that a hold remembers.
 const REMEMBERED_MAX: usize = 32;
+/// Maximum number of lost answers that the description of a hold lists.
+const LISTED_MAX: usize = 5;
 /// The first label of the TXT records that ACME clients add and remove (RFC 8555 8.4), in wire format.
 const ACME_LABEL: &[u8] = b"\x0f_acme-challenge";
 
@@ -135,7 +137,9 @@ impl Losses {
 impl LostAnswers {
     /// Describes the loss if it covers most answers in use, by their number or by their queries.
     fn most_in_use(&self, rates: &QueryRates, changes: &AnswerChanges) -> Option<String> {
-        let worst = changes.worst.first().filter(|change| change.is_loss_in_use())?;
+        if !changes.worst.first()?.is_loss_in_use() {
+            return None;
+        }
         let (mut lost, mut in_use, mut lost_rate, mut rate) = (0, 0, 0.0, 0.0);
         for apex in &self.zones {
             let usage = self.comparison.zone_usage(&self.old, apex, rates);
@@ -144,7 +148,10 @@ impl LostAnswers {
         }
         (is_most(lost, in_use) || lost_rate * 2.0 > rate).then(|| {
             let percent = lost_rate / rate * 100.0;
-            format!("{lost} of {in_use} answers in use, which get {percent:.0} % of the queries: {worst}")
+            let totals = format!(
+                "{lost} of {in_use} answers in use, which get {percent:.0} % of the queries"
+            );
+            with_worst_losses(&totals, changes)
         })
     }
 
@@ -167,6 +174,22 @@ impl LostAnswers {
             answers.iter().map(|(name, rtype)| (name.clone(), *rtype, 1.0)).collect();
         let changes = self.comparison.with_rates(&rates);
         is_most(changes.lost_in_use + changes.removed_in_use, answers.len())
+    }
+}
+
+/// Appends the worst losses in use to `totals`, and the number of further losses. Lists fewer losses if the text would
+/// exceed `REASON_LEN_MAX`.
+fn with_worst_losses(totals: &str, changes: &AnswerChanges) -> String {
+    let losses = changes.worst.iter().filter(|change| change.is_loss_in_use());
+    let mut listed: Vec<String> = losses.take(LISTED_MAX).map(ToString::to_string).collect();
+    loop {
+        let more = (changes.lost_in_use + changes.removed_in_use).saturating_sub(listed.len());
+        let more = if more > 0 { format!(", and {more} more") } else { String::new() };
+        let text = format!("{totals}: {}{more}", listed.join(", "));
+        if text.len() <= REASON_LEN_MAX || listed.len() <= 1 {
+            return text;
+        }
+        listed.pop();
     }
 }
 

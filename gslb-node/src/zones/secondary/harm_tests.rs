@@ -71,6 +71,22 @@ fn zone_is_harmed_by_losing_most_answers_or_most_queries() {
 }
 
 #[test]
+fn description_lists_the_worst_losses_and_counts_the_others() {
+    let describe = |prefix: &str, count: usize| {
+        let hosts: Vec<String> = (0..count).map(|n| format!("{prefix}{n}")).collect();
+        let names: Vec<String> = hosts.iter().map(|host| format!("{host}.a.example.")).collect();
+        let counts: Vec<(&str, u32)> = names.iter().map(|name| (name.as_str(), 60)).collect();
+        let state = serving(&[with_hosts(&hosts.join(" "))]);
+        let text = harm(&state, &with_hosts(""), &queries(&counts)).unwrap().description;
+        let more = text.split_once(", and ").map(|(_, more)| more.to_owned());
+        (text.matches("is removed").count(), more)
+    };
+    assert_eq!(describe("h", 5), (5, None));
+    assert_eq!(describe("h", 6), (5, Some("1 more".to_owned())));
+    assert_eq!(describe(&"h".repeat(60), 6), (4, Some("2 more".to_owned())));
+}
+
+#[test]
 fn first_transfers_additions_and_acme_challenges_lose_nothing() {
     assert!(Losses::find(&serving(&[]), &with_hosts("")).is_none());
     let state = serving(&[zone("a.example.", "www A 192.0.2.9\n_acme-challenge.www TXT token")]);
