@@ -178,6 +178,15 @@ impl AnswerChanges {
         format!("this breaks answers in use:\n{self}").replace('\n', "\n  ")
     }
 
+    /// Describes the result of [`Self::losses_in_use`] in one line.
+    pub fn summarize_losses(&self) -> String {
+        let first = self.worst.first().map(ToString::to_string).unwrap_or_default();
+        match self.total {
+            0 | 1 => format!("this breaks answers in use: {first}"),
+            total => format!("this breaks answers in use: {first}, and {} more", total - 1),
+        }
+    }
+
     /// Returns the changes to show to a person, and a line that counts the other changes, if there are any.
     pub fn shown(&self) -> (&[AnswerChange], Option<String>) {
         let shown = self.worst.get(..LINES_MAX).unwrap_or(&self.worst);

@@ -1,6 +1,6 @@
 //! The `gslbctl history` command.
 
-use super::send::print_changes;
+use super::result::print_changes;
 use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};

@@ -5,6 +5,7 @@ pub(crate) mod export;
 pub(crate) mod history;
 mod new;
 mod probing;
+mod result;
 pub(crate) mod rollback;
 mod send;
 mod traffic_file;

@@ -1,22 +1,15 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
 use super::probing::{ProbeArgs, with_progress};
-use super::rollback::print_pending;
+use super::result::{describe_reverted, print_result};
 use super::traffic_file::TrafficFile;
-use crate::change::{Wait, print_answers, print_plan};
+use crate::change::Wait;
 use crate::client::Client;
 use crate::confirm;
-use crate::print::{Output, Tone, format_timestamps, utc};
 use crate::unsupported::{explain, new_flag};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{
-    AnswerChanges, ChangeKind, ConfigApplied, ConfigParams, ErrorCode, ObjectChange, Removal,
-    TakenBack,
-};
-
-/// Maximum number of entries in the list of other users' changes that a traffic file would revert.
-const REVERTED_LISTED_MAX: usize = 10;
+use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams, ErrorCode, Removal};
 
 pub(super) enum Source {
     File(TrafficFile),
@@ -186,104 +179,5 @@ impl SendArgs {
         } else {
             Ok(())
         }
-    }
-}
-
-/// Describes the changes by other users that applying the file would revert. These changes were made after the file was
-/// exported. Returns `None` if there are no such changes.
-fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
-    let line = |change: &TakenBack| {
-        let reason =
-            if change.reason.is_empty() { String::new() } else { format!(": {}", change.reason) };
-        format!(
-            "  {} by {} at {}, {}{reason}",
-            change.path,
-            change.actor,
-            change.revision,
-            utc(change.at_ms)
-        )
-    };
-    let lines: Vec<String> = changes.iter().take(REVERTED_LISTED_MAX).map(line).collect();
-    let more = changes.len().saturating_sub(REVERTED_LISTED_MAX);
-    let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
-    (!lines.is_empty()).then(|| {
-        format!(
-            "applying the file reverts these changes, which were made after it was exported:\n{}{more}",
-            lines.join("\n")
-        )
-    })
-}
-
-fn print_result(applied: &ConfigApplied, output: Output) {
-    print_changes(&applied.changes, output);
-    output.line(&summary(applied));
-    if let Some(answers) = &applied.answers {
-        print_answers(answers, output);
-    }
-    if let Some(removal) = applied.removal.as_ref().filter(|removal| removal.is_significant()) {
-        output.styled_line(Tone::Warn, &removal.to_string());
-    }
-    if let Some(reverted) = describe_reverted(&applied.takes_back) {
-        output.styled_line(Tone::Warn, &reverted);
-    }
-    if let Some(headline) = applied.probes.as_ref().and_then(|probes| probes.headline()) {
-        output.line(&headline);
-    }
-    applied.notes.iter().for_each(|note| output.line(&format!("note: {note}")));
-    if let Some(rollback) = &applied.rollback {
-        print_pending(rollback, rollback.since_ms, output);
-    }
-    if let Some(plan) = &applied.plan {
-        output.line("");
-        print_plan(plan, applied.answers.as_ref(), output);
-    }
-}
-
-pub(super) fn print_changes(changes: &[ObjectChange], output: Output) {
-    for change in changes {
-        let (mark, tone) = match change.change {
-            ChangeKind::Added => ("+", Tone::Good),
-            ChangeKind::Changed => ("~", Tone::Warn),
-            ChangeKind::Removed => ("-", Tone::Bad),
-        };
-        output.styled_line(tone, &format!("{mark} {}", change.path));
-        for line in &change.lines {
-            let tone = if line.starts_with('+') { Tone::Good } else { Tone::Bad };
-            output.styled_line(tone, &format!("    {}", format_timestamps(line)));
-        }
-    }
-}
-
-fn summary(applied: &ConfigApplied) -> String {
-    let count = |kind| applied.changes.iter().filter(|c: &&ObjectChange| c.change == kind).count();
-    let [added, changed, removed] =
-        [ChangeKind::Added, ChangeKind::Changed, ChangeKind::Removed].map(count);
-    let counts = format!("{added} added, {changed} changed, {removed} removed");
-    let at = applied.revision;
-    match (applied.dry_run, applied.changes.is_empty()) {
-        (true, true) => format!("no changes (compared with revision {at})"),
-        (true, false) => {
-            format!("preview: {counts} (compared with revision {at}); nothing was changed")
-        }
-        (false, true) => format!("no changes: committed at revision {at}"),
-        (false, false) => format!("{counts}: committed at revision {at}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn summary_distinguishes_preview_from_commit() {
-        let applied = r#"{"dry_run":true,"revision":"1.42","notes":[],
-            "changes":[{"change":"changed","path":"regions[fra]","lines":[]}]}"#;
-        let mut applied: ConfigApplied = serde_json::from_str(applied).unwrap();
-        let text = "preview: 0 added, 1 changed, 0 removed (compared with revision 1.42); nothing was changed";
-        assert_eq!(summary(&applied), text);
-        applied.dry_run = false;
-        assert_eq!(summary(&applied), "0 added, 1 changed, 0 removed: committed at revision 1.42");
-        applied.changes.clear();
-        assert_eq!(summary(&applied), "no changes: committed at revision 1.42");
     }
 }

@@ -102,17 +102,18 @@ impl<'i> Violation<'i> {
                 let example = example.map(|name| format!(", including {name}, which is in use"));
                 format!("this removes {names} of {of} names{}", example.unwrap_or_default())
             }
-            Self::Losses(losses) => {
-                let first = losses.worst.first().map(ToString::to_string).unwrap_or_default();
-                format!("this breaks answers in use: {}", and_more(&first, losses.total as u64))
-            }
+            Self::Losses(losses) => losses.summarize_losses(),
         }
     }
 
     /// Returns the note for a cluster that lacks the safety rule.
     fn warning(self) -> String {
-        let (summary, rule) = (self.summary(), self.kind());
-        format!("{summary}. The safety rule {rule} would refuse this: gslbctl rule add-defaults")
+        format!("{}. The {}", self.summary(), self.advice())
+    }
+
+    /// Names the missing safety rule and the command that adds it.
+    fn advice(self) -> String {
+        format!("safety rule {} would refuse this: gslbctl rule add-defaults", self.kind())
     }
 }
 
@@ -189,14 +190,17 @@ pub(super) async fn preview(
         return;
     };
     for violation in Violation::find(&impact, confirmed) {
+        // Older clients print the removed names themselves, but only the notes about other losses. Newer clients omit
+        // a note that repeats `reply.answers`, so use the query rates from there.
+        if let Violation::Losses(losses) = violation {
+            let listed = reply.answers.as_ref().map(AnswerChanges::losses_in_use);
+            let listed = listed.filter(|listed| listed.total == losses.total);
+            reply.notes.push(listed.as_ref().unwrap_or(losses).summarize_losses());
+        }
         let Some((name, _)) = violation.rule(&candidate.before) else {
-            reply.notes.push(violation.warning());
+            reply.notes.push(format!("the {}", violation.advice()));
             continue;
         };
-        // Older clients print the removed names themselves, but only the notes about other losses.
-        if matches!(violation, Violation::Losses(_)) {
-            reply.notes.push(violation.summary());
-        }
         let flag = violation.flag();
         let reason =
             format!("safety rule {name} refuses this in scripts, unless they confirm it: {flag}");

@@ -1,0 +1,142 @@
+//! Prints the result or the preview of a configuration change.
+
+use super::rollback::print_pending;
+use crate::change::{print_answers, print_plan};
+use crate::print::{Output, Tone, format_timestamps, utc};
+use gslb_api::{ChangeKind, ConfigApplied, ObjectChange, Removal, TakenBack};
+
+/// Maximum number of entries in the list of other users' changes that a traffic file would revert.
+const REVERTED_LISTED_MAX: usize = 10;
+
+/// Describes the changes by other users that applying the file would revert. These changes were made after the file was
+/// exported. Returns `None` if there are no such changes.
+pub(super) fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
+    let line = |change: &TakenBack| {
+        let reason =
+            if change.reason.is_empty() { String::new() } else { format!(": {}", change.reason) };
+        format!(
+            "  {} by {} at {}, {}{reason}",
+            change.path,
+            change.actor,
+            change.revision,
+            utc(change.at_ms)
+        )
+    };
+    let lines: Vec<String> = changes.iter().take(REVERTED_LISTED_MAX).map(line).collect();
+    let more = changes.len().saturating_sub(REVERTED_LISTED_MAX);
+    let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
+    (!lines.is_empty()).then(|| {
+        format!(
+            "applying the file reverts these changes, which were made after it was exported:\n{}{more}",
+            lines.join("\n")
+        )
+    })
+}
+
+pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
+    print_changes(&applied.changes, output);
+    output.line(&summary(applied));
+    if let Some(answers) = &applied.answers {
+        print_answers(answers, output);
+    }
+    if let Some(mut removal) = applied.removal.clone().filter(Removal::is_significant) {
+        let shown = applied.answers.as_ref().map(|answers| answers.shown().0).unwrap_or_default();
+        removal.queried.retain(|line| {
+            !shown.iter().any(|change| change.is_removal && change.name == line.name)
+        });
+        output.styled_line(Tone::Warn, &removal.to_string());
+    }
+    if let Some(reverted) = describe_reverted(&applied.takes_back) {
+        output.styled_line(Tone::Warn, &reverted);
+    }
+    if let Some(headline) = applied.probes.as_ref().and_then(|probes| probes.headline()) {
+        output.line(&headline);
+    }
+    // The node repeats the listed losses in a note, for older clients.
+    let repeated =
+        applied.answers.as_ref().map(|answers| answers.losses_in_use().summarize_losses());
+    for note in applied.notes.iter().filter(|note| repeated.as_ref() != Some(*note)) {
+        output.line(&format!("note: {note}"));
+    }
+    if let Some(rollback) = &applied.rollback {
+        print_pending(rollback, rollback.since_ms, output);
+    }
+    if let Some(mut plan) = applied.plan.clone() {
+        // The changed objects are listed above. The node's description of the change has only the new totals.
+        if applied.compared.is_some() {
+            plan.change = "the effect on current traffic".to_owned();
+        }
+        output.line("");
+        print_plan(&plan, applied.answers.as_ref(), output);
+    }
+}
+
+pub(super) fn print_changes(changes: &[ObjectChange], output: Output) {
+    for change in changes {
+        let (mark, tone) = match change.change {
+            ChangeKind::Added => ("+", Tone::Good),
+            ChangeKind::Changed => ("~", Tone::Warn),
+            ChangeKind::Removed => ("-", Tone::Bad),
+        };
+        output.styled_line(tone, &format!("{mark} {}", change.path));
+        for line in &change.lines {
+            let tone = if line.starts_with('+') { Tone::Good } else { Tone::Bad };
+            output.styled_line(tone, &format!("    {}", format_timestamps(line)));
+        }
+    }
+}
+
+fn summary(applied: &ConfigApplied) -> String {
+    let count = |kind| applied.changes.iter().filter(|c: &&ObjectChange| c.change == kind).count();
+    let [added, changed, removed] =
+        [ChangeKind::Added, ChangeKind::Changed, ChangeKind::Removed].map(count);
+    let counts = format!("{added} added, {changed} changed, {removed} removed");
+    let at = applied.revision;
+    match (applied.dry_run, applied.changes.is_empty()) {
+        (true, true) => format!("no changes (compared with revision {at})"),
+        (true, false) => {
+            format!("preview: {counts} (compared with revision {at}); nothing was changed")
+        }
+        (false, true) => format!("no changes: committed at revision {at}"),
+        (false, false) => format!("{counts}: committed at revision {at}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::PlanReply;
+    use serde_json::json;
+
+    #[test]
+    fn summary_distinguishes_preview_from_commit() {
+        let applied = r#"{"dry_run":true,"revision":"1.42","notes":[],
+            "changes":[{"change":"changed","path":"regions[fra]","lines":[]}]}"#;
+        let mut applied: ConfigApplied = serde_json::from_str(applied).unwrap();
+        let text = "preview: 0 added, 1 changed, 0 removed (compared with revision 1.42); nothing was changed";
+        assert_eq!(summary(&applied), text);
+        applied.dry_run = false;
+        assert_eq!(summary(&applied), "0 added, 1 changed, 0 removed: committed at revision 1.42");
+        applied.changes.clear();
+        assert_eq!(summary(&applied), "no changes: committed at revision 1.42");
+    }
+
+    #[test]
+    fn plan_states_each_loss_once_and_has_no_totals() {
+        let applied = json!({ "dry_run": true, "revision": "1.42", "compared": "1.40", "changes": [],
+            "notes": ["this breaks answers in use: MX of a.example becomes empty (2.0 queries/s)", "another note"],
+            "removal": { "names": 1, "of": 9, "queries": 1.0, "zones": [],
+                "queried": [{ "name": "old.a.example.", "queries": 1.0 }] },
+            "answers": { "total": 2, "lost_in_use": 1, "removed_in_use": 1, "lost_queries": 3.0, "worst": [
+                { "name": "a.example.", "types": ["MX"], "effect": "empty", "is_removal": false, "queries": 2.0 },
+                { "name": "old.a.example.", "types": [], "effect": "removed", "is_removal": true, "queries": 1.0 }] } });
+        let mut applied: ConfigApplied = serde_json::from_value(applied).unwrap();
+        let change = "apply: now 1 zone".to_owned();
+        applied.plan = Some(PlanReply { change, ..PlanReply::default() });
+        let (output, page) = Output::on_page(None);
+        print_result(&applied, output);
+        let text = page.take();
+        let parts = ["MX of", "old.a.example", "1 of 9 names", "another note", "1 zone"];
+        assert_eq!(parts.map(|part| text.matches(part).count()), [1, 1, 1, 1, 0], "{text}");
+    }
+}
