@@ -255,7 +255,8 @@ fn fields_by_heading(page: &str) -> BTreeMap<String, BTreeSet<String>> {
 
 /// Extracts the allowed fields from the error messages about an unknown field.
 fn allowed(errors: &str) -> BTreeSet<String> {
-    let lists = errors.lines().filter_map(|line| line.split_once("; allowed here: "));
+    let errors = errors.to_lowercase();
+    let lists = errors.lines().filter_map(|line| line.split_once(" allowed here: "));
     lists.flat_map(|(_, list)| list.split(", ").map(|word| word.trim().to_owned())).collect()
 }
 

@@ -184,7 +184,7 @@ fn invalid_values_report_line_and_cause() {
         (
             "weight = 100",
             "wieght = 100",
-            "13: regions[fra].wieght: unknown field; did you mean weight?",
+            "13: regions[fra].wieght: unknown field; did you mean weight? Allowed here: ",
         ),
         ("region = \"fra\"", "region = \"far\"", "there is no region far; did you mean fra?"),
         ("id = \"fra\"", "id =\u{a0}\"fra\"", "a no-break space (U+00A0): type it again"),

@@ -324,11 +324,13 @@ impl<'a, 't> Fields<'a, 't> {
             let name: &str = key.get_ref();
             if !seen.contains(name) {
                 let known: Vec<&str> = seen.iter().copied().collect();
-                let suggestion = closest(name, known.iter().copied());
-                let suggestion =
-                    suggestion.map_or_else(String::new, |key| format!("; did you mean {key}?"));
-                let message =
-                    format!("unknown field{suggestion}; allowed here: {}", known.join(", "));
+                let allowed = known.join(", ");
+                let message = match closest(name, known.iter().copied()) {
+                    Some(key) => {
+                        format!("unknown field; did you mean {key}? Allowed here: {allowed}")
+                    }
+                    None => format!("unknown field; allowed here: {allowed}"),
+                };
                 self.has_errors.set(true);
                 self.parser.error(Some(key.span().start), &self.path(name), message);
             }
