@@ -29,7 +29,9 @@ pub(in crate::console) async fn preview(
     let params = ConfigParams { dry_run: true, plan: true, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
     let preview: ConfigApplied = console.client.post_params(&path, &params).await?;
-    let plan = PlanReply { answers: preview.answers, ..preview.plan.unwrap_or_default() };
+    let mut plan = preview.plan.unwrap_or_default();
+    // For the undo of a drain or weight, only the plan has the changed answers.
+    plan.answers = preview.answers.or(plan.answers);
     render(&UndoPage {
         frame: Frame { console: &console, page: "overview", status: &status },
         notes: preview.notes,
@@ -57,4 +59,41 @@ pub(in crate::console) async fn confirm(
     let confirm = ConfirmRequest { revision, reason: String::new() };
     let _: Applied = console.client.change(&ChangeRequest::Confirm(confirm)).await?;
     Ok(Redirect::to("/").into_response())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::{AnswerChange, AnswerChanges, AnswerEffect};
+
+    #[derive(Template)]
+    #[template(path = "before_and_after.html")]
+    struct Panels {
+        plan: PlanReply,
+    }
+
+    #[test]
+    fn preview_lists_changed_answers_as_escaped_text() {
+        let html = |answers| {
+            Panels { plan: PlanReply { answers, ..PlanReply::default() } }.render().unwrap()
+        };
+        assert!(!html(None).contains("Answers that change"));
+        let lost = AnswerChange {
+            name: "<script>.shop.example.".to_owned(),
+            effect: AnswerEffect::Removed,
+            queries: 12.0,
+            ..AnswerChange::default()
+        };
+        let page =
+            html(Some(AnswerChanges { worst: vec![lost], total: 3, ..AnswerChanges::default() }));
+        for part in [
+            "Answers that change",
+            "<td class=\"t-down\">&",
+            ".shop.example is removed",
+            "and 2 more",
+        ] {
+            assert!(page.contains(part), "{part}: {page}");
+        }
+        assert!(!page.contains("<script>"), "{page}");
+    }
 }
