@@ -5,15 +5,13 @@ use super::Zones;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
+use gslb_model::limits::LOSS_REPORTED_MS;
 use gslb_state::State;
 use gslb_state::safety::Rule;
 use gslb_state::secondary_zones::{SecondaryZone, accept_command};
 
 /// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
 const ZONES_LISTED_MAX: usize = 5;
-
-/// How long `status` reports a harmful transfer that was served, in ms.
-const LOSS_REPORTED_MS: u64 = 15 * 60_000;
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
