@@ -33,9 +33,10 @@ pub(super) async fn check_and_commit(
         losses = guard::check(changes, &mut candidate, params).await?;
     }
     let probes = probes::check(changes, principal, &mut candidate, lookups, params).await?;
-    // Another apply may have been committed during the probes. This one replaces it, and must be checked against it.
+    // Another apply may have been committed during the lookups and probes. This one replaces it, and must be checked
+    // against it.
     let now = changes.context.cluster.state();
-    if probes.is_some() && now.config_index != candidate.before.config_index {
+    if !candidate.is_revert() && now.config_index != candidate.before.config_index {
         let _turn = changes.turn(principal).await;
         candidate.before = now;
         losses = guard::check(changes, &mut candidate, params).await?;
