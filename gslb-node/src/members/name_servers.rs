@@ -1,27 +1,51 @@
-//! Warnings about NS records that name a dead or removed node.
+//! Matches NS records with nodes, and warns about records that name a dead or removed node.
 //!
 //! The check sends no queries. It compares the name servers of each zone with the hosts that the cluster has recorded
 //! for its nodes. A name server that matches no node is never reported, because its address may belong to a NAT
 //! gateway, a proxy or another provider.
 
+use crate::context::Context;
 use crate::context::peers::Heartbeats;
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use geo::Prefix;
 use gslb_api::{NodeReport, NodeStatus};
+use gslb_data_path::compare::Host;
 use gslb_model::record::rtype;
 use gslb_model::{DnsName, RecordRef};
 use gslb_state::State;
 use gslb_state::records::ServedZone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
-use std::net::IpAddr;
+use std::net::SocketAddr;
 
-/// An address or host name under which a node is known.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Host {
-    Address(IpAddr),
-    Name(DnsName),
+/// The hosts and anycast prefixes under which the members and observers are known.
+pub(crate) struct NodeHosts {
+    hosts: BTreeSet<Host>,
+    anycast: Vec<Prefix>,
+}
+
+impl NodeHosts {
+    /// Collects the hosts from the state and the last heartbeats. `listeners` are the DNS addresses of this node.
+    pub(crate) fn new(context: &Context, state: &State, listeners: &[SocketAddr]) -> Self {
+        let own = listeners.iter().map(SocketAddr::ip).filter(|ip| !ip.is_unspecified());
+        let mut all = Self { hosts: own.map(Host::Address).collect(), anycast: Vec::new() };
+        let members = state.nodes.iter().map(|(id, node)| (*id, [&node.raft, &node.api]));
+        let observers = state.observers.iter().map(|(id, node)| (*id, [&node.feed, &node.api]));
+        for (id, advertised) in members.chain(observers) {
+            let report = context.heartbeats.last(id).map(|last| last.report);
+            all.hosts.extend(hosts_of_node(state, advertised, report.as_ref()));
+            let anycast = report.iter().filter_map(|report| report.anycast.as_ref());
+            let prefixes = anycast.flat_map(|anycast| &anycast.prefixes);
+            all.anycast.extend(prefixes.filter_map(|prefix| prefix.parse::<Prefix>().ok()));
+        }
+        all
+    }
+
+    pub(crate) fn contains(&self, host: &Host) -> bool {
+        self.hosts.contains(host)
+            || matches!(host, Host::Address(ip) if self.anycast.iter().any(|prefix| prefix.contains(*ip)))
+    }
 }
 
 /// A node that is unreachable or was removed.
@@ -43,15 +67,11 @@ pub(crate) fn warnings(
     if lost.is_empty() {
         return Vec::new();
     }
-    let (running, anycast) = running_hosts(state, nodes);
-    let is_served = |host: &Host| {
-        running.contains(host)
-            || matches!(host, Host::Address(ip) if anycast.iter().any(|prefix| prefix.contains(*ip)))
-    };
+    let running = running_hosts(state, nodes);
     let zones_by_server = name_servers(state);
     let mut servers: BTreeMap<Host, &DnsName> = BTreeMap::new();
     for server in zones_by_server.keys() {
-        let hosts = hosts_of_name(state, server).into_iter().filter(|host| !is_served(host));
+        let hosts = hosts_of_name(state, server).into_iter().filter(|host| !running.contains(host));
         servers.extend(hosts.map(|host| (host, server)));
     }
     let warning = |node: &LostNode<'_>| {
@@ -111,7 +131,7 @@ fn lost_nodes<'a>(
 }
 
 /// Returns the hosts at which a running node or a secondary server answers, and the anycast prefixes of running nodes.
-fn running_hosts(state: &State, nodes: &[NodeStatus]) -> (BTreeSet<Host>, Vec<Prefix>) {
+fn running_hosts(state: &State, nodes: &[NodeStatus]) -> NodeHosts {
     let running = nodes.iter().filter(|status| is_running(status, nodes)).flat_map(|status| {
         hosts_of_node(state, [&status.node.raft, &status.node.api], status.report.as_ref())
     });
@@ -120,7 +140,7 @@ fn running_hosts(state: &State, nodes: &[NodeStatus]) -> (BTreeSet<Host>, Vec<Pr
     let anycast = reachable_reports(nodes).filter_map(|report| report.anycast.as_ref());
     let prefixes: BTreeSet<&String> = anycast.flat_map(|anycast| &anycast.prefixes).collect();
     let prefixes = prefixes.into_iter().filter_map(|prefix| prefix.parse().ok()).collect();
-    (running.chain(secondaries).collect(), prefixes)
+    NodeHosts { hosts: running.chain(secondaries).collect(), anycast: prefixes }
 }
 
 /// Returns the hosts in a node's advertised `host:port` addresses, and the addresses of its DNS listeners.

@@ -22,7 +22,7 @@ pub struct LostAnswer {
 }
 
 /// The cause of a loss, which determines when the answer counts as restored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LossCause {
     /// The records or their target are missing, or the query fails.
     Unanswered,
@@ -30,6 +30,8 @@ pub enum LossCause {
     Hidden,
     /// Clients get a private address.
     Private,
+    /// The zone's NS records name no node. The list has the addresses and host names of the nodes that they named.
+    NameServers(Vec<String>),
 }
 
 /// The lost answers of one apply.

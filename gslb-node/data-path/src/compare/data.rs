@@ -93,7 +93,7 @@ fn private_addresses<'v>(values: impl IntoIterator<Item = &'v Vec<u8>>) -> BTree
     addresses.filter(|address| is_private(*address)).collect()
 }
 
-fn address(rdata: &[u8]) -> Option<IpAddr> {
+pub(super) fn address(rdata: &[u8]) -> Option<IpAddr> {
     let v4 = <[u8; 4]>::try_from(rdata).ok().map(IpAddr::from);
     v4.or_else(|| <[u8; 16]>::try_from(rdata).ok().map(IpAddr::from))
 }

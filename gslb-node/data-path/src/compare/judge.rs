@@ -7,6 +7,7 @@ use super::view::View;
 use gslb_api::AnswerEffect;
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
+use gslb_state::safety::LossCause;
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -22,6 +23,10 @@ pub(super) struct Finding {
     pub(super) is_all: bool,
     /// Whether queries of any type depend on these records, as they do on NS records.
     pub(super) affects_all_queries: bool,
+    /// The other names whose queries depend on these records.
+    pub(super) dependents: Vec<DnsName>,
+    /// The cause of a loss, if the effect does not imply it.
+    pub(super) cause: Option<LossCause>,
     /// Whether the finding is reported only if it affects recent queries. This applies to names and types that were
     /// answered only incidentally, through a wildcard or an alias.
     pub(super) is_incidental: bool,

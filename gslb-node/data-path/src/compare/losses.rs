@@ -3,6 +3,7 @@
 use super::Comparison;
 use super::answers::{ADDRESSES, Answers};
 use super::judge::Finding;
+use super::name_servers::server_hosts;
 use super::targets::{is_missing, targets};
 use super::view::View;
 use crate::demand::QueryRates;
@@ -35,9 +36,10 @@ impl Comparison {
         let record = |(queries, name, finding): (f64, &DnsName, &Finding)| LostAnswer {
             name: name.clone(),
             types: finding.types_in_use(name, &Answers::of(&view, name), rates),
-            cause: match finding.effect {
-                AnswerEffect::Private => LossCause::Private,
-                AnswerEffect::Hidden => LossCause::Hidden,
+            cause: match (&finding.cause, &finding.effect) {
+                (Some(cause), _) => cause.clone(),
+                (None, AnswerEffect::Private) => LossCause::Private,
+                (None, AnswerEffect::Hidden) => LossCause::Hidden,
                 _ => LossCause::Unanswered,
             },
             description: finding.describe(name, queries, &HashMap::new()).to_string(),
@@ -66,6 +68,9 @@ pub fn still_lost<'a>(state: &State, answers: &'a [LostAnswer]) -> Vec<&'a LostA
 }
 
 fn is_back(view: &View<'_>, LostAnswer { name, types, cause, .. }: &LostAnswer) -> bool {
+    if let LossCause::NameServers(nodes) = cause {
+        return server_hosts(view, name).iter().any(|host| nodes.contains(&host.to_string()));
+    }
     let answers = Answers::of(view, name);
     let is_delegated = *cause == LossCause::Hidden && !answers.delegated.is_empty();
     let was_private = *cause == LossCause::Private;

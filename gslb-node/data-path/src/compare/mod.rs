@@ -17,6 +17,7 @@ mod answers;
 mod data;
 mod judge;
 mod losses;
+mod name_servers;
 mod pointers;
 mod report;
 mod steered;
@@ -27,6 +28,7 @@ mod view;
 mod tests;
 
 pub use losses::still_lost;
+pub use name_servers::Host;
 pub use report::ZoneUsage;
 
 use affected::Affected;
@@ -42,6 +44,7 @@ use view::View;
 pub struct Comparison {
     findings: BTreeMap<DnsName, Vec<Finding>>,
     removed_names: Vec<(DnsName, DnsName)>,
+    unnamed_nodes: BTreeMap<DnsName, Vec<Host>>,
 }
 
 /// The changes for which the comparison looks for aliases. The search reads every record, because no index leads from
@@ -76,7 +79,7 @@ fn removed_among(names: &BTreeSet<DnsName>, old: &View<'_>, new: &View<'_>) -> C
     let is_removed = |name: &&DnsName| !new.declares(name) && old.declares(name);
     let with_apex = |name: &DnsName| Some((old.apex_of(name)?, name.clone()));
     let removed_names = names.iter().filter(is_removed).filter_map(with_apex).collect();
-    Comparison { findings: BTreeMap::new(), removed_names }
+    Comparison { removed_names, ..Comparison::default() }
 }
 
 fn compare(old: &State, new: &State, follow: Follow) -> Comparison {

@@ -76,7 +76,9 @@ impl Comparison {
                 all.push((rank.filter(|_| !is_lost), queries, name, finding));
             }
             if lost > 0.0 {
-                changes.lost_queries += rates.name_rate(name).min(lost);
+                let is_wider = findings.iter().any(|finding| !finding.dependents.is_empty());
+                changes.lost_queries +=
+                    if is_wider { lost } else { rates.name_rate(name).min(lost) };
             }
         }
         changes.total = all.len();
@@ -138,7 +140,7 @@ impl Finding {
     pub(super) fn rate(&self, name: &DnsName, rates: &QueryRates) -> f64 {
         let all = rates.name_rate(name);
         if self.types.is_empty() || self.affects_all_queries {
-            return all;
+            return self.dependents.iter().fold(all, |sum, other| sum + rates.name_rate(other));
         }
         // Queries of unknown type count for each type, so the sum can exceed the rate of the name.
         self.types.iter().map(|record_type| rates.rate(name, *record_type)).sum::<f64>().min(all)

@@ -289,3 +289,36 @@ fn worst_changes_are_listed_up_to_the_limit() {
         assert_eq!(changes.worst[0].name, "h99.s.");
     }
 }
+
+#[test]
+fn zone_that_names_no_node_loses_its_answers() {
+    let second = (";more", "@ 60 NS ns2\nns2 60 A 192.0.2.54\n;more");
+    let old = edited(&[second]);
+    let is_node = |host: &Host| {
+        ["192.0.2.53", "192.0.2.54", "192.0.2.55", "n.example.net."].contains(&&*host.to_string())
+    };
+    // Only a name below the apex receives queries.
+    let rates: QueryRates = [(name("api.s"), rtype::A, 1.0)].into_iter().collect();
+    let typo = ("192.0.2.54", "192.0.3.54");
+    for (edits, is_lost, unnamed) in [
+        (&[("192.0.2.5", "192.0.3.5")][..], true, 2),
+        (&[("NS ns1", "NS ns1.tset."), typo], true, 2),
+        (&[typo], false, 1),
+        (&[("NS ns1", "NS ns1.tset.")], false, 1),
+        (&[("192.0.2.54", "192.0.2.55")], false, 0),
+        (&[("NS ns1", "NS n.example.net.")], false, 0),
+        (&[("ns1", "a"), ("ns2", "b")], false, 0),
+    ] {
+        let new = edited(&[&[second][..], edits].concat());
+        let mut comparison = compare_answers(&old, &new);
+        comparison.check_name_servers(&old, &new, |_| false);
+        assert!(comparison.unnamed_nodes().is_empty(), "the zone never named a node: {edits:?}");
+        comparison.check_name_servers(&old, &new, is_node);
+        assert_eq!(comparison.unnamed_nodes().values().flatten().count(), unnamed, "{edits:?}");
+        let found = lines(&comparison.with_rates(&rates).losses_in_use());
+        assert_eq!(found.contains("no name server is a node"), is_lost, "{edits:?}: {found}");
+        let lost = comparison.lost_answers(&old, &rates, |_| true).listed;
+        assert_eq!(still_lost(&new, &lost).len(), usize::from(is_lost), "{edits:?}");
+        assert!(still_lost(&old, &lost).is_empty(), "{edits:?}");
+    }
+}

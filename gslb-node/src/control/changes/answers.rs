@@ -3,6 +3,7 @@
 use super::Changes;
 use crate::context::Result;
 use crate::context::budget::run_low_priority;
+use crate::members::name_servers::NodeHosts;
 use gslb_api::AnswerChanges;
 use gslb_data_path::compare::{Comparison, compare_all_answers};
 use gslb_state::State;
@@ -20,7 +21,13 @@ pub(crate) async fn compare_for_preview(
     after: State,
 ) -> Result<(Comparison, AnswerChanges)> {
     let (failed, old) = ("cannot compare the answers", Arc::clone(before));
-    let comparison = run_low_priority(failed, move || compare_all_answers(&old, &after)).await?;
+    let nodes = NodeHosts::new(&changes.context, before, changes.dns.addresses());
+    let compare = move || {
+        let mut comparison = compare_all_answers(&old, &after);
+        comparison.check_name_servers(&old, &after, |host| nodes.contains(host));
+        comparison
+    };
+    let comparison = run_low_priority(failed, compare).await?;
     if comparison.is_empty() {
         return Ok((comparison, AnswerChanges::default()));
     }

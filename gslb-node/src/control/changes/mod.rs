@@ -23,6 +23,7 @@ mod weights_and_overrides;
 use crate::audit::AuditTrail;
 use crate::capacity::Capacity;
 use crate::context::{Context, Principal};
+use crate::dns::server::Dns;
 use crate::dnssec::Dnssec;
 use crate::features::Features;
 use crate::geoip::Geoip;
@@ -39,6 +40,7 @@ pub(crate) struct Changes {
     pub(super) admission: Arc<Admission>,
     pub(super) audit: Arc<AuditTrail>,
     pub(super) capacity: Arc<Capacity>,
+    pub(super) dns: Arc<Dns>,
     pub(super) dnssec: Arc<Dnssec>,
     pub(super) geoip: Arc<Geoip>,
     pub(super) host_names: Arc<HostNames>,
@@ -61,6 +63,7 @@ impl Changes {
             admission: Arc::clone(&features.admission),
             audit: Arc::clone(&features.audit),
             capacity: Arc::clone(&features.capacity),
+            dns: Arc::clone(&features.dns),
             dnssec: Arc::clone(&features.dnssec),
             geoip: Arc::clone(&features.geoip),
             host_names: Arc::clone(&features.host_names),

@@ -106,3 +106,18 @@ async fn undo_that_the_alarm_prints_may_remove_a_name_in_use() {
     node.request_ok("POST", &format!("/v1/history/{}/undo", text(&hiding["revision"])), "").await;
     assert_eq!(alarm(&node).await, None);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn name_servers_must_keep_naming_a_node() {
+    let node = TestNode::with_traffic().await;
+    let with_server = |address: &str| TRAFFIC.replace("A 192.0.2.1\n", &format!("A {address}\n"));
+    assert_eq!(put(&node, "", &with_server("192.0.2.2")).await["notes"], json!([]));
+    put(&node, "", &with_server("127.0.0.1")).await;
+    let typo = with_server("127.0.1.1");
+    let preview = put(&node, "dry_run=true", &typo).await;
+    assert!(text(&preview["refused"]).ends_with("--confirm-losses"), "{preview}");
+    let message = node.request_refused("PUT", "/v1/config", &typo, (409, "safety_rule")).await;
+    assert!(message.contains("no name server is a node"), "{message}");
+    let reply = put(&node, "confirm_losses=true", &typo).await;
+    assert!(reply["notes"].to_string().contains("stop querying 127.0.0.1"), "{reply}");
+}

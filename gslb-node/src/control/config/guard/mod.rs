@@ -141,6 +141,7 @@ pub(super) async fn check(
     let violations: Vec<Violation<'_>> = Violation::find(&impact, confirmed).collect();
     refuse(&violations, &candidate.before)?;
     let mut notes: Vec<String> = violations.iter().map(|violation| violation.warning()).collect();
+    notes.extend(impact.note);
     if candidate.before.generation >= Generation::FIFTEENTH && !candidate.is_revert() {
         notes.extend((!impact.unconfirmed.listed.is_empty()).then(alarm::note));
         candidate.proposal.details.losses = LossDetails {
@@ -207,5 +208,6 @@ pub(super) async fn preview(
         reply.notes.push(reason.clone());
         reply.refused.get_or_insert(reason);
     }
+    reply.notes.extend(impact.note);
     reply.removal = impact.removal;
 }
