@@ -32,12 +32,13 @@ pub use name_servers::Host;
 pub use report::ZoneUsage;
 
 use affected::Affected;
+use answers::{Answers, Rrset};
 use gslb_model::DnsName;
 use gslb_state::State;
 use judge::{Finding, Judge};
 use pointers::Pointers;
 use std::collections::{BTreeMap, BTreeSet};
-use view::View;
+use view::{Found, View};
 
 /// The differences between the answers of two states, without query rates.
 #[derive(Clone, Debug, Default)]
@@ -68,24 +69,52 @@ pub fn compare_all_answers(old: &State, new: &State) -> Comparison {
     compare(old, new, Follow::AllChanges)
 }
 
-/// Finds only the removed names, which is faster than comparing the answers.
+/// Finds only the names that a revert removes, which is faster than comparing the answers. A name that a wildcard keeps
+/// answering is not removed, because returning to the wildcard's records is the purpose of the revert.
 pub fn compare_names(old: &State, new: &State) -> Comparison {
     let (old, new) = (View::new(old), View::new(new));
-    removed_among(&Affected::find(&old, &new).names, &old, &new)
+    removed_among(&Affected::find(&old, &new).names, &old, &new, |_, _| true)
 }
 
-/// Returns a comparison that lists the removed names and has no findings yet.
-fn removed_among(names: &BTreeSet<DnsName>, old: &View<'_>, new: &View<'_>) -> Comparison {
-    let is_removed = |name: &&DnsName| !new.declares(name) && old.declares(name);
+/// Returns a comparison that lists the removed names and has no findings yet. A name stays if a wildcard answers for it
+/// and `is_enough` accepts the wildcard's answers.
+fn removed_among(
+    names: &BTreeSet<DnsName>,
+    old: &View<'_>,
+    new: &View<'_>,
+    is_enough: impl Fn(&DnsName, &Answers) -> bool,
+) -> Comparison {
+    let stays = |name: &DnsName| {
+        matches!(new.lookup(name).found, Found::Owner(_, owner) if owner != *name) && {
+            let answers = Answers::of(new, name);
+            answers.works() && is_enough(name, &answers)
+        }
+    };
+    let is_removed = |name: &&DnsName| !new.declares(name) && old.declares(name) && !stays(name);
     let with_apex = |name: &DnsName| Some((old.apex_of(name)?, name.clone()));
     let removed_names = names.iter().filter(is_removed).filter_map(with_apex).collect();
     Comparison { removed_names, ..Comparison::default() }
 }
 
+/// Returns whether every type of `old` has the same records in `new`.
+fn keeps_records(old: &Answers, new: &Answers) -> bool {
+    let is_kept = |(record_type, before): (&u16, &Rrset)| {
+        new.rrsets.get(record_type).is_some_and(|after| {
+            before.data.all == after.data.all
+                && before.data.served_values() == after.data.served_values()
+                && before.data.outage == after.data.outage
+        })
+    };
+    old.rrsets.iter().all(is_kept)
+        && old.hosts.pending == new.hosts.pending
+        && new.failures.is_subset(&old.failures)
+}
+
 fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
     let (old, new) = (View::new(old), View::new(new));
     let Affected { names, subtrees } = Affected::find(&old, &new);
-    let mut comparison = removed_among(&names, &old, &new);
+    let mut comparison =
+        removed_among(&names, &old, &new, |name, now| keeps_records(&Answers::of(&old, name), now));
     let (mut judge, mut pointers) = (Judge::new(&old, &new), None);
     let (mut next, mut changed, mut judged) = (names, subtrees, BTreeSet::new());
     // Each round goes one alias further away from the changed names.
@@ -126,8 +155,8 @@ impl Comparison {
             || self.findings.values().flatten().any(|finding| finding.effect.is_loss())
     }
 
-    /// Returns the names that had records or were steered and now have neither, as pairs of zone apex and name. Such a
-    /// name is listed even if a wildcard now matches it. Dynamic records do not count.
+    /// Returns the names that had records or were steered and now have neither, as pairs of zone apex and name. A name
+    /// that a wildcard now answers with the same records is not listed. Dynamic records do not count.
     pub fn removed_names(&self) -> &[(DnsName, DnsName)] {
         &self.removed_names
     }

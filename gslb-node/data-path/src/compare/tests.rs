@@ -322,3 +322,20 @@ fn zone_that_names_no_node_loses_its_answers() {
         assert!(still_lost(&old, &lost).is_empty(), "{edits:?}");
     }
 }
+
+#[test]
+fn name_that_a_wildcard_keeps_answering_is_not_removed() {
+    let new = state(FILE);
+    for (records, by_apply, by_revert) in [
+        ("a.apps 300 A 192.0.2.50", 0, 0),
+        ("a.apps 60 A 192.0.2.51", 1, 0),
+        ("a.apps 60 A 192.0.2.50\na.apps 60 TXT x", 1, 0),
+        ("other 60 A 192.0.2.50", 1, 1),
+    ] {
+        let old = edited(&[(";more", records)]);
+        let comparison = compare_answers(&old, &new);
+        assert_eq!(comparison.removed_names().len(), by_apply, "{records}");
+        assert_eq!(comparison.has_losses(), by_apply > 0, "{records}");
+        assert_eq!(compare_names(&old, &new).removed_names().len(), by_revert, "{records}");
+    }
+}

@@ -182,7 +182,8 @@ pub(super) async fn preview(
     reply: &mut ConfigApplied,
 ) {
     let confirmed = Confirmed::new(changes, candidate, params);
-    let impact = match comparison {
+    // A revert has its own definition of a removed name, so the preview's comparison does not apply to it.
+    let impact = match comparison.filter(|_| !candidate.is_revert()) {
         Some(comparison) => Impact::new(changes, candidate, comparison, confirmed).await,
         None => Impact::assess(changes, candidate, confirmed).await,
     };
