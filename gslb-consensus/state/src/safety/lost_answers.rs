@@ -32,6 +32,10 @@ pub enum LossCause {
     Private,
     /// The zone's NS records name no node. The list has the addresses and host names of the nodes that they named.
     NameServers(Vec<String>),
+    /// Clients get a multicast, broadcast or reserved address.
+    Reserved,
+    /// The MX or SRV records declare that there is no service.
+    NoService,
 }
 
 /// The lost answers of one apply.

@@ -3,6 +3,7 @@
 use super::removal::format_rate;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::net::IpAddr;
 
 /// Maximum number of changes that `Display` lists.
 const LINES_MAX: usize = 8;
@@ -69,6 +70,20 @@ impl AnswerChange {
         self.effect.is_loss() && self.queries > 0.0
     }
 
+    /// Returns whether no network can route to a host at an address, because it is a multicast, broadcast or reserved
+    /// address. The effect `private` covers these addresses too.
+    pub fn is_reserved_address(address: IpAddr) -> bool {
+        match address.to_canonical() {
+            IpAddr::V4(v4) => matches!(v4.octets(), [224..=255, ..]),
+            IpAddr::V6(v6) => {
+                // Global unicast addresses (RFC 4291), and the prefixes for NAT64 (RFC 6052, RFC 8215).
+                let is_global = matches!(v6.segments(), [0x2000..=0x3fff, ..] | [0x64, 0xff9b, ..]);
+                let is_local = v6.is_unique_local() || v6.is_unicast_link_local();
+                !(is_global || is_local || v6.is_loopback() || v6.is_unspecified())
+            }
+        }
+    }
+
     /// Returns the predicate of the sentence that describes the change, for a singular and for a plural subject.
     fn predicate(&self) -> (&'static str, &'static str, String) {
         let detail = self.detail.as_deref().map(without_final_dot);
@@ -84,7 +99,12 @@ impl AnswerChange {
             AnswerEffect::Removed => ("is", "are", " removed".to_owned()),
             AnswerEffect::Hidden => ("is", "are", format!(" hidden{}", with(" by "))),
             AnswerEffect::Empty => ("becomes", "become", format!(" empty{}", with(" at "))),
-            AnswerEffect::Private => ("gets", "get", format!(" a private address{}", with(": "))),
+            AnswerEffect::Private => {
+                let address = detail.and_then(|text| text.parse::<IpAddr>().ok());
+                let is_reserved = address.is_some_and(Self::is_reserved_address);
+                let kind = if is_reserved { "multicast or reserved" } else { "private" };
+                ("gets", "get", format!(" a {kind} address{}", with(": ")))
+            }
             AnswerEffect::Replaced | AnswerEffect::Changed => {
                 ("gets", "get", format!(" other {data}{}", with(" from ")))
             }

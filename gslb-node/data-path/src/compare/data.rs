@@ -1,6 +1,6 @@
 //! The records that one name and type can be answered with, and the differences between two such sets.
 
-use gslb_api::AnswerEffect;
+use gslb_api::{AnswerChange, AnswerEffect};
 use gslb_model::RegionId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -40,6 +40,17 @@ impl Data {
         !private_addresses(self.served_values()).is_empty()
     }
 
+    /// Returns a multicast, broadcast or reserved address among the records.
+    pub(super) fn reserved(&self) -> Option<IpAddr> {
+        let mut addresses = self.all.iter().filter_map(|rdata| address(rdata));
+        addresses.find(|address| AnswerChange::is_reserved_address(*address))
+    }
+
+    /// Returns the first reserved address of `new`, unless this data has one too.
+    fn gains_reserved(&self, new: &Self) -> Option<IpAddr> {
+        new.reserved().filter(|_| self.reserved().is_none())
+    }
+
     /// Returns the harmless difference from this data to `new`, if there is one.
     pub(super) fn difference(&self, new: &Self) -> Option<(AnswerEffect, Option<Fractions>)> {
         let (before, after) = (self.served_values(), new.served_values());
@@ -66,8 +77,12 @@ impl Data {
         (self.all != new.all).then_some((AnswerEffect::Standby, None))
     }
 
-    /// Returns a private address that `new` has in place of a public one, or serves next to purely public ones.
+    /// Returns a private address that `new` has in place of a public one, or serves next to purely public ones. A
+    /// reserved address also counts in place of a private one.
     pub(super) fn turns_private(&self, new: &Self) -> Option<IpAddr> {
+        if let Some(reserved) = self.gains_reserved(new) {
+            return Some(reserved);
+        }
         let (before, after) = (private_addresses(&self.all), private_addresses(&new.all));
         if after.len() <= before.len() || before.len() == self.all.len() {
             return None;
@@ -79,8 +94,12 @@ impl Data {
         self.adds_private(new)
     }
 
-    /// Returns a private address that `new` serves to any client, if this data has only public addresses.
+    /// Returns a private address that `new` serves to any client, if this data has only public addresses. A
+    /// reserved address also counts next to private ones.
     pub(super) fn adds_private(&self, new: &Self) -> Option<IpAddr> {
+        if let Some(reserved) = self.gains_reserved(new) {
+            return Some(reserved);
+        }
         if new.is_split || !private_addresses(&self.all).is_empty() {
             return None;
         }

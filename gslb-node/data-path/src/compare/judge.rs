@@ -4,7 +4,7 @@ use super::answers::{ADDRESSES, Answers, Failure, Rrset};
 use super::data::{Data, Fractions};
 use super::targets::{is_missing, targets};
 use super::view::View;
-use gslb_api::AnswerEffect;
+use gslb_api::{AnswerChange, AnswerEffect};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
 use gslb_state::safety::LossCause;
@@ -39,6 +39,12 @@ pub(super) struct Finding {
 impl Finding {
     fn new(effect: AnswerEffect, detail: Option<impl ToString>) -> Self {
         Self { effect, detail: detail.map(|detail| detail.to_string()), ..Self::default() }
+    }
+
+    /// Creates the finding for an address that clients cannot reach.
+    fn private(address: IpAddr) -> Self {
+        let cause = AnswerChange::is_reserved_address(address).then_some(LossCause::Reserved);
+        Self { cause, ..Self::new(AnswerEffect::Private, Some(address)) }
     }
 
     fn plain(effect: AnswerEffect) -> Self {
@@ -207,6 +213,11 @@ impl<'v, 's> Judge<'v, 's> {
             let steered = new.steered.as_ref().filter(|steered| *steered != pair.name);
             return Some(Finding::new(effect.clone(), steered));
         }
+        if targets(record_type, old).next().is_some() && targets(record_type, new).next().is_none()
+        {
+            let finding = Finding::new(AnswerEffect::TargetMissing, Some("\".\" means no service"));
+            return Some(Finding { cause: Some(LossCause::NoService), ..finding });
+        }
         let compare = || {
             let is_address = ADDRESSES.contains(&record_type);
             let private = is_address.then(|| old.data.turns_private(&new.data)).flatten();
@@ -221,8 +232,8 @@ impl<'v, 's> Judge<'v, 's> {
                 self.pools.entry(key).or_insert_with(compare).clone()
             }
         };
-        if private.is_some() {
-            return Some(Finding::new(AnswerEffect::Private, private));
+        if let Some(address) = private {
+            return Some(Finding::private(address));
         }
         let Some((effect, fractions)) = harmless else {
             let ttl = || Some(format!("{} s instead of {} s", new.ttl, old.ttl));
@@ -279,8 +290,8 @@ fn added(pair: &Pair<'_>, record_type: u16, after: &Rrset) -> Option<Finding> {
     let private = other_family
         .filter(|_| ADDRESSES.contains(&record_type))
         .and_then(|other| other.data.adds_private(&after.data));
-    if private.is_some() {
-        return Some(Finding::new(AnswerEffect::Private, private));
+    if let Some(address) = private {
+        return Some(Finding::private(address));
     }
     // Records that replace foreign ones, or the reverse, are reported with the records that they replace.
     let is_reported = match record_type {

@@ -74,10 +74,17 @@ fn is_back(view: &View<'_>, LostAnswer { name, types, cause, .. }: &LostAnswer) 
     let answers = Answers::of(view, name);
     let is_delegated = *cause == LossCause::Hidden && !answers.delegated.is_empty();
     let was_private = *cause == LossCause::Private;
+    let was_reserved = *cause == LossCause::Reserved;
     let is_usable = |record_type: &u16| match answers.get(*record_type) {
         // A private address may have been added in a family that had no records. Its removal is then a repair.
-        None => was_private || answers.may_have(*record_type),
+        None => was_private || was_reserved || answers.may_have(*record_type),
         Some(rrset) if was_private => !rrset.data.serves_private(),
+        Some(rrset) if was_reserved => rrset.data.reserved().is_none(),
+        Some(rrset)
+            if *cause == LossCause::NoService && targets(*record_type, rrset).next().is_none() =>
+        {
+            false
+        }
         Some(rrset) => {
             rrset.data.outage.is_none()
                 && (answers.hosts.missing.is_empty() || !ADDRESSES.contains(record_type))

@@ -107,6 +107,19 @@ fn mistakes_are_losses_in_use() {
         ("192.0.2.40", "10.0.0.40", "api.s gets a private address: 10.0.0.40"),
         ("192.0.2.30", "127.0.0.1", "cdn.s gets a private address: 127.0.0.1"),
         ("2001:db8::2", "fd00::2", "AAAA of www.s gets a private address: fd00::2"),
+        ("192.0.2.40", "224.0.2.40", "api.s gets a multicast or reserved address: 224.0.2.40"),
+        (
+            "192.0.2.40",
+            "255.255.255.255",
+            "api.s gets a multicast or reserved address: 255.255.255.255",
+        ),
+        ("2001:db8::2", "ff02::2", "AAAA of www.s gets a multicast or reserved address: ff02::2"),
+        (
+            "2001:db8::2",
+            "201:db8::2",
+            "AAAA of www.s gets a multicast or reserved address: 201:db8::2",
+        ),
+        ("MX 10 mail", "MX 0 .", "MX of s points to a missing target: \".\" means no service"),
         ("DNAME g.example.", "DNAME api", "ns1.old.s points to a missing target: ns1.api.s"),
     ] {
         let comparison = compare_answers(&old, &edited(&[(from, to)]));
@@ -137,7 +150,7 @@ fn harmless_changes_lose_nothing_in_use() {
         (&[("CNAME cdn.example.net.", "A 192.0.2.9")], "all answers of out.s get other addresses"),
         (&[("api 60 A 192.0.2.40", ""), steer_api], "AAAA of api.s gets new addresses"),
         (&[("mail", "mx")], "mail.s is removed (no recent queries)"),
-        (&[("MX 10 mail", "MX 0 .")], "all MX answers of s get other records"),
+        (&[("192.0.2.40", "223.0.2.40")], "all answers of api.s get other addresses"),
         (&[("192.0.2.30", "192.0.2.31")], "all answers of cdn.s get other addresses"),
         (&[("host 1 ", "host 2 ")], ""),
     ] {
