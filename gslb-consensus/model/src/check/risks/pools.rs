@@ -5,8 +5,10 @@ use crate::differing::differing;
 use crate::document::units::format_ms;
 use crate::error::Fault;
 use crate::id::{MonitorId, PoolId};
+use crate::traffic::endpoint::Target;
 use crate::traffic::pool::Pool;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// A monitor is much slower if it needs this many times as long to detect a failure, and at least `SLOW_DETECTION_MS`.
 const SLOWDOWN_FACTOR: u64 = 3;
@@ -48,18 +50,18 @@ impl<'c> ChangedPools<'c> {
         self.pools.iter().filter_map(|(old, new)| Some(((*old)?, *new)))
     }
 
-    /// Reports each pair of pools that exchange their addresses.
+    /// Reports each pair of pools that exchange all their addresses, or those of one address family.
     fn swapped_endpoints(&self) -> Vec<Fault> {
-        let targets = |pool: &Pool| -> BTreeSet<String> {
-            pool.endpoints.iter().map(|endpoint| endpoint.target.to_string()).collect()
-        };
         let (mut moves, mut risks) = (BTreeMap::<_, &PoolId>::new(), Vec::new());
         for (old, new) in self.modified() {
-            let (from, to) = (targets(old), targets(new));
-            if from == to {
-                continue;
+            let mut others: BTreeSet<&PoolId> = BTreeSet::new();
+            for (from, to) in target_sets(old).into_iter().zip(target_sets(new)) {
+                if from != to && !from.is_empty() && !to.is_empty() {
+                    others.extend(moves.get(&(to.clone(), from.clone())).copied());
+                    moves.insert((from, to), &new.id);
+                }
             }
-            if let Some(other) = moves.get(&(to.clone(), from.clone())) {
+            for other in others {
                 let message = format!(
                     "pools {other} and {} swap their addresses, so the clients of each pool reach the servers of the \
                      other",
@@ -67,7 +69,6 @@ impl<'c> ChangedPools<'c> {
                 );
                 risks.push(risk(new, message));
             }
-            moves.insert((from, to), &new.id);
         }
         risks
     }
@@ -97,6 +98,21 @@ impl<'c> ChangedPools<'c> {
         };
         differing(&self.old.monitors, &self.new.monitors).into_iter().filter_map(slower).collect()
     }
+}
+
+/// Returns the IPv4 addresses, the IPv6 addresses, the aliases and all targets of a pool.
+fn target_sets(pool: &Pool) -> [BTreeSet<String>; 4] {
+    let [mut v4, mut v6, mut aliases, mut all]: [BTreeSet<String>; 4] = Default::default();
+    for endpoint in &pool.endpoints {
+        let family = match endpoint.target {
+            Target::Address(IpAddr::V4(_)) => &mut v4,
+            Target::Address(IpAddr::V6(_)) => &mut v6,
+            Target::Alias(_) => &mut aliases,
+        };
+        family.insert(endpoint.target.to_string());
+        all.insert(endpoint.target.to_string());
+    }
+    [v4, v6, aliases, all]
 }
 
 fn risk(pool: &Pool, message: impl Into<String>) -> Fault {

@@ -141,6 +141,12 @@ fn swaps_are_reported_once() {
         ("other", "198.51.100."),
     ];
     assert_warns(&addresses, &["pools[web]: pools api and web swap their addresses"]);
+    let v6 = (
+        "{ id = \"w2\"",
+        "{ id = \"w6\", region = \"fra\", address = \"2001:db8::1\" }, { id = \"w2\"",
+    );
+    let found = warnings(&edited(&[v6]), &edited(&[&addresses[..], &[v6]].concat()));
+    assert!(found.len() == 1 && found[0].contains("swap their addresses"), "{found:?}");
 }
 
 #[test]
