@@ -81,13 +81,22 @@ pub fn read_one_zone(
 }
 
 /// Adds a file and line to diagnostics about `config`, which was read from the document `text`.
-pub fn locate(text: &str, file: Option<&str>, config: &Config, found: Vec<Fault>) -> Vec<Fault> {
+pub fn locate(
+    text: &str,
+    file: Option<&str>,
+    sources: Sources<'_>,
+    config: &Config,
+    found: Vec<Fault>,
+) -> Vec<Fault> {
     if found.is_empty() {
         return found;
     }
     let parser = DocumentParser::new(text, file);
     let table = parser.parse();
-    ErrorLocator::new(config, text, file, &table, &[]).locate(found)
+    let mut found = ErrorLocator::new(config, text, file, &table, &[]).locate(found);
+    let root = parser.fields(&table);
+    zone_lines::locate(&mut found, &root.tables("zones", "name"), sources);
+    found
 }
 
 /// The committed configuration that supplies the objects missing from a partial document.

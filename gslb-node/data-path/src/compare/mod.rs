@@ -14,6 +14,7 @@
 
 mod affected;
 mod answers;
+mod broken;
 mod data;
 mod judge;
 mod losses;
@@ -27,6 +28,7 @@ mod view;
 #[cfg(test)]
 mod tests;
 
+pub use broken::broken_targets;
 pub use losses::still_lost;
 pub use name_servers::Host;
 pub use report::ZoneUsage;

@@ -155,16 +155,20 @@ pub(super) fn parse(
     text: &str,
     zone: Option<(&Config, &DnsName)>,
 ) -> Result<Document, Faults> {
-    let (shown, dir) = (shown_name(file), file.parent().unwrap_or(Path::new("")));
-    let source = |name: &str| {
-        read_file(&dir.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
-    };
+    let shown = shown_name(file);
+    let source = |name: &str| read_named(file, name);
     match zone {
         Some((current, zone)) => {
             document::read_one_zone(text, Some(&shown), &source, current, zone)
         }
         None => document::read_new(text, Some(&shown), &source),
     }
+}
+
+/// Reads a file that the traffic file `file` refers to, such as a zone file.
+pub(super) fn read_named(file: &Path, name: &str) -> Result<Vec<u8>, String> {
+    let dir = file.parent().unwrap_or(Path::new(""));
+    read_file(&dir.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
 }
 
 /// Reads the configuration from a traffic file, for commands that do not send it.

@@ -1,14 +1,17 @@
 //! The `gslbctl validate` command.
 
-use super::traffic_file::{parse, read_config, read_text, shown_name};
+use super::traffic_file::{parse, read_config, read_named, read_text, shown_name};
 use crate::print::{Output, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_data_path::compare::broken_targets;
 use gslb_model::document::{self, Document, ToleratedErrors};
 use gslb_model::error::lines;
 use gslb_model::{Config, DnsName, Fault, check};
 use serde::Serialize;
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Check traffic files without a cluster.
 #[derive(Debug, Args)]
@@ -107,7 +110,8 @@ impl Validate {
     }
 }
 
-/// Checks a file as `apply` would on a cluster with the configuration `current`.
+/// Checks a file as `apply` would on a cluster with the configuration `current`, and also checks the targets of its
+/// records.
 fn check_file(file: &Path, current: &Config, zone: Option<&DnsName>) -> Diagnostics {
     let failed = |errors| Diagnostics { errors, warnings: Vec::new() };
     let text = match read_text(file) {
@@ -123,11 +127,17 @@ fn check_file(file: &Path, current: &Config, zone: Option<&DnsName>) -> Diagnost
         return failed(vec![Fault::new("", "declares nothing, so it would remove everything")]);
     }
     let existing = ToleratedErrors::from_config(current);
-    let (known, errors): (Vec<Fault>, _) =
+    let (known, errors): (Vec<Fault>, Vec<Fault>) =
         strict_errors.into_iter().partition(|error| existing.contains(error));
     warnings.extend(known);
-    let risks = check::risks(current, &config);
-    warnings.extend(document::locate(&text, Some(&shown_name(file)), &config, risks));
+    let config = Arc::new(config);
+    let mut found = broken_targets(&config, zone);
+    // The parser has a more specific message for some of these records, such as a missing final dot.
+    let reported: HashSet<&String> = errors.iter().chain(&warnings).map(|one| &one.path).collect();
+    found.retain(|warning| !reported.contains(&warning.path));
+    found.extend(check::risks(current, &config));
+    let sources = |name: &str| read_named(file, name);
+    warnings.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, found));
     Diagnostics { errors, warnings }
 }
 
@@ -216,6 +226,27 @@ endpoints = [
         assert_eq!(positions(&dir, &report.found.warnings), ["new.toml:5"], "{report:?}");
         command.strict = true;
         assert!(!command.report().unwrap().valid);
+    }
+
+    #[test]
+    fn loops_and_missing_targets_are_warnings() {
+        let secondary = r#"zones = [{ name = "b.example", primaries = ["192.0.2.9:53"] }, "#;
+        let traffic = TRAFFIC.replace("zones = [", secondary);
+        for (records, expected) in [
+            ("x 60 CNAME wwww", &["a.zone:4"][..]),
+            ("x 60 CNAME y\ny 60 CNAME x", &["a.zone:4", "a.zone:5"]),
+            ("@ 60 MX 10 mxx", &["a.zone:4"]),
+            ("sub 60 NS nss", &["a.zone:4"]),
+            ("x 60 CNAME cdn.example.net", &["a.zone:4"]),
+            ("x 60 CNAME www\n@ 60 MX 10 www\ny 60 MX 0 .\nz 60 CNAME example.net.", &[]),
+            ("x 60 CNAME a.w\n*.w 60 A 192.0.2.1\n_acme-challenge 60 CNAME later", &[]),
+            ("x 60 CNAME x.b.example.\n@ 60 MX 10 mx.b.example.", &[]),
+        ] {
+            let (dir, command) = command(&traffic, &format!("{ZONE}{records}\n"));
+            let report = command.report().unwrap();
+            assert!(report.valid, "{report:?}");
+            assert_eq!(positions(&dir, &report.found.warnings), expected, "{report:?}");
+        }
     }
 
     #[test]
