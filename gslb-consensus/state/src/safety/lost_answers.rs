@@ -36,6 +36,8 @@ pub enum LossCause {
     Reserved,
     /// The MX or SRV records declare that there is no service.
     NoService,
+    /// A `fence` filter keeps some clients away from every region that is up.
+    Fenced,
 }
 
 /// The lost answers of one apply.

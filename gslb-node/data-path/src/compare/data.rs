@@ -1,5 +1,6 @@
 //! The records that one name and type can be answered with, and the differences between two such sets.
 
+use super::fences::Fenced;
 use gslb_api::{AnswerChange, AnswerEffect};
 use gslb_model::RegionId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,7 @@ pub(super) struct Data {
     pub(super) outage: Option<AnswerEffect>,
     /// Whether a `subnet` filter chooses the region, so that private addresses may be meant for internal clients.
     pub(super) is_split: bool,
+    pub(super) fenced: Fenced,
 }
 
 impl Data {

@@ -218,6 +218,11 @@ impl<'v, 's> Judge<'v, 's> {
             let finding = Finding::new(AnswerEffect::TargetMissing, Some("\".\" means no service"));
             return Some(Finding { cause: Some(LossCause::NoService), ..finding });
         }
+        if let Some(places) = old.data.fenced.newly_cut_off(&new.data.fenced) {
+            let detail = format!("no region in the fence for {places} is up");
+            let finding = Finding::new(AnswerEffect::TargetMissing, Some(detail));
+            return Some(Finding { cause: Some(LossCause::Fenced), ..finding });
+        }
         let compare = || {
             let is_address = ADDRESSES.contains(&record_type);
             let private = is_address.then(|| old.data.turns_private(&new.data)).flatten();

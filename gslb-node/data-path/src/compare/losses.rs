@@ -79,6 +79,7 @@ fn is_back(view: &View<'_>, LostAnswer { name, types, cause, .. }: &LostAnswer) 
         // A private address may have been added in a family that had no records. Its removal is then a repair.
         None => was_private || was_reserved || answers.may_have(*record_type),
         Some(rrset) if was_private => !rrset.data.serves_private(),
+        Some(rrset) if *cause == LossCause::Fenced && rrset.data.fenced.cuts_off_clients() => false,
         Some(rrset) if was_reserved => rrset.data.reserved().is_none(),
         Some(rrset)
             if *cause == LossCause::NoService && targets(*record_type, rrset).next().is_none() =>

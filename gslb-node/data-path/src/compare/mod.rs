@@ -16,6 +16,7 @@ mod affected;
 mod answers;
 mod broken;
 mod data;
+mod fences;
 mod judge;
 mod losses;
 mod name_servers;

@@ -1,6 +1,7 @@
 //! The possible answers of steered names, derived from their pool, policy and fallback.
 
 use super::data::{Data, Values};
+use super::fences::Fenced;
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AnswerSource, Outcome};
 use crate::steer::Basis;
@@ -110,7 +111,7 @@ fn data(source: &AnswerSource, kind: Kind, mut all: Values) -> Data {
     }
     let is_subnet = |filter: &Filter| matches!(filter, Filter::Subnet(_));
     let is_split = policy.is_some_and(|policy| policy.filters.iter().any(is_subnet));
-    Data { served, all, outage, is_split }
+    Data { served, all, outage, is_split, fenced: Fenced::new(source) }
 }
 
 /// Returns the records of the regions that a policy can choose now. These are the regions in the best health, and among

@@ -352,3 +352,21 @@ fn name_that_a_wildcard_keeps_answering_is_not_removed() {
         assert_eq!(compare_names(&old, &new).removed_names().len(), by_revert, "{records}");
     }
 }
+
+#[test]
+fn fence_around_drained_region_is_a_loss() {
+    let old = with_override(&state(FILE), "iad", OverrideKind::Drain);
+    let fenced = |regions: &str| {
+        let rules = format!("rules = [{{ continent = \"EU\", regions = {regions} }}]");
+        let filters = format!("filters = [{{ kind = \"fence\", {rules} }}], all_down");
+        State { config: edited(&[("all_down", &filters)]).config, ..old.clone() }
+    };
+    let new = fenced(r#"["iad"]"#);
+    let comparison = compare_answers(&old, &new);
+    let found = lines(&comparison.with_rates(&rates()).losses_in_use());
+    assert!(found.contains("no region in the fence for continent EU is up"), "{found}");
+    let lost = comparison.lost_answers(&old, &rates(), |_| true).listed;
+    assert_eq!([&old, &new].map(|state| still_lost(state, &lost).len()), [0, lost.len()]);
+    assert!(!compare_answers(&old, &fenced(r#"["fra", "iad"]"#)).has_losses());
+    assert!(!compare_answers(&new, &old).has_losses());
+}

@@ -1,0 +1,56 @@
+//! Finds the clients that a `fence` filter keeps away from every region that is up.
+
+use crate::compile::AnswerSource;
+use gslb_model::{AllDown, Filter, RegionId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The effect of a policy's `fence` filter on a pool that has regions that are not up.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Fenced {
+    /// The regions of the pool that are not up.
+    down: BTreeSet<RegionId>,
+    /// The locations whose clients may use only such regions, each with these regions.
+    cut_off: BTreeMap<String, Vec<RegionId>>,
+}
+
+impl Fenced {
+    pub(super) fn new(source: &AnswerSource) -> Self {
+        let view = &source.view;
+        // If the whole pool is down, the fence makes no difference.
+        if !view.is_up() {
+            return Self::default();
+        }
+        let down = view.regions.iter().zip(&view.status).filter(|(_, status)| !status.up);
+        let down: BTreeSet<RegionId> = down.map(|(region, _)| region.id.clone()).collect();
+        let policy = source
+            .policy
+            .as_deref()
+            .filter(|policy| !down.is_empty() && !matches!(policy.all_down, AllDown::Fallback(_)));
+        let mut cut_off = BTreeMap::new();
+        for filter in policy.into_iter().flat_map(|policy| &policy.filters) {
+            let Filter::Fence(fence) = filter else { continue };
+            for rule in &fence.rules {
+                let regions = view.regions.iter().map(|region| region.id.clone());
+                let allowed: Vec<RegionId> =
+                    regions.filter(|id| rule.regions.contains(id)).collect();
+                if allowed.iter().all(|id| down.contains(id)) {
+                    cut_off.insert(rule.places.to_string(), allowed);
+                }
+            }
+        }
+        Self { down, cut_off }
+    }
+
+    pub(super) fn cuts_off_clients(&self) -> bool {
+        !self.cut_off.is_empty()
+    }
+
+    /// Returns a location that only `new` cuts off. The location's regions must have been down before, because a new
+    /// region has no probe results yet.
+    pub(super) fn newly_cut_off<'n>(&self, new: &'n Self) -> Option<&'n str> {
+        let found = new.cut_off.iter().find(|(places, regions)| {
+            !self.cut_off.contains_key(*places) && regions.iter().all(|id| self.down.contains(id))
+        });
+        found.map(|(places, _)| places.as_str())
+    }
+}
