@@ -22,8 +22,8 @@ pub(crate) struct Lookups {
     /// The addresses of the names that answers or probes need.
     pub(crate) addresses: Hosts,
     pub(crate) failures: BTreeMap<DnsName, LookupFailure>,
-    /// The names that do not exist, and the targets of unmonitored CNAME endpoints that failed although the aliases that
-    /// they replace resolve.
+    /// The names that do not exist, and the targets of unmonitored CNAME endpoints that failed although the aliases
+    /// that they replace resolve.
     missing: BTreeSet<DnsName>,
 }
 
