@@ -5,7 +5,7 @@ use clap::{Parser, ValueEnum as _};
 use std::fmt;
 
 /// Number of seeds that are run by default.
-const SEEDS: u64 = 50;
+const SEEDS: u64 = 40;
 
 /// Number of seeds with which each planted fault is run.
 const PLANTED_SEEDS: u64 = 1;
@@ -32,7 +32,7 @@ pub(crate) struct Options {
     /// Run this seed only.
     #[arg(long)]
     pub(crate) seed: Option<u64>,
-    /// Number of consecutive seeds to run [default: 50].
+    /// Number of consecutive seeds to run [default: 40].
     #[arg(long)]
     seeds: Option<u64>,
     /// The first seed to run.

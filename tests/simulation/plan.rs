@@ -126,7 +126,8 @@ impl Plan {
             duplicated: if draw(2) == 0 { draw(40) } else { 0 },
         };
         let disk_ms = (0, [1, 3, 15][draw(3) as usize]);
-        let liar = (draw(8) == 0).then(|| 1 + draw(voters));
+        // The leader notices lost entries in only about half of these plans, so enough seeds must have one.
+        let liar = (draw(8) < 2).then(|| 1 + draw(voters));
         let log_entries = [25, 50, 2_000][draw(3) as usize];
         let phase_ms = if liar.is_some() { BETWEEN_MS } else { PHASE_MS };
         let (rounds, plant) = (Vec::new(), None);
