@@ -64,7 +64,9 @@ pub use audit::{Audit, AuditEntry, AuditHash};
 pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions, UnknownFormat};
-pub use config::{ApplyDetails, ChunkBytes, ChunkName, ChunkedConfig, PreparedConfig, Replacement, Staged};
+pub use config::{
+    ApplyDetails, ChunkBytes, ChunkName, ChunkedConfig, PreparedConfig, Replacement, Staged,
+};
 pub use drill::{Drill, Drills};
 pub use generation::Generation;
 pub use health::{
