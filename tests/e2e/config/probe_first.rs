@@ -79,12 +79,13 @@ fn slow_probes_delay_no_other_change() {
     operator.run("apply --no-probe -f", &[&file]);
     assert!(operator.run("audit", &[]).out.contains("with --no-probe"));
     assert!(operator.json("undo")["probes"].is_null());
-    // The regular probes may have reported the dead servers before the undo.
+    // The regular probes may have reported the dead servers before the undo. Two of the six restored endpoints
+    // are probed at the silent listener, and never pass.
     wait::until_true("the regular probes to confirm the restored endpoints", || {
         let health = operator.json("health");
         let has_passed =
             |it: &serde_json::Value| it["agreed_up"] == true && it["votes"][0]["up"] == true;
-        list(&health["endpoints"]).iter().all(has_passed)
+        list(&health["endpoints"]).iter().filter(|it| has_passed(it)).count() == 4
     });
 
     operator.run("rule remove probe-first --reason test", &[]);
