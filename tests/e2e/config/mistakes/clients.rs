@@ -50,14 +50,23 @@ impl Internet {
         if response.answers.is_empty() || response.rcode != "NOERROR" || depth > CHAIN_MAX {
             return Err(format!("{name} {rtype} returns {} {:?}", response.rcode, response.data()));
         }
+        // A change between two queries can remove a host together with the record that referred to it. A failed host
+        // counts only if the record is still served.
+        let follow = |host: &str, host_type: &str| {
+            self.resolve(host, host_type, depth + 1).or_else(|failure| {
+                let now = Query::new(name, rtype).ask(server).answers;
+                let refers = now.iter().any(|record| record.split(' ').next_back() == Some(host));
+                if refers { Err(failure) } else { Ok(()) }
+            })
+        };
         for record in &response.answers {
             let fields: Vec<&str> = record.split(' ').collect();
             match (fields[2], fields[fields.len() - 1]) {
                 ("A" | "AAAA", address) if !self.live.contains(address) => {
                     return Err(format!("{name} {rtype} returns the dead address {address}"));
                 }
-                ("CNAME", target) => self.resolve(target, rtype, depth + 1)?,
-                ("MX" | "NS" | "SRV", host) => self.resolve(host, "A", depth + 1)?,
+                ("CNAME", target) => follow(target, rtype)?,
+                ("MX" | "NS" | "SRV", host) => follow(host, "A")?,
                 _ => {}
             }
         }
