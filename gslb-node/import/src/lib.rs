@@ -37,5 +37,5 @@ mod testing;
 pub use draft::Draft;
 pub use formats::{FORMATS, Format};
 pub use input::{Files, Input, NameServer, Options, Text};
-pub use note::{Note, NoteKind, Origin};
+pub use note::{Effect, Note, NoteKind, Origin};
 pub use write::{Imported, OutputFile, TRAFFIC_FILE};

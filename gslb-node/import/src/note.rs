@@ -32,9 +32,20 @@ pub enum NoteKind {
     Guess,
 }
 
+/// What a difference between the source and the result means for clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    /// Some clients get, or may get, other answers than from the source, now or when a server fails.
+    ChangesAnswers,
+    /// Clients get the same answers as from the source.
+    Harmless,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct Note {
     pub kind: NoteKind,
+    pub effect: Effect,
     #[serde(flatten)]
     pub origin: Origin,
     /// Description of the problem and its cause. Notes with the same text are shown together, so the text does not

@@ -1,6 +1,6 @@
 //! Test helpers that import texts and use the data path to compute the answers that clients get.
 
-use crate::{FORMATS, Files, Imported, Input, NoteKind, Options};
+use crate::{Effect, FORMATS, Files, Imported, Input, NoteKind, Options};
 use geo::{Country, PlacePatch, PlaceTable, Point};
 use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
@@ -149,6 +149,22 @@ impl Imported {
     pub(crate) fn noted(&self, kind: NoteKind) -> String {
         let notes = self.notes.iter().filter(|note| note.kind == kind);
         notes.map(|note| format!("{}: {}\n", note.origin, note.text)).collect()
+    }
+
+    /// Returns the notes with one effect, one note per line.
+    pub(crate) fn noted_with(&self, effect: Effect) -> String {
+        let notes = self.notes.iter().filter(|note| note.effect == effect);
+        notes.map(|note| format!("{}: {}\n", note.origin, note.text)).collect()
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_changes_answers(&self, parts: &[&str]) {
+        assert_has(&self.noted_with(Effect::ChangesAnswers), parts);
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_harmless(&self, parts: &[&str]) {
+        assert_has(&self.noted_with(Effect::Harmless), parts);
     }
 
     #[track_caller]

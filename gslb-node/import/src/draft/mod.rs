@@ -14,7 +14,7 @@ pub use monitor::Monitor;
 pub use steered::{AllDown, Endpoint, Steered};
 pub(crate) use steered::{V4_SUFFIX, V6_SUFFIX};
 
-use crate::{Note, NoteKind, Options, Origin};
+use crate::{Effect, Note, NoteKind, Options, Origin};
 use geo::Point;
 use gslb_model::DnsName;
 use gslb_model::zone::read::GenerateBudget;
@@ -46,18 +46,29 @@ impl Draft {
         Self { options, ..Self::default() }
     }
 
-    /// Adds a note about something that was imported but may behave differently. In the traffic file, the note appears
-    /// above the steered name that has the same `origin`.
+    /// Adds a note about something that was imported, but may give clients other answers than the source does. In the
+    /// traffic file, the note appears above the steered name that has the same `origin`.
     pub fn guess(&mut self, origin: &Origin, text: impl Into<String>) {
-        self.note(Note { kind: NoteKind::Guess, origin: origin.clone(), text: text.into() });
+        self.note(NoteKind::Guess, Effect::ChangesAnswers, origin, text.into());
     }
 
-    /// Adds a note about something that was not imported, with the reason.
+    /// Adds a note about something that was imported in another form, with the same answers for clients.
+    pub fn harmless_guess(&mut self, origin: &Origin, text: impl Into<String>) {
+        self.note(NoteKind::Guess, Effect::Harmless, origin, text.into());
+    }
+
+    /// Adds a note about something that was not imported and affects answers, with the reason.
     pub fn left_out(&mut self, origin: &Origin, text: impl Into<String>) {
-        self.note(Note { kind: NoteKind::LeftOut, origin: origin.clone(), text: text.into() });
+        self.note(NoteKind::LeftOut, Effect::ChangesAnswers, origin, text.into());
     }
 
-    fn note(&mut self, note: Note) {
+    /// Adds a note about something that was not imported and has no effect on answers, with the reason.
+    pub fn harmless_left_out(&mut self, origin: &Origin, text: impl Into<String>) {
+        self.note(NoteKind::LeftOut, Effect::Harmless, origin, text.into());
+    }
+
+    pub(crate) fn note(&mut self, kind: NoteKind, effect: Effect, origin: &Origin, text: String) {
+        let note = Note { kind, effect, origin: origin.clone(), text };
         if self.noted.insert(note.clone()) {
             self.notes.push(note);
         }
