@@ -5,11 +5,13 @@
 //! monitors.
 
 mod filter;
+mod label;
 mod monitor;
 mod steered;
 mod zones;
 
 pub use filter::{Filter, GeoRule, Rule, Tier};
+pub use label::Label;
 pub use monitor::Monitor;
 pub use steered::{AllDown, Endpoint, Steered};
 pub(crate) use steered::{V4_SUFFIX, V6_SUFFIX};

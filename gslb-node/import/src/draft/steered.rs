@@ -1,6 +1,6 @@
 //! A steered name with the endpoints, filters and settings that determine its answers.
 
-use super::{Filter, Monitor};
+use super::{Filter, Label, Monitor};
 use crate::Origin;
 use gslb_model::endpoint::ProbeAddress;
 use gslb_model::limits::TTL_DEFAULT;
@@ -16,7 +16,10 @@ const SHARE_MIN: u64 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
+    /// The group of the endpoint, which the filters and weights of its steered name refer to.
     pub region: String,
+    /// The source's name for the endpoint's site or group.
+    pub label: Label,
     pub target: Target,
     /// Weight of the endpoint within its region, in any scale.
     pub weight: Option<u64>,
@@ -28,7 +31,13 @@ pub struct Endpoint {
 
 impl Endpoint {
     pub fn new(region: impl Into<String>, target: Target) -> Self {
-        Self { region: region.into(), target, weight: None, monitor: None, probe: None }
+        let (region, label) = (region.into(), Label::Role);
+        Self { region, label, target, weight: None, monitor: None, probe: None }
+    }
+
+    #[must_use]
+    pub fn labelled(self, label: Label) -> Self {
+        Self { label, ..self }
     }
 
     /// Parses `text` as an IP address, or else as a host name.
@@ -166,7 +175,9 @@ impl Steered {
     ) -> Result<Option<&'static str>, &'static str> {
         let family =
             |steered: &Self| steered.endpoints.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
-        let is_same = |a: &Endpoint| other.endpoints.iter().any(|b| a == b);
+        let is_same = |a: &Endpoint| {
+            other.endpoints.iter().any(|b| *a == b.clone().labelled(a.label.clone()))
+        };
         if self.endpoints.len() == other.endpoints.len() && self.endpoints.iter().all(is_same) {
             let is_alike = (&self.filters, &self.weights, &self.all_down)
                 == (&other.filters, &other.weights, &other.all_down);

@@ -4,7 +4,7 @@ use super::Reader;
 use super::gtm::{Declared, Destination, address, base_name, short_name};
 use super::tmsh::Block;
 use super::topology::Candidate;
-use crate::draft::Endpoint;
+use crate::draft::{Endpoint, Label};
 use crate::ranks::Ranks;
 use gslb_model::Target;
 use std::net::IpAddr;
@@ -174,6 +174,7 @@ impl<'r> Reader<'r> {
         }
         let mut endpoint =
             Endpoint::new(datacenter.map_or(FIXED_REGION, base_name), Target::Address(address));
+        endpoint.label = datacenter.map_or(Label::Role, |name| Label::Site(base_name(name).into()));
         self.set_monitor(
             &mut endpoint,
             destination,

@@ -4,7 +4,7 @@ use super::services::Service;
 use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{Rules, add_filters};
-use crate::draft::{AllDown, Endpoint, Filter, Site, Steered};
+use crate::draft::{AllDown, Endpoint, Filter, Label, Site, Steered};
 use geo::Point;
 use gslb_model::Target;
 use gslb_model::record::rtype;
@@ -25,6 +25,8 @@ pub(super) struct Resolved {
     pub(super) seconds_to_fail: Option<u32>,
     pub(super) always_down: BTreeSet<String>,
     pub(super) guesses: BTreeSet<String>,
+    /// The label for the endpoints that are added next: the innermost data centre that is not a role.
+    pub(super) label: Label,
     regions: BTreeSet<String>,
 }
 
@@ -47,7 +49,8 @@ impl Resolved {
         service: &Service,
     ) {
         let monitor = service.monitor.clone();
-        self.endpoints.push(Endpoint { weight, monitor, ..Endpoint::new(region, target) });
+        let label = self.label.clone();
+        self.endpoints.push(Endpoint { label, weight, monitor, ..Endpoint::new(region, target) });
         self.seconds_to_fail =
             self.seconds_to_fail.into_iter().chain(service.seconds_to_fail).min();
         if service.is_always_down {

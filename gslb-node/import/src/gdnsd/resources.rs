@@ -8,7 +8,7 @@ use super::syntax::Node;
 use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{DynamicLine, Rules, Sources, Tiers, rule_for};
-use crate::draft::{Endpoint, Steered};
+use crate::draft::{Endpoint, Label, Steered};
 use gslb_model::zone::type_mnemonic;
 use gslb_model::{DnsName, Fault, Target};
 use std::collections::{BTreeMap, HashMap};
@@ -258,7 +258,12 @@ impl<'c> Walk<'_, 'c> {
                 continue;
             }
             let region = within.map_or(name.clone(), |outer| format!("{outer}-{name}"));
+            let outer_label = self.resolved.label.clone();
+            if let label @ Label::Site(_) = Label::site_unless_role(name) {
+                self.resolved.label = label;
+            }
             let rules = self.datacenter(name, &region, settings)?;
+            self.resolved.label = outer_label;
             if let Some(point) = map.coordinates.get(name).filter(|_| has_auto) {
                 let regions = rules.get(&Clients::ALL).into_iter().flatten().flatten();
                 self.resolved

@@ -7,7 +7,7 @@
 mod hosts;
 mod objects;
 
-use crate::draft::{Endpoint, Filter, Monitor, Steered};
+use crate::draft::{Endpoint, Filter, Label, Monitor, Steered};
 use crate::input::error_in;
 use crate::{Draft, Input};
 use gslb_model::limits::TTL_DEFAULT;
@@ -60,6 +60,10 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
         for target in targets {
             match Endpoint::parse_target(target) {
                 Ok(target) => steered.endpoints.push(Endpoint {
+                    label: match *tag {
+                        OTHER_CLUSTERS_REGION => Label::Role,
+                        tag => Label::Site(tag.to_owned()),
+                    },
                     monitor: Some(monitor.clone()),
                     ..Endpoint::new(*tag, target)
                 }),

@@ -6,7 +6,7 @@
 use super::Record;
 use crate::Draft;
 use crate::clients::Clients;
-use crate::draft::{AllDown, Endpoint, Monitor, Steered};
+use crate::draft::{AllDown, Endpoint, Label, Monitor, Steered};
 use crate::ranks::Ranks;
 use crate::yaml::Node;
 use geo::{Country, Selector};
@@ -36,7 +36,8 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
             draft.guess(&record.origin, reason);
         }
         let monitor = Some(monitor.clone()).filter(|_| status != "up");
-        Some(Endpoint { weight, monitor, ..Endpoint::new(region, target) })
+        let label = Label::Free(region.to_owned());
+        Some(Endpoint { label, weight, monitor, ..Endpoint::new(region, target) })
     };
     let is_dynamic = record.data.get("dynamic").is_some();
     let (mut endpoints, mut pools) = (Vec::new(), Vec::new());

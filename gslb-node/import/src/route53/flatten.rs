@@ -6,7 +6,7 @@
 
 use super::record_set::{RecordSet, Routing};
 use super::tree::{Branch, Tree};
-use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Rule, Site, Steered};
+use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Label, Rule, Site, Steered};
 use crate::{Draft, cloud};
 use geo::{Point, Selector};
 use gslb_model::Target;
@@ -27,6 +27,8 @@ struct Level {
 struct TreePath {
     depth: usize,
     label: String,
+    /// The AWS region of a latency or geoproximity record on the path.
+    aws_region: Option<String>,
     /// Location given by a latency or geoproximity record on the path.
     site: Option<Site>,
     /// Product of the shares of the weighted records on the path. `None` if the path has no weighted record.
@@ -55,7 +57,14 @@ pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
         weighted_choices: 0,
         is_by_distance: is_by_distance(tree),
     };
-    let start = TreePath { depth: 0, label: String::new(), site: None, share: None, weight: 0 };
+    let start = TreePath {
+        depth: 0,
+        label: String::new(),
+        aws_region: None,
+        site: None,
+        share: None,
+        weight: 0,
+    };
     if !flattener.try_as_geo_orders(tree, &start) && !flattener.try_as_fallback(tree, &start) {
         flattener.walk(tree, &start);
     }
@@ -150,9 +159,11 @@ impl Flattener<'_> {
             return false;
         }
         let region = aws_region(endpoints).unwrap_or(&secondary.id);
-        let fallback = endpoints
-            .iter()
-            .map(|endpoint| Endpoint { region: region.to_lowercase(), ..endpoint.clone() });
+        let fallback = endpoints.iter().map(|endpoint| Endpoint {
+            region: region.to_lowercase(),
+            label: Label::Free(secondary.id.clone()),
+            ..endpoint.clone()
+        });
         self.steered.all_down = AllDown::Fallback(fallback.collect());
         self.steered.ttl = *ttl;
         self.walk(&primary.tree, &TreePath { label: primary.id.clone(), ..start.clone() });
@@ -253,11 +264,12 @@ impl Flattener<'_> {
             region = format!("{label}-{number}");
         }
         self.paths.insert(region.clone(), path.clone());
-        self.steered.endpoints.extend(
-            endpoints
-                .iter()
-                .map(|endpoint| Endpoint { region: region.clone(), ..endpoint.clone() }),
-        );
+        let label = path.aws_region.clone().map_or(Label::Free(path.label.clone()), Label::Site);
+        self.steered.endpoints.extend(endpoints.iter().map(|endpoint| Endpoint {
+            region: region.clone(),
+            label: label.clone(),
+            ..endpoint.clone()
+        }));
         region
     }
 
@@ -307,9 +319,11 @@ impl TreePath {
                     bias: 0,
                 });
                 path.label.clone_from(region);
+                path.aws_region = Some(region.clone());
             }
             Some(Routing::Geoproximity { region, site }) => {
                 path.site = Some(*site);
+                path.aws_region.clone_from(region);
                 path.label = region.clone().unwrap_or(path.label);
                 if site.bias != 0 {
                     path.label = format!("{}-bias{}", path.label, site.bias);

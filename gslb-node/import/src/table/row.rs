@@ -1,7 +1,7 @@
 //! Parses one row of an imported table.
 
 use super::columns::Column;
-use crate::draft::{Endpoint, Monitor, Site};
+use crate::draft::{Endpoint, Label, Monitor, Site};
 use crate::shorthand::{parse_monitor, parse_policy};
 use crate::write::slug;
 use crate::{Draft, Origin};
@@ -56,11 +56,13 @@ impl Row {
                 .ok_or_else(|| format!("{lat} and {lon} are not valid coordinates in degrees"))?;
             region = draft.register_region(&region, Site { location: Some(point), bias: 0 });
         }
+        let label = given(Column::Region).map_or(Label::Role, |_| Label::site_unless_role(&region));
         let targets = [Column::Address, Column::Ipv6].map(cell).join(" ");
         let targets = targets.split(|c: char| c.is_whitespace() || ",;".contains(c));
         let endpoint = |text: &str| {
             let text = text.strip_suffix("/32").or(text.strip_suffix("/128")).unwrap_or(text);
-            Endpoint::parse_target(text).map(|target| Endpoint::new(&region, target))
+            Endpoint::parse_target(text)
+                .map(|target| Endpoint::new(&region, target).labelled(label.clone()))
         };
         let endpoints: Vec<Endpoint> =
             targets.filter(|text| !text.is_empty()).map(endpoint).collect::<Result<_, _>>()?;
