@@ -44,39 +44,33 @@ impl Ranks {
         steered: &mut Steered,
         endpoints: Vec<Endpoint>,
     ) -> Vec<&'static str> {
+        self.layout(&site_numbers(&endpoints)).apply(steered, endpoints)
+    }
+
+    /// Computes the regions and filters for endpoints with the given [`site_numbers`].
+    pub(crate) fn layout(&self, sites: &[u64]) -> Layout {
         let column = |at: usize| -> Vec<u64> {
             self.0.values().map(|ranks| ranks.get(at).copied().unwrap_or(0)).collect()
         };
         // Group the endpoints by their ranks and their site. Each group becomes a region. The groups are sorted by
         // their rank for default clients, so the most preferred group of a site comes first and keeps the site's name.
-        let mut groups: BTreeMap<(Vec<u64>, String), Vec<Endpoint>> = BTreeMap::new();
-        for (at, endpoint) in endpoints.into_iter().enumerate() {
-            groups.entry((column(at), endpoint.region.clone())).or_default().push(endpoint);
+        let mut groups: BTreeMap<(Vec<u64>, u64), Vec<usize>> = BTreeMap::new();
+        for (at, site) in sites.iter().enumerate() {
+            groups.entry((column(at), *site)).or_default().push(at);
         }
-        let (mut parts, mut regions) = (HashMap::new(), Vec::new());
         let mut rows = vec![Vec::new(); self.0.len()];
-        let mut guesses = Vec::new();
-        for ((column, site), endpoints) in groups {
-            let part = *parts.entry(site.clone()).and_modify(|part| *part += 1).or_insert(1);
-            let region = if part == 1 { site } else { format!("{site}-part-{part}") };
-            guesses.extend((part == 2).then_some(SPLIT_SITE_NOTE));
-            guesses.extend(Endpoint::rounding_note(&endpoints));
-            add_region(steered, &region, endpoints);
-            rows.iter_mut().zip(column).for_each(|(row, rank)| row.push(rank));
-            regions.push(region);
+        for (column, _) in groups.keys() {
+            rows.iter_mut().zip(column).for_each(|(row, rank)| row.push(*rank));
         }
+        let regions: Vec<String> = (0..groups.len()).map(|number| number.to_string()).collect();
         let has_ties = rows.iter().any(|row| tiers(row, 0..row.len()).len() < row.len());
-        if !has_ties || steered.weights.values().min() == steered.weights.values().max() {
-            steered.weights.clear();
-        }
-        // `partial_weight` passes traffic to the next rank, which the source uses only when a whole rank is down.
         let has_one_rank = rows.iter().all(|row| tiers(row, 0..row.len()).len() == 1);
-        steered.partial_weight =
-            has_ties && has_one_rank && steered.endpoints.len() > regions.len();
         let by_region = Self(self.0.keys().cloned().zip(rows).collect());
-        steered.filters = by_region.subnet_filters(&regions, &mut guesses);
-        steered.filters.extend(by_region.location_filter(&regions));
-        guesses
+        let mut guesses = Vec::new();
+        let mut filters = by_region.subnet_filters(&regions, &mut guesses);
+        filters.extend(by_region.location_filter(&regions));
+        let guesses = guesses.into_iter().collect();
+        Layout { members: groups.into_values().collect(), filters, guesses, has_ties, has_one_rank }
     }
 
     fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
@@ -113,8 +107,8 @@ impl Ranks {
                     rules.entry(tier).or_default().push(*prefix);
                 }
             }
-            let rule = |(tier, clients): (Vec<_>, _)| Rule {
-                clients,
+            let rule = |(tier, clients): (Vec<_>, Vec<_>)| Rule {
+                clients: clients.into(),
                 regions: region_names(&tier, regions),
             };
             Filter::Subnet(rules.into_iter().map(rule).collect())
@@ -151,6 +145,65 @@ impl Ranks {
         (tiers.len() > 1)
             .then(|| Filter::tiers(tiers.iter().map(|tier| region_names(tier, regions))))
     }
+}
+
+/// The regions and filters that implement a ranking. A layout does not depend on the addresses of the endpoints or on the
+/// names of their sites, so names with the same ranking can share it.
+pub(crate) struct Layout {
+    /// The positions of the endpoints of each region.
+    members: Vec<Vec<usize>>,
+    /// The filters, which refer to each region by its position in `members`.
+    filters: Vec<Filter>,
+    guesses: BTreeSet<&'static str>,
+    has_ties: bool,
+    has_one_rank: bool,
+}
+
+impl Layout {
+    /// Sets the endpoints, weights and filters of a steered name. Returns notes about any inexact conversion.
+    pub(crate) fn apply(
+        &self,
+        steered: &mut Steered,
+        endpoints: Vec<Endpoint>,
+    ) -> Vec<&'static str> {
+        let mut endpoints: Vec<Option<Endpoint>> = endpoints.into_iter().map(Some).collect();
+        let (mut parts, mut regions) = (HashMap::new(), HashMap::new());
+        let mut guesses = Vec::new();
+        for (number, members) in self.members.iter().enumerate() {
+            let members: Vec<Endpoint> =
+                members.iter().filter_map(|at| endpoints.get_mut(*at)?.take()).collect();
+            let Some(site) = members.first().map(|first| first.region.clone()) else { continue };
+            let part = *parts.entry(site.clone()).and_modify(|part| *part += 1).or_insert(1);
+            let region = if part == 1 { site } else { format!("{site}-part-{part}") };
+            guesses.extend((part == 2).then_some(SPLIT_SITE_NOTE));
+            guesses.extend(Endpoint::rounding_note(&members));
+            add_region(steered, &region, members);
+            regions.insert(number.to_string(), region);
+        }
+        if !self.has_ties || steered.weights.values().min() == steered.weights.values().max() {
+            steered.weights.clear();
+        }
+        // `partial_weight` passes traffic to the next rank, which the source uses only when a whole rank is down.
+        steered.partial_weight =
+            self.has_ties && self.has_one_rank && steered.endpoints.len() > regions.len();
+        steered.filters.clone_from(&self.filters);
+        for region in steered.filters.iter_mut().flat_map(Filter::regions_mut) {
+            *region = regions.get(region.as_str()).cloned().unwrap_or_default();
+        }
+        guesses.extend(self.guesses.iter().copied());
+        guesses
+    }
+}
+
+/// Returns the number of each endpoint's site. The sites are numbered in alphabetical order.
+pub(crate) fn site_numbers(endpoints: &[Endpoint]) -> Vec<u64> {
+    positions(&endpoints.iter().map(|endpoint| &endpoint.region).collect::<Vec<_>>())
+}
+
+/// Renumbers ranks as 0, 1, 2 and so on, keeping their order and ties.
+pub(crate) fn positions<T: Ord>(ranks: &[T]) -> Vec<u64> {
+    let sorted: Vec<&T> = ranks.iter().collect::<BTreeSet<_>>().into_iter().collect();
+    ranks.iter().map(|rank| sorted.partition_point(|other| *other < rank) as u64).collect()
 }
 
 /// Adds the endpoints of one region. An address that is listed twice becomes one endpoint with the sum of the weights.

@@ -81,7 +81,7 @@ fn geo_rule((clients, tiers): (&Clients, &Tiers)) -> Option<GeoRule> {
 }
 
 /// Returns the rules for a series of filters: one filter for the first choices, one for the second choices, and so on.
-fn choices<C: Copy>(
+fn choices<C: Copy + Eq>(
     rules: &Rules,
     regions: usize,
     client: impl Fn(&Clients) -> Option<C>,
@@ -98,8 +98,10 @@ fn choices<C: Copy>(
             let Some(regions) = tiers.get(choice).or(tiers.last()) else { continue };
             by_regions.entry(regions).or_default().push(*client);
         }
-        let rule =
-            |(regions, clients): (&Vec<String>, _)| Rule { clients, regions: regions.clone() };
+        let rule = |(regions, clients): (&Vec<String>, Vec<C>)| Rule {
+            clients: clients.into(),
+            regions: regions.clone(),
+        };
         by_regions.into_iter().map(rule).collect()
     })
 }

@@ -2,8 +2,49 @@
 //! from the filters.
 
 use geo::{Prefix, Selector};
+use std::hash::{Hash, Hasher};
+use std::ops::Deref;
+use std::sync::Arc;
 
+/// The clients of a rule. Thousands of names may have a rule for the same thousands of prefixes, so clones share the
+/// list. Cloning a list, hashing it and comparing it with its clone take constant time.
 #[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientList<Client: Eq>(Arc<Vec<Client>>);
+
+impl<Client: Eq> ClientList<Client> {
+    /// Returns a number that only the clones of this list have, for as long as one of them exists.
+    pub(crate) fn identity(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+}
+
+impl<Client: Eq + Hash> Hash for ClientList<Client> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.len(), self.first(), self.last()).hash(state);
+    }
+}
+
+impl<Client: Eq> Deref for ClientList<Client> {
+    type Target = [Client];
+
+    fn deref(&self) -> &[Client] {
+        &self.0
+    }
+}
+
+impl<Client: Eq> From<Vec<Client>> for ClientList<Client> {
+    fn from(clients: Vec<Client>) -> Self {
+        Self(Arc::new(clients))
+    }
+}
+
+impl<Client: Eq> FromIterator<Client> for ClientList<Client> {
+    fn from_iter<I: IntoIterator<Item = Client>>(clients: I) -> Self {
+        Vec::from_iter(clients).into()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct GeoRule {
     pub location: Selector,
     pub regions: Vec<String>,
@@ -12,20 +53,20 @@ pub struct GeoRule {
     pub is_order: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rule<Client, Choice = String> {
-    pub clients: Vec<Client>,
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Rule<Client: Eq, Choice = String> {
+    pub clients: ClientList<Client>,
     pub regions: Vec<Choice>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Tier {
     pub regions: Vec<String>,
     /// Minimum healthy endpoints of the tier, in traffic file syntax: `2` or `50%`.
     pub min_healthy: Option<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Filter {
     Geo(Vec<GeoRule>),
     Fence(Vec<GeoRule>),
@@ -67,6 +108,15 @@ impl Filter {
             Self::Latency => "latency",
             Self::Sticky => "sticky",
             Self::All => "all",
+        }
+    }
+
+    /// Returns the [`ClientList::identity`] of each rule's prefixes or AS numbers.
+    pub(crate) fn list_identities(&self) -> Vec<usize> {
+        match self {
+            Self::Subnet(rules) => rules.iter().map(|rule| rule.clients.identity()).collect(),
+            Self::Asn(rules) => rules.iter().map(|rule| rule.clients.identity()).collect(),
+            _ => Vec::new(),
         }
     }
 

@@ -9,7 +9,7 @@ use super::topology::{Candidate, Topology};
 use crate::clients::Clients;
 use crate::daemon::note_client_subnets;
 use crate::draft::{AllDown, Endpoint, Filter, Steered};
-use crate::ranks::Ranks;
+use crate::ranks::{Ranks, positions};
 use gslb_model::DnsName;
 use gslb_model::limits::TTL_DEFAULT;
 use std::collections::{BTreeSet, HashMap};
@@ -273,12 +273,6 @@ fn member_ranks(pool_ranks: &Ranks, choices: &[Choice<'_>]) -> Ranks {
         (clients.clone(), positions(&pairs))
     };
     Ranks(all.into_iter().map(row).collect())
-}
-
-/// Renumbers ranks as 0, 1, 2 and so on, keeping their order and ties.
-fn positions<T: Ord>(ranks: &[T]) -> Vec<u64> {
-    let sorted: Vec<&T> = ranks.iter().collect::<BTreeSet<_>>().into_iter().collect();
-    ranks.iter().map(|rank| sorted.partition_point(|other| *other < rank) as u64).collect()
 }
 
 /// Returns the members of all pools as weighted endpoints. A pool's ratio is divided among its members, separately for

@@ -353,7 +353,8 @@ impl Level {
             }
         }
         if !branch.blocks.is_empty() {
-            self.subnets.push(Rule { clients: branch.blocks.clone(), regions: regions.to_vec() });
+            self.subnets
+                .push(Rule { clients: branch.blocks.clone().into(), regions: regions.to_vec() });
         }
     }
 

@@ -35,7 +35,11 @@ pub(super) fn format_filter(filter: &Filter, regions: &BTreeSet<&str>) -> Option
         }
         Filter::Asn(rules) => {
             let row = |rule: &Rule<u32>| {
-                Some(format!("asn = {:?}, regions = {}", rule.clients, list(known(&rule.regions)?)))
+                Some(format!(
+                    "asn = {:?}, regions = {}",
+                    &*rule.clients,
+                    list(known(&rule.regions)?)
+                ))
             };
             ("rules", rules.iter().filter_map(row).collect())
         }
@@ -73,7 +77,7 @@ fn weights(rule: &Rule<String, (String, u64)>, regions: &BTreeSet<&str>) -> Opti
         format!("{} = {}", key(id), scaled(*weight, largest, CLIENT_WEIGHT_MAX))
     };
     let pairs: Vec<String> = known().map(pair).collect();
-    Some(format!("clients = {}, weights = {{ {} }}", list(&rule.clients), pairs.join(", ")))
+    Some(format!("clients = {}, weights = {{ {} }}", list(rule.clients.iter()), pairs.join(", ")))
 }
 
 fn format_location(selector: &Selector) -> String {

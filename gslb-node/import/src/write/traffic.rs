@@ -58,11 +58,17 @@ impl Section {
     }
 }
 
+/// Everything that determines the text of a policy: the identities of its client lists, its filters, the regions of the
+/// pool and the other settings. The identities come first, so that long lists are never compared item by item.
+type PolicyKey<'d> = (Vec<usize>, &'d [Filter], BTreeSet<&'d str>, String);
+
 #[derive(Default)]
-struct Writer {
+struct Writer<'d> {
     monitors: Section,
     pools: Section,
     policies: Section,
+    /// The policy of each name written so far. Names that share their rules do not format the rules again.
+    policy_ids: HashMap<PolicyKey<'d>, Option<String>>,
     /// Identifiers of regions and endpoints. They share one namespace, because commands accept either.
     targets: Ids,
     users: Users,
@@ -136,8 +142,8 @@ fn regions(draft: &Draft) -> String {
     out
 }
 
-impl Writer {
-    fn name(&mut self, steered: &Steered, out: &mut String) {
+impl<'d> Writer<'d> {
+    fn name(&mut self, steered: &'d Steered, out: &mut String) {
         let name = without_final_dot(&steered.name);
         let pool_name = steered.pool_name.clone().unwrap_or(name.replace('*', "any"));
         let pool = self.pool(&pool_name, &steered.endpoints, &pool_settings(steered));
@@ -182,7 +188,18 @@ impl Writer {
             .for_each(|path| self.users.entry(path).or_default().push(steered.name.clone()));
     }
 
-    fn policy(&mut self, steered: &Steered, settings: &str) -> Option<String> {
+    fn policy(&mut self, steered: &'d Steered, settings: &str) -> Option<String> {
+        let lists = steered.filters.iter().flat_map(Filter::list_identities).collect();
+        let key = (lists, steered.filters.as_slice(), steered.regions(), settings.to_owned());
+        if let Some(id) = self.policy_ids.get(&key) {
+            return id.clone();
+        }
+        let id = self.add_policy(steered, settings);
+        self.policy_ids.insert(key, id.clone());
+        id
+    }
+
+    fn add_policy(&mut self, steered: &Steered, settings: &str) -> Option<String> {
         let regions = steered.regions();
         let written =
             |filter| Some((Filter::kind(filter), filters::format_filter(filter, &regions)?));
