@@ -53,7 +53,7 @@ pub use endpoint::{Endpoint, Target};
 pub use error::{Fault, Faults};
 pub use filter::{
     Client, FENCED_OFF, Failover, FailoverTier, Fence, FenceRule, Filter, Geo, GeoRule, Latency,
-    OWN_WEIGHT, Return, Spill, Subnet,
+    OWN_WEIGHT, Return, Spill, Subnet, SubnetOrder, format_subnet_rule,
 };
 pub use id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
 pub use load_limits::LoadLimits;

@@ -29,7 +29,7 @@ pub const ASN_RULES_MAX: usize = 1_000;
 /// Maximum number of AS numbers in one rule.
 pub const ASNS_MAX: usize = 10_000;
 /// Maximum number of rules in a `subnet` filter.
-pub const SUBNET_RULES_MAX: usize = 1_000;
+pub const SUBNET_RULES_MAX: usize = 10_000;
 /// Maximum number of rows in the table of a `latency` filter.
 pub const LATENCY_ROWS_MAX: usize = 1_000_000;
 /// Maximum number of rows in the table of RTTs measured by load balancers.

@@ -126,7 +126,11 @@ pub fn unsupported_by(generation: u16, config: &Config) -> Faults {
         for filter in
             policy.filters.iter().filter(|filter| filter.required_generation() > generation)
         {
-            report(format!("policies[{}]", policy.id), ("filter", filter.keyword()));
+            let setting = match filter {
+                Filter::SubnetOrder(_) => ("field", "`order` in a subnet rule"),
+                _ => ("filter", filter.keyword()),
+            };
+            report(format!("policies[{}]", policy.id), setting);
         }
     }
     for monitor in

@@ -13,6 +13,7 @@ mod geo;
 mod latency;
 mod proximity;
 pub(crate) mod subnet;
+mod subnet_order;
 mod table;
 mod weighted;
 
@@ -24,6 +25,7 @@ pub use fence::{FENCED_OFF, Fence, FenceRule};
 pub use geo::{Geo, GeoRule};
 pub use latency::Latency;
 pub use subnet::Subnet;
+pub use subnet_order::{SubnetOrder, format_subnet_rule};
 pub use table::Filter;
 pub use weighted::OWN_WEIGHT;
 

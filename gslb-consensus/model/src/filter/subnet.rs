@@ -1,7 +1,8 @@
 //! The `subnet` filter: prefers the regions that a rule lists for the client's IP prefix.
 
 use super::client::{Client, as_ipv4};
-use super::{Kind, KindInfo};
+use super::subnet_order::{Order, SubnetOrder};
+use super::{Filter, Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
@@ -9,13 +10,19 @@ use crate::limits;
 use crate::traffic::region::{PerRegion, Region};
 use geo::{OverlayError, Prefix};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Settings of the `subnet` filter, which maps client prefixes to regions.
+pub(super) const INFO: KindInfo =
+    KindInfo { keyword: "subnet", depends_on_location: true, needs_locations: false };
+
+/// The explanation for a client that matches no rule.
+pub(super) const NO_RULE: &str = "no rule for this client's network: all tie";
+
+/// Settings of a `subnet` filter that maps each client prefix to tied regions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Subnet {
@@ -39,33 +46,61 @@ impl FromStr for Network {
     }
 }
 
-pub(super) fn read(fields: &Fields<'_, '_>) -> Subnet {
+/// Reads a `subnet` filter. The result is a [`SubnetOrder`] only if a rule has a second choice, because that form needs
+/// format generation 15.
+pub(super) fn read(fields: &Fields<'_, '_>) -> Filter {
     let declared = fields.tables("rules", "");
     if declared.is_empty() || declared.len() > limits::SUBNET_RULES_MAX {
         let message = format!("a subnet filter needs 1 to {} rules", limits::SUBNET_RULES_MAX);
         fields.error("rules", message);
     }
-    let mut all: BTreeMap<Prefix, Vec<RegionId>> = BTreeMap::new();
+    let mut rules: BTreeMap<Order, Vec<Prefix>> = BTreeMap::new();
+    let mut listed = BTreeSet::new();
     for table in declared {
-        let prefixes: Vec<Network> = table.list("prefixes");
-        let mut regions: Vec<RegionId> = table.list("regions");
-        regions.sort();
-        regions.dedup();
-        if (prefixes.is_empty() || regions.is_empty()) && !table.has_errors() {
-            table.error("", "a rule needs `prefixes` (client networks) and `regions`");
+        let networks: Vec<Network> = table.list("prefixes");
+        let prefixes = rules.entry(read_order(&table)).or_default();
+        if networks.is_empty() && !table.has_errors() {
+            table.error("", "a rule needs `prefixes` (client networks), and `regions` or `order`");
         }
-        for Network(prefix) in prefixes {
-            if all.insert(prefix, regions.clone()).is_some() {
+        for Network(prefix) in networks {
+            if !listed.insert(prefix) {
                 table.error("prefixes", format!("{prefix} is listed twice"));
             }
+            prefixes.push(prefix);
         }
         table.finish();
     }
-    if all.len() > limits::PLACES_MAX {
+    if listed.len() > limits::PLACES_MAX {
         let message = format!("a subnet filter can have at most {} prefixes", limits::PLACES_MAX);
         fields.error("rules", message);
     }
-    Subnet { regions: Arc::new(all) }
+    if rules.keys().any(|order| order.len() > 1) {
+        return Filter::SubnetOrder(SubnetOrder::new(rules));
+    }
+    let by_prefix = rules
+        .iter()
+        .flat_map(|(order, prefixes)| prefixes.iter().map(move |prefix| (*prefix, order.concat())));
+    Filter::Subnet(Subnet { regions: Arc::new(by_prefix.collect()) })
+}
+
+/// Reads the `order` of a rule, or its `regions` as an order with one choice.
+fn read_order(fields: &Fields<'_, '_>) -> Order {
+    let regions: BTreeSet<RegionId> = fields.list::<RegionId>("regions").into_iter().collect();
+    let mut order: Order = fields.groups("order");
+    if regions.is_empty() == order.is_empty() && !fields.has_errors() {
+        fields.error("regions", "a rule needs either `regions`, which are equal, or their `order`");
+    }
+    if order.is_empty() {
+        return vec![regions.into_iter().collect()];
+    }
+    order.iter_mut().for_each(|tied| tied.sort());
+    let mut listed = BTreeSet::new();
+    for region in order.iter().flatten() {
+        if !listed.insert(region) {
+            fields.error("order", format!("{region} is listed twice"));
+        }
+    }
+    order
 }
 
 impl Subnet {
@@ -77,7 +112,7 @@ impl Subnet {
 
 impl Kind for Subnet {
     fn info(&self) -> KindInfo {
-        KindInfo { keyword: "subnet", depends_on_location: true, needs_locations: false }
+        INFO
     }
 
     fn write(&self, out: &mut String) {
@@ -104,7 +139,7 @@ impl Kind for Subnet {
 
     fn reason(&self, region: &Region, client: &Client<'_>) -> Option<String> {
         Some(match self.rule(client) {
-            None => "no rule for this client's network: all tie".to_owned(),
+            None => NO_RULE.to_owned(),
             Some((prefix, regions)) if regions.contains(&region.id) => {
                 format!("listed in the rule for {prefix}")
             }

@@ -9,6 +9,7 @@ use super::geo::{self, Geo};
 use super::latency::{self, Latency};
 use super::proximity::{self, Proximity};
 use super::subnet::{self, Subnet};
+use super::subnet_order::SubnetOrder;
 use super::weighted::{self, Weighted, Weights};
 use crate::document::Sources;
 use crate::document::input::Fields;
@@ -38,6 +39,8 @@ pub enum Filter {
     All,
     /// Like `weighted`, but with different weights for certain clients.
     Weights(Weights),
+    /// Like `Subnet`, but some rule has an order of regions.
+    SubnetOrder(SubnetOrder),
 }
 
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Filter;
@@ -50,7 +53,7 @@ const READERS: [(&str, u16, Reader); 10] = [
     ("weighted", 1, |fields, _| weighted::read(fields).map_or(Filter::Weighted, Filter::Weights)),
     ("asn", 13, |fields, _| Filter::Asn(asn::read(fields))),
     ("sticky", 14, |_, _| Filter::Sticky),
-    ("subnet", 14, |fields, _| Filter::Subnet(subnet::read(fields))),
+    ("subnet", 14, |fields, _| subnet::read(fields)),
     ("all", 14, |_, _| Filter::All),
     ("fence", 14, |fields, _| Filter::Fence(fence::read(fields))),
     ("latency", 14, |fields, sources| Filter::Latency(latency::read(fields, sources))),
@@ -99,6 +102,7 @@ impl Filter {
             Self::Fence(filter) => filter,
             Self::All => &All,
             Self::Weights(filter) => filter,
+            Self::SubnetOrder(filter) => filter,
         }
     }
 
@@ -129,6 +133,7 @@ impl Filter {
     pub fn networks(&self) -> Vec<Prefix> {
         match self {
             Self::Subnet(filter) => filter.regions.keys().copied().collect(),
+            Self::SubnetOrder(filter) => filter.prefixes().collect(),
             Self::Latency(filter) => filter.prefixes().collect(),
             Self::Weights(filter) => filter.prefixes().collect(),
             _ => Vec::new(),
@@ -169,13 +174,17 @@ impl Filter {
 
     /// Returns the first format generation that supports this filter.
     pub fn required_generation(&self) -> u16 {
-        if matches!(self, Self::Weights(_)) {
-            return 14;
+        let reader = READERS.iter().find(|(keyword, ..)| *keyword == self.keyword());
+        match self {
+            Self::Weights(_) => 14,
+            Self::SubnetOrder(_) => 15,
+            _ => reader.map_or(1, |(_, since, _)| *since),
         }
-        READERS
-            .iter()
-            .find(|(keyword, ..)| *keyword == self.keyword())
-            .map_or(1, |(_, since, _)| *since)
+    }
+
+    /// Returns whether this is a `subnet` filter, with or without an `order`.
+    pub fn is_subnet(&self) -> bool {
+        matches!(self, Self::Subnet(_) | Self::SubnetOrder(_))
     }
 
     /// Returns the rank of each region for a client (0 is best, equal ranks are tied), or `None` if the filter selects

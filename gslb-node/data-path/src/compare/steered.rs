@@ -109,8 +109,7 @@ fn data(source: &AnswerSource, kind: Kind, mut all: Values) -> Data {
         served = by_region(&source.view, kind);
         outage.get_or_insert(AnswerEffect::Empty);
     }
-    let is_subnet = |filter: &Filter| matches!(filter, Filter::Subnet(_));
-    let is_split = policy.is_some_and(|policy| policy.filters.iter().any(is_subnet));
+    let is_split = policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_subnet));
     Data { served, all, outage, is_split, fenced: Fenced::new(source) }
 }
 

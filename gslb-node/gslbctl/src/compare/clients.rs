@@ -183,10 +183,9 @@ fn clients_in_config(config: &Config) -> Vec<ClientSpec> {
             Filter::Weights(weights) => {
                 named.extend(weights.rows().iter().map(|row| row.clients.into()))
             }
-            Filter::Subnet(subnet) => {
-                named.extend(
-                    subnet.regions.keys().take(PREFIXES_MAX).copied().map(ClientSpec::Prefix),
-                );
+            Filter::Subnet(_) | Filter::SubnetOrder(_) => {
+                let prefixes = filter.networks().into_iter().take(PREFIXES_MAX);
+                named.extend(prefixes.map(ClientSpec::Prefix));
             }
             Filter::Asn(asn_filter) => {
                 let numbers = asn_filter.rules.iter().flat_map(|rule| &rule.asn);

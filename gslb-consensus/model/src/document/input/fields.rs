@@ -301,13 +301,25 @@ impl<'a, 't> Fields<'a, 't> {
 
     /// Parses an array of strings, or a single string. Returns an empty list if the field is missing.
     pub fn list<T: FromStr<Err: Display>>(&self, key: &'static str) -> Vec<T> {
-        let Some(value) = self.get(key) else { return Vec::new() };
-        let items = match value.get_ref() {
-            DeValue::Array(array) => &array[..],
-            _ => std::slice::from_ref(value),
-        };
+        self.get(key).map_or_else(Vec::new, |value| self.parse_items(key, value))
+    }
+
+    /// Reads a list in which each item is a string or a list of strings, such as `["a", ["b", "c"]]`.
+    pub fn groups<T: FromStr<Err: Display>>(&self, key: &'static str) -> Vec<Vec<T>> {
+        let groups = self.get(key).map_or(&[][..], items);
+        if groups.iter().any(|group| items(group).is_empty()) {
+            self.error(key, "an inner list is empty");
+        }
+        groups.iter().map(|group| self.parse_items(key, group)).collect()
+    }
+
+    fn parse_items<T: FromStr<Err: Display>>(
+        &self,
+        key: &str,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Vec<T> {
         let mut found = Vec::new();
-        for item in items {
+        for item in items(value) {
             match as_text(item.get_ref()).map(str::trim).map(|t| (t, t.parse())) {
                 Some((_, Ok(value))) => found.push(value),
                 Some((text, Err(error))) => self.error(key, format!("{text:?}: {error}")),
@@ -360,6 +372,14 @@ fn number_within(value: &DeValue<'_>, min: i64, max: i64) -> Result<i64, String>
 fn whole_float(text: &str) -> Option<i64> {
     let number: f64 = text.parse().ok()?;
     (number.fract() == 0.0 && number.abs() < 1e15).then_some(number as i64)
+}
+
+/// Returns the items of an array, or any other value as a single item.
+fn items<'v, 't>(value: &'v Spanned<DeValue<'t>>) -> &'v [Spanned<DeValue<'t>>] {
+    match value.get_ref() {
+        DeValue::Array(array) => &array[..],
+        _ => std::slice::from_ref(value),
+    }
 }
 
 /// Returns the text of a string value, or of a number as it was written.

@@ -178,6 +178,9 @@ fn named_locations(filter: &Filter, countries: &[Place]) -> Vec<Place> {
 }
 
 fn network_of_each_rule(filter: &Filter) -> Vec<Prefix> {
+    if let Filter::SubnetOrder(subnet) = filter {
+        return subnet.rules().filter_map(|(_, prefixes)| prefixes.last().copied()).collect();
+    }
     let Filter::Subnet(subnet) = filter else { return Vec::new() };
     let rules: BTreeMap<_, _> =
         subnet.regions.iter().map(|(prefix, regions)| (regions, *prefix)).collect();

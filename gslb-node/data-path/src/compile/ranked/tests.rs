@@ -59,7 +59,9 @@ impl Rng {
             ),
             "fence" => format!(r#"rules = [{{ country = "{country}", regions = {regions} }}]"#),
             "subnet" => {
-                format!(r#"rules = [{{ prefixes = ["10.1.0.0/23"], regions = {regions} }}]"#)
+                // The field depends on the country, so that both forms of the filter occur.
+                let field = if country < "J" { "order" } else { "regions" };
+                format!(r#"rules = [{{ prefixes = ["10.1.0.0/23"], {field} = {regions} }}]"#)
             }
             "latency" => "explore = 5".to_owned(),
             "weighted" => format!(
