@@ -4,20 +4,14 @@
 //! rule omits its least preferred regions if the rules for wider client groups already put them in the right order.
 
 use crate::clients::Clients;
-use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
-use geo::{Prefix, Selector};
+use crate::draft::{Endpoint, Filter, GeoRule, Steered};
+use geo::Selector;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-
-/// Maximum length of the region order (first choice, second choice and so on) for a subnet. Each choice needs its own
-/// filter, and a policy has at most 16 filters for both address families together.
-const SUBNET_CHOICES_MAX: usize = 6;
 
 const SPLIT_SITE_NOTE: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
                      (SITE-part-2 and so on): drain these together with the site";
 const SUBNET_TIES_NOTE: &str =
     "where a subnet has several equal choices, it prefers the one that other clients prefer";
-const SUBNET_DEPTH_NOTE: &str =
-    "after their sixth choice, subnets follow the order of other clients";
 
 /// The rank of each endpoint or region for each client group. Lower ranks are preferred.
 #[derive(Clone, Debug, Default)]
@@ -67,53 +61,41 @@ impl Ranks {
         let has_one_rank = rows.iter().all(|row| tiers(row, 0..row.len()).len() == 1);
         let by_region = Self(self.0.keys().cloned().zip(rows).collect());
         let mut guesses = Vec::new();
-        let mut filters = by_region.subnet_filters(&regions, &mut guesses);
+        let mut filters = Vec::from_iter(by_region.subnet_filter(&regions, &mut guesses));
         filters.extend(by_region.location_filter(&regions));
         let guesses = guesses.into_iter().collect();
         Layout { members: groups.into_values().collect(), filters, guesses, has_ties, has_one_rank }
     }
 
-    fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
+    fn subnet_filter(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Option<Filter> {
         let default_ranks = self.for_clients(&Clients::ALL);
         // A subnet rule may omit the regions that the location rules already put in the right order. The subnet can be
         // in any location, so check this against the ranks for every location.
         let location_rules =
             self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Location(_)));
         let location_ranks: BTreeSet<&Vec<u64>> = location_rules.map(|(_, ranks)| ranks).collect();
-        let (mut choices, mut known) = (Vec::new(), HashMap::new());
+        let mut choices_for = |ranks: &[u64]| -> Vec<Vec<String>> {
+            let all = location_ranks.iter().map(|wider| leading_tiers(ranks, wider));
+            let leading = all.max_by_key(Vec::len).unwrap_or_default();
+            let is_split = |tier: &Vec<usize>| tiers(default_ranks, tier.iter().copied()).len() > 1;
+            guesses.extend(leading.iter().any(is_split).then_some(SUBNET_TIES_NOTE));
+            leading.iter().map(|tier| region_names(tier, regions)).collect()
+        };
+        let (mut networks, mut known) = (Vec::new(), HashMap::new());
         for (clients, ranks) in &self.0 {
             let Clients::Network(prefix) = clients else { continue };
-            let longest = || {
-                let all = location_ranks.iter().map(|wider| leading_tiers(ranks, wider));
-                all.max_by_key(Vec::len).unwrap_or_default()
-            };
-            let tiers = known.entry(ranks).or_insert_with(longest).clone();
-            let is_split =
-                |tier: &Vec<usize>| self::tiers(default_ranks, tier.iter().copied()).len() > 1;
-            guesses.extend(tiers.iter().any(is_split).then_some(SUBNET_TIES_NOTE));
-            guesses.extend((tiers.len() > SUBNET_CHOICES_MAX).then_some(SUBNET_DEPTH_NOTE));
+            let mut choices = known.entry(ranks).or_insert_with(|| choices_for(ranks)).clone();
+            // A prefix without choices still needs a rule if it lies within the prefix of another rule, which would
+            // otherwise apply.
             let is_nested =
-                self.wider_than(clients).is_some_and(|(group, _)| *group != Clients::ALL);
-            choices.push((*prefix, tiers, is_nested));
-        }
-        let depth = choices.iter().map(|(_, tiers, _)| tiers.len()).max().unwrap_or(0);
-        let filter = |choice: usize| {
-            let mut rules: BTreeMap<Vec<usize>, Vec<Prefix>> = BTreeMap::new();
-            for (prefix, tiers, is_nested) in &choices {
-                // If this prefix lies within another rule's prefix and its region order has ended, give it a rule that
-                // lists all regions. That rule prevents the rule of the wider prefix from applying.
-                let all = || is_nested.then(|| (0..regions.len()).collect());
-                if let Some(tier) = tiers.get(choice).cloned().or_else(all) {
-                    rules.entry(tier).or_default().push(*prefix);
-                }
+                || self.wider_than(clients).is_some_and(|(group, _)| *group != Clients::ALL);
+            if choices.is_empty() && is_nested() {
+                choices.push(regions.to_vec());
             }
-            let rule = |(tier, clients): (Vec<_>, Vec<_>)| Rule {
-                clients: clients.into(),
-                regions: region_names(&tier, regions),
-            };
-            Filter::Subnet(rules.into_iter().map(rule).collect())
-        };
-        (0..depth.min(SUBNET_CHOICES_MAX)).map(filter).collect()
+            networks.push((*prefix, choices));
+        }
+        let has_no_effect = known.values().all(Vec::is_empty);
+        if has_no_effect { None } else { Filter::subnet(networks) }
     }
 
     fn location_filter(&self, regions: &[String]) -> Option<Filter> {

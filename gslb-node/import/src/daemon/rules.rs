@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) type Tiers = Vec<Vec<String>>;
 pub(crate) type Rules = BTreeMap<Clients, Tiers>;
 
-/// Maximum length of the region order (first choice, second choice and so on) for a network or AS. A `subnet` or `asn`
-/// rule cannot order its regions, so each choice needs its own filter. A policy has at most 16 filters.
-const NETWORK_CHOICES_MAX: usize = 6;
+/// Maximum length of the region order (first choice, second choice and so on) for an AS. An `asn` rule cannot order its
+/// regions, so each choice needs its own filter. A policy has at most 16 filters.
+const ASN_CHOICES_MAX: usize = 6;
 
 /// Returns the rule that applies to `clients`: their own rule, or else the rule of the nearest enclosing location.
 pub(crate) fn rule_for<'r, T>(rules: &'r BTreeMap<Clients, T>, clients: &Clients) -> Option<&'r T> {
@@ -40,21 +40,21 @@ pub(crate) fn add_filters(steered: &mut Steered, rules: &Rules, draft: &mut Draf
         }
     }
     let is_truncated = |(clients, tiers): (&Clients, &Tiers)| {
-        !matches!(clients, Clients::Location(_))
-            && tiers.len().min(count.saturating_sub(1)) > NETWORK_CHOICES_MAX
+        matches!(clients, Clients::Asn(_))
+            && tiers.len().min(count.saturating_sub(1)) > ASN_CHOICES_MAX
     };
     if rules.iter().any(is_truncated) {
         draft.guess(
             &steered.origin,
-            "after their sixth choice, networks follow the order of other clients",
+            "after their sixth choice, AS numbers follow the order of other clients",
         );
     }
-    let prefix = |clients: &Clients| {
-        if let Clients::Network(prefix) = clients { Some(*prefix) } else { None }
-    };
-    let asn = |clients: &Clients| if let Clients::Asn(asn) = clients { Some(*asn) } else { None };
-    filters.extend(choices(rules, count, prefix).map(Filter::Subnet));
-    filters.extend(choices(rules, count, asn).map(Filter::Asn));
+    let networks = rules.iter().filter_map(|(clients, tiers)| match clients {
+        Clients::Network(prefix) if count > 1 => Some((*prefix, tiers.clone())),
+        _ => None,
+    });
+    filters.extend(Filter::subnet(networks));
+    filters.extend(asn_filters(rules, count));
     let geo_rules: Vec<GeoRule> = rules.iter().filter_map(geo_rule).collect();
     let default_tiers = rules.get(&Clients::ALL).cloned().unwrap_or_default();
     if geo_rules.iter().any(|rule| rule.location != Selector::Anywhere) {
@@ -80,29 +80,26 @@ fn geo_rule((clients, tiers): (&Clients, &Tiers)) -> Option<GeoRule> {
     Some(GeoRule { location: places.clone(), regions, is_order })
 }
 
-/// Returns the rules for a series of filters: one filter for the first choices, one for the second choices, and so on.
-fn choices<C: Copy + Eq>(
-    rules: &Rules,
-    regions: usize,
-    client: impl Fn(&Clients) -> Option<C>,
-) -> impl Iterator<Item = Vec<Rule<C>>> {
-    let rules: Vec<(C, &Tiers)> =
-        rules.iter().filter_map(|(clients, tiers)| Some((client(clients)?, tiers))).collect();
+/// Returns one `asn` filter for the first choices, one for the second choices, and so on.
+fn asn_filters(rules: &Rules, regions: usize) -> impl Iterator<Item = Filter> {
+    let rules = rules.iter().filter_map(|(clients, tiers)| match clients {
+        Clients::Asn(asn) => Some((*asn, tiers)),
+        _ => None,
+    });
+    let rules: Vec<(u32, &Tiers)> = rules.collect();
     let longest = rules.iter().map(|(_, tiers)| tiers.len()).max().unwrap_or(0);
     // The last remaining region is chosen implicitly, so it needs no filter.
-    (0..longest.min(regions.saturating_sub(1)).min(NETWORK_CHOICES_MAX)).map(move |choice| {
-        let mut by_regions: BTreeMap<&Vec<String>, Vec<C>> = BTreeMap::new();
-        for (client, tiers) in &rules {
-            // If the region order of this network or AS has ended, repeat its last choice. Without a rule in this
-            // filter, its clients would match the rule of a wider prefix.
-            let Some(regions) = tiers.get(choice).or(tiers.last()) else { continue };
-            by_regions.entry(regions).or_default().push(*client);
+    (0..longest.min(regions.saturating_sub(1)).min(ASN_CHOICES_MAX)).map(move |choice| {
+        let mut by_regions: BTreeMap<&Vec<String>, Vec<u32>> = BTreeMap::new();
+        for (asn, tiers) in &rules {
+            let Some(regions) = tiers.get(choice) else { continue };
+            by_regions.entry(regions).or_default().push(*asn);
         }
-        let rule = |(regions, clients): (&Vec<String>, Vec<C>)| Rule {
+        let rule = |(regions, clients): (&Vec<String>, Vec<u32>)| Rule {
             clients: clients.into(),
             regions: regions.clone(),
         };
-        by_regions.into_iter().map(rule).collect()
+        Filter::Asn(by_regions.into_iter().map(rule).collect())
     })
 }
 

@@ -2,6 +2,7 @@
 //! from the filters.
 
 use geo::{Prefix, Selector};
+use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -59,6 +60,9 @@ pub struct Rule<Client: Eq, Choice = String> {
     pub regions: Vec<Choice>,
 }
 
+/// A rule of the `subnet` filter. Its `regions` are choices, best first, and the regions of one choice are tied.
+pub type SubnetRule = Rule<Prefix, Vec<String>>;
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Tier {
     pub regions: Vec<String>,
@@ -70,7 +74,7 @@ pub struct Tier {
 pub enum Filter {
     Geo(Vec<GeoRule>),
     Fence(Vec<GeoRule>),
-    Subnet(Vec<Rule<Prefix>>),
+    Subnet(Vec<SubnetRule>),
     Asn(Vec<Rule<u32>>),
     Failover(Vec<Tier>),
     /// A `weighted` filter with per-client rules. Clients are written as in a latency table (`DE`, `continent EU`,
@@ -94,6 +98,20 @@ impl Filter {
         Self::Failover(
             tiers.into_iter().map(|regions| Tier { regions, min_healthy: None }).collect(),
         )
+    }
+
+    /// Builds a `subnet` filter from the choices of each network. Networks with equal choices share a rule. Returns
+    /// `None` if no network has a choice.
+    pub fn subnet(networks: impl IntoIterator<Item = (Prefix, Vec<Vec<String>>)>) -> Option<Self> {
+        let mut rules: BTreeMap<Vec<Vec<String>>, Vec<Prefix>> = BTreeMap::new();
+        for (prefix, choices) in networks.into_iter().filter(|(_, choices)| !choices.is_empty()) {
+            rules.entry(choices).or_default().push(prefix);
+        }
+        let rules: Vec<SubnetRule> = rules
+            .into_iter()
+            .map(|(regions, clients)| Rule { clients: clients.into(), regions })
+            .collect();
+        (!rules.is_empty()).then_some(Self::Subnet(rules))
     }
 
     pub fn kind(&self) -> &'static str {
@@ -134,7 +152,9 @@ impl Filter {
             Self::Geo(rules) | Self::Fence(rules) => {
                 rules.iter_mut().flat_map(|rule| &mut rule.regions).collect()
             }
-            Self::Subnet(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
+            Self::Subnet(rules) => {
+                rules.iter_mut().flat_map(|rule| &mut rule.regions).flatten().collect()
+            }
             Self::Asn(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
             Self::Failover(tiers) => tiers.iter_mut().flat_map(|tier| &mut tier.regions).collect(),
             Self::WeightsByClient(rules) => rules

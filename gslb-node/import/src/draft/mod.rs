@@ -10,7 +10,7 @@ mod monitor;
 mod steered;
 mod zones;
 
-pub use filter::{ClientList, Filter, GeoRule, Rule, Tier};
+pub use filter::{ClientList, Filter, GeoRule, Rule, SubnetRule, Tier};
 pub use label::Label;
 pub use monitor::Monitor;
 pub use steered::{AllDown, Endpoint, Steered};

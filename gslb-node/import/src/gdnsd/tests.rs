@@ -144,9 +144,30 @@ fn behaviour_differences_are_reported() {
         "etc/config:5: \"cdn\" is a relative name",
         "geoip_db in map near (etc/config:8)",
         "auto_dc_limit does not apply",
-        "after their sixth choice",
         "h is always down",
     ]);
+}
+
+#[test]
+fn each_network_is_written_once_with_all_its_choices() {
+    let networks: Vec<String> =
+        (0..100).map(|at| format!("10.{at}.0.0/16 => [i, h, g, f, e, d, c, b, a]")).collect();
+    let config = format!(
+        "service_types => {{ web => {{ plugin => tcp_connect, port => 80 }} }}
+        plugins => {{ geoip => {{
+          maps => {{ m => {{ datacenters => [a, b, c, d, e, f, g, h, i], nets => {{ {} }} }} }}
+          resources => {{ g => {{ map => m, service_types => web, dcmap => {{
+            a => 192.0.2.1, b => 192.0.2.2, c => 192.0.2.3, d => 192.0.2.4, e => 192.0.2.5, f => 192.0.2.6
+            g => 192.0.2.7, h => 192.0.2.8, i => 192.0.2.9 }} }} }}
+        }} }}",
+        networks.join(", ")
+    );
+    let imported = import(&config, &format!("{HEAD}g DYNA geoip!g"), &[]).unwrap();
+    let text = &imported.files[0].text;
+    assert_eq!(text.matches("10.1.0.0/16").count(), 1, "{text}");
+    assert!(text.lines().filter(|line| line.contains("/16")).all(|line| line.len() <= 120));
+    let expected: Vec<String> = (1..=9).rev().map(|at| format!("192.0.2.{at}")).collect();
+    assert_eq!(imported.preference("g.example.com", "10.1.0.1", 9), expected);
 }
 
 proptest! {

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 struct Level {
     locations: BTreeMap<Selector, Vec<String>>,
-    subnets: Vec<Rule<geo::Prefix>>,
+    subnets: Vec<Rule<geo::Prefix, Vec<String>>>,
     primaries: Vec<String>,
     secondaries: Vec<String>,
     by_distance: Option<Filter>,
@@ -353,8 +353,10 @@ impl Level {
             }
         }
         if !branch.blocks.is_empty() {
-            self.subnets
-                .push(Rule { clients: branch.blocks.clone().into(), regions: regions.to_vec() });
+            self.subnets.push(Rule {
+                clients: branch.blocks.clone().into(),
+                regions: vec![regions.to_vec()],
+            });
         }
     }
 

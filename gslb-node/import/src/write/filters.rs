@@ -1,8 +1,9 @@
 //! Formats filters as TOML.
 
 use super::text::{key, list, quoted, scaled};
-use crate::draft::{Filter, GeoRule, Rule, Tier};
+use crate::draft::{Filter, GeoRule, Rule, SubnetRule, Tier};
 use geo::Selector;
+use gslb_model::format_subnet_rule;
 use std::collections::{BTreeSet, HashSet};
 
 /// Maximum weight in a rule of the `weighted` filter.
@@ -27,11 +28,8 @@ pub(super) fn format_filter(filter: &Filter, regions: &BTreeSet<&str>) -> Option
             ("rules", rules.iter().filter_map(row).collect())
         }
         Filter::Subnet(rules) => {
-            let row = |rule: &Rule<_>| {
-                let prefixes = list(rule.clients.iter().map(ToString::to_string));
-                Some(format!("prefixes = {prefixes}, regions = {}", list(known(&rule.regions)?)))
-            };
-            ("rules", rules.iter().filter_map(row).collect())
+            let rows: String = rules.iter().filter_map(|rule| subnet_rule(rule, regions)).collect();
+            return with_rows(filter, "rules", &rows);
         }
         Filter::Asn(rules) => {
             let row = |rule: &Rule<u32>| {
@@ -66,8 +64,24 @@ pub(super) fn format_filter(filter: &Filter, regions: &BTreeSet<&str>) -> Option
         _ => return Some(format!("{{ kind = {} }}", quoted(filter.kind()))),
     };
     let rows: String = rows.iter().map(|row| format!("        {{ {row} }},\n")).collect();
+    with_rows(filter, field, &rows)
+}
+
+fn with_rows(filter: &Filter, field: &str, rows: &str) -> Option<String> {
     (!rows.is_empty())
         .then(|| format!("{{ kind = {}, {field} = [\n{rows}    ] }}", quoted(filter.kind())))
+}
+
+/// Formats a `subnet` rule for a pool with `regions`. A region that occurs in several choices keeps the best one.
+fn subnet_rule(rule: &SubnetRule, regions: &BTreeSet<&str>) -> Option<String> {
+    let mut seen = HashSet::new();
+    let mut order: Vec<Vec<&String>> = Vec::new();
+    for tied in &rule.regions {
+        let known = tied.iter().filter(|id| regions.contains(id.as_str()) && seen.insert(*id));
+        order.push(known.collect());
+    }
+    order.retain(|tied| !tied.is_empty());
+    (!order.is_empty()).then(|| format_subnet_rule(&rule.clients, &order, "        "))
 }
 
 fn weights(rule: &Rule<String, (String, u64)>, regions: &BTreeSet<&str>) -> Option<String> {
