@@ -199,12 +199,19 @@ fn pool(tape: &mut Tape, number: usize, regions: &[RegionId], monitors: usize) -
                     weight: tape.number(1000) as u16,
                     probe: (families == ["alias"] || tape.one_in(3))
                         .then_some(ProbeAddress { address: ProbeHost::Address(address), port }),
+                    monitor: gslb_model::EndpointMonitor::Inherited,
                 });
             }
         }
     }
     endpoints.sort_by(|a, b| a.id.cmp(&b.id));
     let monitor = (monitors > 0 && tape.one_in(2)).then(|| id("m", tape.count(0, monitors - 1)));
+    if let Some(first) = endpoints.first_mut().filter(|_| monitor.is_some() && tape.one_in(8)) {
+        first.monitor = match tape.one_in(2) {
+            true => gslb_model::EndpointMonitor::Off,
+            false => gslb_model::EndpointMonitor::Own(id("m", tape.count(0, monitors - 1))),
+        };
+    }
     let mut pool = Pool::new(id("p", number), monitor, endpoints);
     if tape.one_in(3) {
         pool.min_share = (tape.count(1, 100) as u8).try_into().unwrap();

@@ -59,6 +59,22 @@ impl Config {
         self.pools.get(pool).is_some_and(|pool| pool.endpoints.iter().any(|e| e.region == *region))
     }
 
+    /// Returns the monitor that checks an endpoint of `pool`, or `None` if the endpoint always counts as up.
+    pub fn monitor_of(&self, pool: &Pool, endpoint: &Endpoint) -> Option<&Arc<Monitor>> {
+        self.monitors.get(pool.monitor_of(endpoint)?)
+    }
+
+    /// Returns the monitor that checks the endpoint with this ID.
+    pub fn monitor_by_endpoint(&self, id: &EndpointId) -> Option<&Arc<Monitor>> {
+        let (pool, endpoint) = self.endpoint(id)?;
+        self.monitor_of(pool, endpoint)
+    }
+
+    /// Returns the monitors that check the endpoints of `pool`, ordered by ID.
+    pub fn monitors_in<'c>(&'c self, pool: &'c Pool) -> impl Iterator<Item = &'c Arc<Monitor>> {
+        pool.monitors().into_iter().filter_map(|id| self.monitors.get(id))
+    }
+
     /// Returns the monitors that send probes for `monitor`: its inputs if it is calculated, otherwise `monitor` itself.
     pub fn leaves<'c>(&'c self, monitor: &'c Arc<Monitor>) -> Vec<&'c Arc<Monitor>> {
         match &monitor.check {

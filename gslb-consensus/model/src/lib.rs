@@ -49,7 +49,7 @@ pub use traffic::{
 pub use all_down::{AllDown, Fallback};
 pub use config::Config;
 pub use differing::differing;
-pub use endpoint::{Endpoint, Target};
+pub use endpoint::{Endpoint, EndpointMonitor, Target};
 pub use error::{Fault, Faults};
 pub use filter::{
     Client, FENCED_OFF, Failover, FailoverTier, Fence, FenceRule, Filter, Geo, GeoRule, Latency,

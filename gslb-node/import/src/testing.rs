@@ -68,8 +68,8 @@ impl Imported {
         let mut state = State { config: Arc::new(self.config.clone()), ..State::default() };
         let shown = |target: &str| target.trim_end_matches('.').to_owned();
         for (pool, endpoint) in self.config.endpoints() {
-            let up =
-                pool.monitor.is_none() || !down.contains(&&*shown(&endpoint.target.to_string()));
+            let up = !pool.is_monitored(endpoint)
+                || !down.contains(&&*shown(&endpoint.target.to_string()));
             let committed = &mut Arc::make_mut(&mut state.health).agreed;
             committed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
         }

@@ -55,14 +55,14 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
             let labels = vec![("pool", pool.id.to_string()), ("region", region.to_string())];
             let needs = pool.required_endpoints(endpoints.len());
             let works =
-                |endpoint: &&Endpoint| checks.result(pool, &endpoint.id) != CheckResult::Failing;
+                |endpoint: &&Endpoint| checks.result(pool, endpoint) != CheckResult::Failing;
             (labels, f64::from(endpoints.into_iter().filter(works).count() >= needs))
         })
     });
     let help = "1 while enough endpoints of a pool pass their health checks in a region, by the committed health and \
          regardless of overrides";
     out.gauges("region_up", help, regions)?;
-    let endpoints = state.config.endpoints().filter(|(pool, _)| pool.monitor.is_some());
+    let endpoints = state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
     let endpoints = endpoints.map(|(pool, endpoint)| {
         let (id, region) = (endpoint.id.to_string(), endpoint.region.to_string());
         let labels = vec![("endpoint", id), ("pool", pool.id.to_string()), ("region", region)];

@@ -347,7 +347,7 @@ fn difference(
         .map(|(id, verdict)| (id.clone(), verdict.up, verdict.reason.clone()))
         .collect();
     if !changes.is_empty() {
-        let monitored = state.config.endpoints().filter(|(pool, _)| pool.monitor.is_some());
+        let monitored = state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
         let probed: BTreeSet<&EndpointId> = monitored.map(|(_, e)| &e.id).collect();
         changes.retain(|(id, _, _)| probed.contains(id));
     }

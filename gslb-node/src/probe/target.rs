@@ -174,9 +174,9 @@ fn monitored<'c>(
     config: &'c Config,
     is_assigned: IsAssigned<'c>,
 ) -> impl Iterator<Item = (&'c Endpoint, &'c Arc<Monitor>)> {
-    let monitored = config.endpoints().filter_map(|(pool, endpoint)| {
-        Some((endpoint, config.monitors.get(pool.monitor.as_ref()?)?))
-    });
+    let monitored = config
+        .endpoints()
+        .filter_map(|(pool, endpoint)| Some((endpoint, config.monitor_of(pool, endpoint)?)));
     monitored.filter(move |(endpoint, monitor)| is_assigned(&endpoint.id, monitor))
 }
 

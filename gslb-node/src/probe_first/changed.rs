@@ -15,7 +15,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub(super) struct Subject {
     pub(super) pool: PoolId,
-    /// For a fallback address, a copy of the pool's first endpoint with that address.
+    /// For a fallback address, a copy of the first endpoint that uses the pool's monitor, with that address.
     pub(super) endpoint: Endpoint,
     pub(super) is_fallback: bool,
     pub(super) job: Job,
@@ -24,7 +24,7 @@ pub(super) struct Subject {
 impl Subject {
     /// Returns the subject for an endpoint, or `None` if the endpoint is not probed or has no known address.
     pub(super) fn for_endpoint(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Self> {
-        let monitor = Arc::clone(probing_monitor(state, pool)?);
+        let monitor = Arc::clone(probing_monitor(state, pool, endpoint)?);
         let targets = targets_of(state, endpoint, &monitor);
         if targets.is_empty() || state.is_probe_paused(&endpoint.id) {
             return None;
@@ -35,8 +35,9 @@ impl Subject {
 
     /// Returns the subject for a fallback address, or `None` if the pool's monitor does not check the served address.
     fn for_fallback(state: &State, pool: &Pool, address: IpAddr) -> Option<Self> {
-        let monitor = Arc::clone(probing_monitor(state, pool)?);
-        let first = pool.endpoints.first().filter(|endpoint| endpoint.probe.is_none())?;
+        let first = pool.endpoints.iter().find(|endpoint| endpoint.monitor.is_inherited());
+        let first = first.filter(|endpoint| endpoint.probe.is_none())?;
+        let monitor = Arc::clone(probing_monitor(state, pool, first)?);
         let endpoint = Endpoint { target: gslb_model::Target::Address(address), ..first.clone() };
         let leaves = state.config.leaves(&monitor);
         let checks_service = |leaf: &&Arc<Monitor>| {
@@ -78,8 +79,12 @@ fn remove_secrets(job: &mut Job, applies: impl Fn(&Target) -> bool) {
     }
 }
 
-fn probing_monitor<'s>(state: &'s State, pool: &Pool) -> Option<&'s Arc<Monitor>> {
-    state.config.monitors.get(pool.monitor.as_ref()?).filter(|_| state.is_probed(pool))
+fn probing_monitor<'s>(
+    state: &'s State,
+    pool: &Pool,
+    endpoint: &Endpoint,
+) -> Option<&'s Arc<Monitor>> {
+    state.config.monitor_of(pool, endpoint).filter(|_| state.is_probed(pool, endpoint))
 }
 
 fn committed_job(before: &State, id: &EndpointId) -> Option<Job> {
@@ -95,10 +100,13 @@ pub(super) fn touched_pools(before: &State, next: &Config) -> BTreeSet<PoolId> {
     let monitors: BTreeSet<&MonitorId> =
         differing(&old.monitors, &next.monitors).into_iter().collect();
     let has_other_monitor = |pool: &Pool| {
-        let monitor = pool.monitor.as_ref().and_then(|id| next.monitors.get(id));
-        monitor.filter(|_| !monitors.is_empty()).is_some_and(|monitor| {
-            next.leaves(monitor).into_iter().chain([monitor]).any(|it| monitors.contains(&it.id))
-        })
+        !monitors.is_empty()
+            && next.monitors_in(pool).any(|monitor| {
+                next.leaves(monitor)
+                    .into_iter()
+                    .chain([monitor])
+                    .any(|it| monitors.contains(&it.id))
+            })
     };
     // The addresses of a host name in the cluster's own zones change with the records of that name.
     let has_other_probe = |endpoint: &Endpoint| match endpoint.probe_target() {

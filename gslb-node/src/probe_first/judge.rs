@@ -174,7 +174,9 @@ impl<'s> Judge<'s> {
         match state.health.agreed.get(id) {
             _ if state.awaiting_verdict.contains(id) => Service::Unknown,
             Some(health) if !health.up => Service::Failing,
-            None if state.is_probed(pool) && !state.is_probe_paused(id) => Service::Unknown,
+            None if state.is_probed(pool, endpoint) && !state.is_probe_paused(id) => {
+                Service::Unknown
+            }
             _ => Service::Working,
         }
     }

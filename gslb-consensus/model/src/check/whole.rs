@@ -9,12 +9,12 @@ use crate::error::{Fault, Faults};
 use crate::filter::Filter;
 use crate::limits;
 use crate::monitor::{Check, Monitor};
-use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
 use crate::traffic::policy::Policy;
 use crate::traffic::pool::Pool;
 use crate::traffic::steered::SteeredName;
 use crate::{differing, zone};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub fn check(config: &Config) -> Faults {
@@ -137,9 +137,28 @@ fn check_pool(config: &Config, pool: &Pool, errors: &mut Faults) {
             );
         }
     }
-    let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
-    for leaf in monitor.iter().flat_map(|monitor| config.leaves(monitor)) {
-        pool.endpoints.iter().for_each(|e| check_probe(e, leaf, &path, errors));
+    let mut by_monitor: BTreeMap<_, Vec<&Endpoint>> = BTreeMap::new();
+    for endpoint in &pool.endpoints {
+        check_own_monitor(config, pool, endpoint, errors);
+        by_monitor.entry(pool.monitor_of(endpoint)).or_default().push(endpoint);
+    }
+    for (id, endpoints) in by_monitor {
+        let monitor = id.and_then(|id| config.monitors.get(id));
+        for leaf in monitor.iter().flat_map(|monitor| config.leaves(monitor)) {
+            endpoints.iter().for_each(|endpoint| check_probe(endpoint, leaf, &path, errors));
+        }
+    }
+}
+
+fn check_own_monitor(config: &Config, pool: &Pool, endpoint: &Endpoint, errors: &mut Faults) {
+    let EndpointMonitor::Own(monitor) = &endpoint.monitor else { return };
+    let path = format!("pools[{}].endpoints[{}].monitor", pool.id, endpoint.id);
+    if !config.monitors.contains_key(monitor) {
+        errors.add(path, format!("there is no monitor {monitor}"));
+    } else if pool.monitor.is_none() {
+        let message = "the pool has no monitor to replace: set `monitor` in the pool, and `monitor = false` in the \
+             endpoints that need no health check";
+        errors.add(path, message);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::input::{Address, Fields};
 use crate::limits;
-use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
 use crate::traffic::pool::Pool;
 use crate::traffic::share::Share;
 
@@ -72,7 +72,11 @@ fn endpoint(fields: &Fields<'_, '_>) -> Option<Endpoint> {
     };
     let weight = fields.number("weight", 0, i64::from(limits::WEIGHT_MAX), 100) as u16;
     let probe = fields.parsed("probe");
-    Some(Endpoint { id: id?, region: region?, target: target?, weight, probe })
+    let monitor = match fields.is_false("monitor") {
+        true => EndpointMonitor::Off,
+        false => fields.parsed("monitor").map_or(EndpointMonitor::Inherited, EndpointMonitor::Own),
+    };
+    Some(Endpoint { id: id?, region: region?, target: target?, weight, probe, monitor })
 }
 
 /// Returns whether `text` is a host name, possibly inside a URL.

@@ -5,7 +5,7 @@ use super::write_monitor::monitor;
 use crate::config::Config;
 use crate::id::RegionId;
 use crate::traffic::all_down::{AllDown, Fallback};
-use crate::traffic::endpoint::Target;
+use crate::traffic::endpoint::{EndpointMonitor, Target};
 use crate::traffic::policy::Policy;
 use crate::traffic::pool::Pool;
 use crate::traffic::region_records;
@@ -156,6 +156,11 @@ fn pool(out: &mut String, pool: &Pool) {
         if let Some(probe) = &endpoint.probe {
             let _ = writeln!(out, "probe = {}", quoted(probe));
         }
+        let _ = match &endpoint.monitor {
+            EndpointMonitor::Inherited => Ok(()),
+            EndpointMonitor::Own(monitor) => writeln!(out, "monitor = {}", quoted(monitor)),
+            EndpointMonitor::Off => writeln!(out, "monitor = false"),
+        };
     }
     out.push('\n');
 }

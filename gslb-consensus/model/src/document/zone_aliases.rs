@@ -6,7 +6,7 @@ use crate::dns::name::DnsName;
 use crate::error::Fault;
 use crate::id::{PoolId, RegionId};
 use crate::limits::{TTL_MAX, TTL_MIN};
-use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
 use crate::traffic::pool::Pool;
 use crate::traffic::region::Region;
 use crate::traffic::region_records::RegionRecords;
@@ -59,6 +59,7 @@ fn steered_name_for(line: &AliasLine, config: &mut Config) -> Option<SteeredName
         target: Target::Alias(line.target.clone()),
         weight: 100,
         probe: None,
+        monitor: EndpointMonitor::Inherited,
     };
     config.pools.insert(id.clone(), Arc::new(Pool::new(id.clone(), None, vec![endpoint])));
     let new = || Arc::new(Region::new(region.clone(), None));

@@ -1,7 +1,7 @@
 //! Endpoints: the addresses and alias host names that answers can contain.
 
 use crate::dns::name::DnsName;
-use crate::id::{EndpointId, RegionId};
+use crate::id::{EndpointId, MonitorId, RegionId};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -25,6 +25,28 @@ pub struct Endpoint {
     pub weight: u16,
     /// The address to probe instead of the target, if any.
     pub probe: Option<ProbeAddress>,
+    /// The health check of this endpoint. Use `Pool::monitor_of` to get the monitor that applies.
+    #[serde(default, skip_serializing_if = "EndpointMonitor::is_inherited")]
+    pub monitor: EndpointMonitor,
+}
+
+/// The `monitor` setting of an endpoint.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EndpointMonitor {
+    /// The endpoint uses the monitor of its pool.
+    #[default]
+    Inherited,
+    /// The endpoint uses this monitor instead of the monitor of its pool.
+    Own(MonitorId),
+    /// The endpoint is not probed, and always counts as up.
+    Off,
+}
+
+impl EndpointMonitor {
+    pub fn is_inherited(&self) -> bool {
+        *self == Self::Inherited
+    }
 }
 
 impl Endpoint {

@@ -90,7 +90,7 @@ impl Config {
                 found.push((&**pool, endpoint, host.clone()));
             }
             if let Target::Alias(host) = endpoint.probe_target()
-                && self.sends_probes(pool)
+                && self.sends_probes(pool, endpoint)
             {
                 found.push((pool, endpoint, host));
             }
@@ -98,9 +98,9 @@ impl Config {
         found
     }
 
-    /// Returns whether the monitor of a pool sends probes to its endpoints.
-    pub fn sends_probes(&self, pool: &Pool) -> bool {
-        let monitor = pool.monitor.as_ref().and_then(|id| self.monitors.get(id));
+    /// Returns whether an endpoint of `pool` has a monitor that sends probes.
+    pub fn sends_probes(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let monitor = self.monitor_of(pool, endpoint);
         monitor.is_some_and(|it| self.leaves(it).iter().any(|leaf| leaf.check.sends_probes()))
     }
 

@@ -1,6 +1,6 @@
 //! Pools: the sets of endpoints that provide one service.
 
-use super::endpoint::{Endpoint, Target};
+use super::endpoint::{Endpoint, EndpointMonitor, Target};
 use super::share::Share;
 use crate::id::{MonitorId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use std::net::IpAddr;
 #[serde(deny_unknown_fields)]
 pub struct Pool {
     pub id: PoolId,
-    /// The monitor that probes the endpoints. If `None`, all endpoints count as up.
+    /// The monitor for endpoints without their own setting. If `None`, all endpoints count as up.
     pub monitor: Option<MonitorId>,
     /// Minimum number of a region's endpoints that must be up for the region to be up in this pool.
     pub min_healthy: u16,
@@ -80,6 +80,30 @@ impl Pool {
 
     fn is_usual(brake: &Share) -> bool {
         *brake == Self::brake()
+    }
+
+    /// Returns the monitor that checks one of the pool's endpoints, or `None` if the endpoint always counts as up.
+    pub fn monitor_of<'p>(&'p self, endpoint: &'p Endpoint) -> Option<&'p MonitorId> {
+        match &endpoint.monitor {
+            EndpointMonitor::Inherited => self.monitor.as_ref(),
+            EndpointMonitor::Own(monitor) => Some(monitor),
+            EndpointMonitor::Off => None,
+        }
+    }
+
+    /// Returns whether a monitor checks one of the pool's endpoints.
+    pub fn is_monitored(&self, endpoint: &Endpoint) -> bool {
+        self.monitor_of(endpoint).is_some()
+    }
+
+    /// Returns the monitors that check the pool's endpoints.
+    pub fn monitors(&self) -> BTreeSet<&MonitorId> {
+        self.endpoints.iter().filter_map(|endpoint| self.monitor_of(endpoint)).collect()
+    }
+
+    /// Returns whether any endpoint has its own `monitor` setting.
+    pub fn has_endpoint_monitors(&self) -> bool {
+        self.endpoints.iter().any(|endpoint| !endpoint.monitor.is_inherited())
     }
 
     /// Returns how many of a region's `count` endpoints must be up for the region to be up.

@@ -22,8 +22,7 @@ impl State {
         if !self.secrets_withheld.contains(endpoint) {
             return Vec::new();
         }
-        let monitor = self.config.endpoint(endpoint).and_then(|(pool, _)| pool.monitor.as_ref());
-        let monitor = monitor.and_then(|id| self.config.monitors.get(id));
+        let monitor = self.config.monitor_by_endpoint(endpoint);
         let leaves = monitor.map(|monitor| self.config.leaves(monitor)).unwrap_or_default();
         leaves.into_iter().filter(|leaf| has_secrets(leaf)).map(|leaf| &leaf.id).collect()
     }
@@ -63,7 +62,7 @@ impl State {
             let Some(pool) = put.config.pools.get(id) else { continue };
             for endpoint in &pool.endpoints {
                 let before = self.config.endpoint(&endpoint.id).filter(|(was, _)| was.id == *id);
-                if before.is_some_and(|(_, before)| has_same_probe_target(before, endpoint)) {
+                if before.is_some_and(|(_, before)| has_same_probe(before, endpoint)) {
                     continue;
                 }
                 if is_for_all {
@@ -77,6 +76,6 @@ impl State {
     }
 }
 
-fn has_same_probe_target(one: &Endpoint, other: &Endpoint) -> bool {
-    one.target == other.target && one.probe == other.probe
+fn has_same_probe(one: &Endpoint, other: &Endpoint) -> bool {
+    one.target == other.target && one.probe == other.probe && one.monitor == other.monitor
 }

@@ -37,7 +37,8 @@ impl State {
         }
         let pools = self.config.pools_answered_with_addresses().into_iter();
         let pools = pools.filter_map(|id| self.config.pools.get(id));
-        for endpoint in pools.filter(|pool| self.is_probed(pool)).flat_map(|pool| &pool.endpoints) {
+        let endpoints = pools.flat_map(|pool| pool.endpoints.iter().map(move |it| (pool, it)));
+        for (_, endpoint) in endpoints.filter(|(pool, endpoint)| self.is_probed(pool, endpoint)) {
             let endpoint = self.followed(endpoint);
             if let Target::Alias(host) = &endpoint.target
                 && endpoint.probe_target() == endpoint.target

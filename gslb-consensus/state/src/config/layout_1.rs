@@ -6,13 +6,15 @@
 
 use crate::command::PutConfig;
 use geo::{Point, Selector};
+use gslb_model::endpoint::ProbeAddress;
 use gslb_model::monitor::{
     Check, HttpCheck, HttpMethod, HttpVersion, Monitor, StatusRange, TcpCheck, TlsOptions,
 };
 use gslb_model::region_records::RegionRecords;
 use gslb_model::{
-    AllDown, Config, DnsName, Endpoint, Failover, Filter, Geo, GeoRule, LocationOverride,
-    MonitorId, Policy, PolicyId, Pool, PoolId, Region, RegionId, SteeredName, Zone,
+    AllDown, Config, DnsName, Endpoint, EndpointId, EndpointMonitor, Failover, Filter, Geo,
+    GeoRule, LocationOverride, MonitorId, Policy, PolicyId, Pool, PoolId, Region, RegionId,
+    SteeredName, Target, Zone,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -60,9 +62,10 @@ pub(crate) struct ConfigV1 {
 type RegionV1 = (RegionId, Option<Point>, u16, i8);
 /// A monitor's ID and check; its interval, timeout and recheck interval in ms; and its rise and fall counts.
 type MonitorV1 = (MonitorId, CheckV1, [u64; 3], [u8; 2]);
-/// A pool's ID, monitor, `min_healthy` and endpoints. Endpoints need no conversion, because their encoding has never
-/// changed.
-type PoolV1 = (PoolId, Option<MonitorId>, u16, Vec<Endpoint>);
+/// A pool's ID, monitor, `min_healthy` and endpoints.
+type PoolV1 = (PoolId, Option<MonitorId>, u16, Vec<EndpointV1>);
+/// An endpoint's ID, region, target, weight and probe address.
+type EndpointV1 = (EndpointId, RegionId, Target, u16, Option<ProbeAddress>);
 /// A policy's ID, filters and `max_answers`.
 type PolicyV1 = (PolicyId, Vec<FilterV1>, u8);
 /// A steered name with its pool, policy and TTL.
@@ -122,9 +125,17 @@ impl From<ConfigV1> for Config {
             let defaults = Monitor::new(id, check.into());
             Monitor { interval_ms, timeout_ms, recheck_ms, rise, fall, ..defaults }
         };
-        let pool = |(id, monitor, min_healthy, endpoints)| Pool {
+        let endpoint = |(id, region, target, weight, probe): EndpointV1| Endpoint {
+            id,
+            region,
+            target,
+            weight,
+            probe,
+            monitor: EndpointMonitor::Inherited,
+        };
+        let pool = |(id, monitor, min_healthy, endpoints): PoolV1| Pool {
             min_healthy,
-            ..Pool::new(id, monitor, endpoints)
+            ..Pool::new(id, monitor, endpoints.into_iter().map(endpoint).collect())
         };
         let policy = |(id, filters, max_answers): PolicyV1| {
             let filters = filters.into_iter().map(Filter::from).collect();
@@ -168,6 +179,9 @@ impl ConfigV1 {
                 policy.filters.iter().map(FilterV1::from_current).collect::<Option<_>>()?;
             Some((policy.id.clone(), filters, policy.max_answers))
         };
+        let endpoint = |it: &Endpoint| -> EndpointV1 {
+            (it.id.clone(), it.region.clone(), it.target.clone(), it.weight, it.probe.clone())
+        };
         let v1 = Self {
             zones: config.zones.clone(),
             regions: downgrade_map(&config.regions, |region| {
@@ -179,7 +193,7 @@ impl ConfigV1 {
                     pool.id.clone(),
                     pool.monitor.clone(),
                     pool.min_healthy,
-                    pool.endpoints.clone(),
+                    pool.endpoints.iter().map(endpoint).collect(),
                 ))
             })?,
             policies: downgrade_map(&config.policies, policy)?,

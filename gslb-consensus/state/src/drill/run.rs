@@ -90,7 +90,7 @@ impl State {
     /// and a region without endpoints gives 100.
     fn healthy_percent(&self, region: &RegionId) -> u64 {
         let here = || self.config.endpoints().filter(|(_, e)| e.region == *region);
-        let up = here().filter(|(pool, e)| pool.monitor.is_none() || self.health.is_up(&e.id));
+        let up = here().filter(|(pool, e)| !pool.is_monitored(e) || self.health.is_up(&e.id));
         let (up, all) = (up.count() as u64, here().count() as u64);
         (up * 100).checked_div(all).unwrap_or(100)
     }

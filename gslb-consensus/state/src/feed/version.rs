@@ -3,7 +3,7 @@
 //! A node feeds a follower only while the follower's version can represent the whole state. Version 4 is needed for
 //! anycast routes, signed zones and traffic dials (runtime weights that scale a region's traffic). Version 5 is needed
 //! for secondary zones, dynamic records, measured RTTs, resolved host addresses and the percentages of healthy servers
-//! behind load balancers. Version 6 is needed for filters and answers that depend on format generation 15.
+//! behind load balancers. Version 6 is needed for settings and answers that depend on format generation 15.
 //!
 //! The sender's local probe results also need version 5, but they are simply not sent to an older follower. No release
 //! used versions 2 and 3.
@@ -76,6 +76,7 @@ impl Versions {
 fn needs_version_6(state: &State) -> bool {
     let mut filters = state.config.policies.values().flat_map(|policy| &policy.filters);
     filters.any(|filter| filter.required_generation() >= 15)
+        || state.config.pools.values().any(|pool| pool.has_endpoint_monitors())
         || state.feeds_generation_15()
         || !state.sticky.is_empty()
         || !state.excluded_addresses.is_empty()

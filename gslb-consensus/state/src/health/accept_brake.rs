@@ -3,7 +3,7 @@
 use super::Brake;
 use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, Reply, State};
-use gslb_model::{Monitor, Pool, PoolId};
+use gslb_model::{Pool, PoolId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -41,8 +41,8 @@ impl Change for AcceptBrake {
         if state.brakes.since(id).is_none() {
             refuse!(NotFound, "the verdicts of pool {id} are not frozen: see gslbctl health");
         }
-        if let Some(monitor) = pool.monitor.as_ref().and_then(|id| config.monitors.get(id)) {
-            state.accept_votes(pool, monitor);
+        if pool.monitor.is_some() {
+            state.accept_votes(pool);
             state.update_failback(pool);
             state.update_slow_starts(pool);
         }
@@ -52,15 +52,13 @@ impl Change for AcceptBrake {
 
 impl State {
     /// Applies the votes for a pool and suspends its mass-failure brake for a while.
-    pub(super) fn accept_votes(&mut self, pool: &Pool, monitor: &Monitor) {
+    pub(super) fn accept_votes(&mut self, pool: &Pool) {
         let now_ms = self.time_ms;
         let brakes = &mut Arc::make_mut(&mut self.brakes).pools;
         let since_ms = brakes.get(&pool.id).map_or(now_ms, |brake| brake.since_ms);
         let brake = Brake { since_ms, accepted_ms: Some(now_ms), ends_ms: None };
         brakes.insert(pool.id.clone(), brake);
-        for (endpoint, up) in self.voted_changes(pool, monitor) {
-            self.set_agreed_health(&endpoint, up, monitor);
-        }
+        self.commit_health(self.voted_changes(pool));
         // Forget the pool's recent failures, so that the mass-failure brake cannot revert them if it engages again.
         let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
         for endpoint in &pool.endpoints {

@@ -11,8 +11,8 @@
 //!   +----------------------- the window is over ------------------------ accepted
 //! ```
 //!
-//! Failures count as simultaneous if they occur within one time window. The window is derived from the monitor's
-//! interval, timeout and thresholds, so that it covers verdicts with a common cause.
+//! Failures count as simultaneous if they occur within one time window. The window is derived from the slowest
+//! monitor's interval, timeout and thresholds, so that it covers verdicts with a common cause.
 //!
 //! While a pool is braked, endpoints that failed in that window count as up again, no endpoint goes down, and all
 //! recoveries apply. Once the frozen results are accepted, all verdicts apply.
@@ -23,11 +23,12 @@
 //!
 //! A pool with a fallback is not braked if the unconfirmed failures in each region stay within the brake's threshold. A
 //! node confirms a failure if its own network cannot have caused it. The failure counts as confirmed once nodes at two
-//! sites confirm it. In a cluster with one site, all nodes that probe the endpoint must confirm it.
+//! sites confirm it. In a cluster with one site, all nodes that probe the endpoint must confirm it. An endpoint with
+//! `monitor = false` counts as a fallback.
 
 use crate::{Generation, State};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
-use gslb_model::{Check, EndpointId, Monitor, Pool, PoolId, RegionId};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -78,12 +79,7 @@ const REPORT_DELAY_MS: u64 = 1_000;
 impl State {
     /// Filters the pending health changes in `due` through the pool's mass-failure brake. Returns the changes to apply,
     /// including any that the brake adds.
-    pub(crate) fn apply_brake(
-        &mut self,
-        pool: &Pool,
-        monitor: &Monitor,
-        due: Vec<HealthChange>,
-    ) -> Vec<HealthChange> {
+    pub(crate) fn apply_brake(&mut self, pool: &Pool, due: Vec<HealthChange>) -> Vec<HealthChange> {
         let mut is_braked = false;
         if let Some(brake) = self.brakes.pools.get(&pool.id) {
             match brake.accepted_ms {
@@ -96,18 +92,18 @@ impl State {
             return due;
         }
         self.prune_recent_failures();
-        let since_ms = self.time_ms.saturating_sub(self.window_ms(monitor));
-        let outage = self.outage(pool, monitor, since_ms);
-        if outage == Outage::Confirmed && self.config.has_fallback(&pool.id) {
-            self.accept_votes(pool, monitor);
+        let since_ms = self.time_ms.saturating_sub(self.window_ms(pool));
+        let outage = self.outage(pool, since_ms);
+        if outage == Outage::Confirmed && self.has_last_resort(pool) {
+            self.accept_votes(pool);
             return Vec::new();
         }
         match (is_braked, outage != Outage::Partial) {
             (false, false) => due,
             (false, true) => self.engage_brake(pool, due, since_ms),
-            (true, false) if self.can_release_brake(pool, monitor) => {
+            (true, false) if self.can_release_brake(pool) => {
                 Arc::make_mut(&mut self.brakes).pools.remove(&pool.id);
-                self.voted_changes(pool, monitor)
+                self.voted_changes(pool)
             }
             (true, is_failing) => {
                 if is_failing {
@@ -118,16 +114,23 @@ impl State {
         }
     }
 
+    /// Returns whether clients can be sent elsewhere if all monitored endpoints of a pool fail.
+    fn has_last_resort(&self, pool: &Pool) -> bool {
+        self.config.has_fallback(&pool.id)
+            || pool.endpoints.iter().any(|endpoint| !pool.is_monitored(endpoint))
+    }
+
     /// Returns whether a mass-failure brake can be released, now that the failures have dropped below the threshold. It
     /// can be released if no endpoint is still failing, or if all endpoints have had time to recover.
-    fn can_release_brake(&mut self, pool: &Pool, monitor: &Monitor) -> bool {
-        if self.failing_by_vote(pool, monitor).next().is_none() {
+    fn can_release_brake(&mut self, pool: &Pool) -> bool {
+        if self.failing_by_vote(pool).next().is_none() {
             return true;
         }
         let known = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
         // Allow one more probe interval, because an endpoint in its cooldown (the minimum down time) is probed only at
         // the normal interval.
-        let takes_ms = self.window_ms(monitor).saturating_add(monitor.interval_ms);
+        let interval_ms = self.config.monitors_in(pool).map(|monitor| monitor.interval_ms).max();
+        let takes_ms = self.window_ms(pool).saturating_add(interval_ms.unwrap_or_default());
         let ends_ms = known.unwrap_or(self.time_ms.saturating_add(takes_ms));
         self.set_brake_release(&pool.id, Some(ends_ms));
         ends_ms <= self.time_ms
@@ -158,14 +161,9 @@ impl State {
     }
 
     /// Returns the length of the time window in which failures count as simultaneous, in ms.
-    fn window_ms(&self, monitor: &Monitor) -> u64 {
-        let slowest = match &monitor.check {
-            Check::Calculated(calculated) => {
-                let probes = calculated.of.iter().filter_map(|id| self.config.monitors.get(id));
-                probes.map(|probe| probe.verdict_spread_ms()).max().unwrap_or_default()
-            }
-            _ => monitor.verdict_spread_ms(),
-        };
+    fn window_ms(&self, pool: &Pool) -> u64 {
+        let probes = self.config.monitors_in(pool).flat_map(|monitor| self.config.leaves(monitor));
+        let slowest = probes.map(|probe| probe.verdict_spread_ms()).max().unwrap_or_default();
         slowest.saturating_add(REPORT_DELAY_MS).min(BRAKE_WINDOW_MS_MAX)
     }
 
@@ -194,13 +192,13 @@ impl State {
 
     /// Classifies an outage by whether the failures exceed the pool's threshold in every region. It counts the
     /// endpoints that are failing now and those that failed since `since_ms`.
-    fn outage(&self, pool: &Pool, monitor: &Monitor, since_ms: u64) -> Outage {
+    fn outage(&self, pool: &Pool, since_ms: u64) -> Outage {
         let mut regions: BTreeMap<&RegionId, [u32; 3]> = BTreeMap::new();
         for endpoint in pool.endpoints.iter().filter(|e| self.was_up_since(&e.id, since_ms)) {
             let [good, failing, doubtful] = regions.entry(&endpoint.region).or_default();
             *good += 1;
             let is_down = self.has_health(&endpoint.id, false);
-            if is_down || self.voted_health(&endpoint.id, monitor) == Some(false) {
+            if is_down || self.vote_on(pool, endpoint) == Some(false) {
                 *failing += 1;
                 *doubtful += u32::from(!self.is_confirmed(&endpoint.id));
             }
@@ -242,27 +240,29 @@ impl State {
 
     /// Returns the endpoints of a pool that are voted down but that the mass-failure brake keeps up.
     pub fn held_by_brake(&self, id: &PoolId) -> Vec<&EndpointId> {
-        let Some(pool) = self.config.pools.get(id) else { return Vec::new() };
-        let monitor = pool.monitor.as_ref().and_then(|monitor| self.config.monitors.get(monitor));
-        let (Some(monitor), Some(_)) = (monitor, self.brakes.since(id)) else { return Vec::new() };
-        self.failing_by_vote(pool, monitor).collect()
+        match (self.config.pools.get(id), self.brakes.since(id)) {
+            (Some(pool), Some(_)) => self.failing_by_vote(pool).collect(),
+            _ => Vec::new(),
+        }
     }
 
     /// Returns the endpoints of a pool whose committed health is up but whose votes are down.
-    fn failing_by_vote<'p>(
-        &self,
-        pool: &'p Pool,
-        monitor: &Monitor,
-    ) -> impl Iterator<Item = &'p EndpointId> {
-        let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
-        ids.filter(|id| self.has_health(id, true) && self.voted_health(id, monitor) == Some(false))
+    fn failing_by_vote<'p>(&self, pool: &'p Pool) -> impl Iterator<Item = &'p EndpointId> {
+        let is_failing = move |endpoint: &&Endpoint| {
+            self.has_health(&endpoint.id, true) && self.vote_on(pool, endpoint) == Some(false)
+        };
+        pool.endpoints.iter().filter(is_failing).map(|endpoint| &endpoint.id)
+    }
+
+    fn vote_on(&self, pool: &Pool, endpoint: &Endpoint) -> Option<bool> {
+        self.voted_health(&endpoint.id, self.config.monitor_of(pool, endpoint)?)
     }
 
     /// Returns the health that results from the votes, for each endpoint of a pool. Omits endpoints whose votes decide
     /// nothing.
-    pub(super) fn voted_changes(&self, pool: &Pool, monitor: &Monitor) -> Vec<HealthChange> {
-        let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
-        ids.filter_map(|id| Some((id.clone(), self.voted_health(id, monitor)?))).collect()
+    pub(super) fn voted_changes(&self, pool: &Pool) -> Vec<HealthChange> {
+        let endpoints = pool.endpoints.iter();
+        endpoints.filter_map(|it| Some((it.id.clone(), self.vote_on(pool, it)?))).collect()
     }
 
     fn prune_recent_failures(&mut self) {

@@ -1,7 +1,7 @@
 //! The results of health checks, before overrides and the mass-failure brake are applied.
 
 use crate::{State, Subject};
-use gslb_model::{EndpointId, Pool};
+use gslb_model::{Endpoint, EndpointId, Pool};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The health check result of one endpoint.
@@ -11,7 +11,7 @@ pub enum CheckResult {
     Failing,
     /// No node has a result yet.
     NoResult,
-    /// The endpoint's pool has no monitor.
+    /// The endpoint has no monitor.
     Unchecked,
 }
 
@@ -62,11 +62,11 @@ impl Checks {
         !self.failing.is_empty()
     }
 
-    pub fn result(&self, pool: &Pool, endpoint: &EndpointId) -> CheckResult {
+    pub fn result(&self, pool: &Pool, endpoint: &Endpoint) -> CheckResult {
         match () {
-            () if pool.monitor.is_none() => CheckResult::Unchecked,
-            () if self.failing.contains(endpoint) => CheckResult::Failing,
-            () if self.passing.contains(endpoint) => CheckResult::Passing,
+            () if !pool.is_monitored(endpoint) => CheckResult::Unchecked,
+            () if self.failing.contains(&endpoint.id) => CheckResult::Failing,
+            () if self.passing.contains(&endpoint.id) => CheckResult::Passing,
             () => CheckResult::NoResult,
         }
     }

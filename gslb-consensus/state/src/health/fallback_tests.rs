@@ -36,7 +36,7 @@ fn all_up(sites: [&str; 3], more: &str) -> Bench {
 }
 
 /// Reports all endpoints as down from one node, and marks the given failures as confirmed.
-fn fails(bench: &mut Bench, node: u64, confirmed: &[&str]) {
+pub(super) fn fails(bench: &mut Bench, node: u64, confirmed: &[&str]) {
     let changes = ALL.map(|id| (id.parse().unwrap(), false, "refused".to_owned())).to_vec();
     let report = Report { node, incarnation: 1, seq: bench.state.index + 1, changes };
     let confirmed: BTreeSet<_> = confirmed.iter().map(|id| id.parse().unwrap()).collect();

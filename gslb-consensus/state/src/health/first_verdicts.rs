@@ -109,11 +109,10 @@ impl State {
         Some(state.with_health_reconciled(&before.config))
     }
 
-    /// Returns whether probes decide the health of a pool's endpoints. Returns `false` if the pool has no monitor, or
-    /// if its monitor uses heartbeats.
-    pub fn is_probed(&self, pool: &Pool) -> bool {
-        let monitor = pool.monitor.as_ref().and_then(|id| self.config.monitors.get(id));
-        monitor.is_some_and(|monitor| {
+    /// Returns whether probes decide the health of an endpoint. Returns `false` if the endpoint has no monitor, or if
+    /// its monitor uses heartbeats.
+    pub fn is_probed(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        self.config.monitor_of(pool, endpoint).is_some_and(|monitor| {
             self.config.leaves(monitor).iter().all(|leaf| leaf.check.sends_probes())
         })
     }
@@ -140,8 +139,7 @@ impl State {
         let (config, among) = (Arc::clone(&self.config), ProbingNodes::from_state(self));
         for verdict in verdicts {
             let id = &verdict.endpoint;
-            let monitor = config.endpoint(id).and_then(|(pool, _)| pool.monitor.as_ref());
-            let Some(monitor) = monitor.and_then(|id| config.monitors.get(id)) else { continue };
+            let Some(monitor) = config.monitor_by_endpoint(id) else { continue };
             self.replace_votes(verdict, monitor, &among);
             if let Some(up) = self.voted_health(id, monitor) {
                 self.set_agreed_health(id, up, monitor);
@@ -177,7 +175,7 @@ impl State {
 
     /// Keeps the new addresses of a pool that have no verdict out of the answers, unless their region needs them.
     fn start_waiting(&mut self, before: &Self, pool: &Pool, decided: &BTreeSet<EndpointId>) {
-        if !self.can_wait(pool) {
+        if !pool.endpoints.iter().any(|endpoint| self.can_wait(pool, endpoint)) {
             return;
         }
         let old = before.config.pools.get(&pool.id).into_iter().flat_map(|old| &old.endpoints);
@@ -185,11 +183,13 @@ impl State {
         // An endpoint that only changes pools keeps its votes, so no node would report on it and end its wait.
         let keeps_verdict = |endpoint: &Endpoint| {
             before.config.endpoint(&endpoint.id).is_some_and(|(old_pool, old)| {
-                old.target == endpoint.target && old_pool.monitor == pool.monitor
+                old.target == endpoint.target
+                    && old_pool.monitor_of(old) == pool.monitor_of(endpoint)
             })
         };
         let is_unknown = |endpoint: &Endpoint| {
             !decided.contains(&endpoint.id)
+                && self.can_wait(pool, endpoint)
                 && !keeps_verdict(endpoint)
                 && self.health.is_up(&endpoint.id)
                 && !self.is_probe_paused(&endpoint.id)
@@ -206,10 +206,10 @@ impl State {
         }
     }
 
-    /// Returns whether a pool's endpoints may wait for a verdict. With `partial_weight`, a waiting endpoint would move
+    /// Returns whether an endpoint may wait for a verdict. With `partial_weight`, a waiting endpoint would move
     /// clients to other regions.
-    fn can_wait(&self, pool: &Pool) -> bool {
-        self.is_probed(pool) && !pool.partial_weight
+    fn can_wait(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        self.is_probed(pool, endpoint) && !pool.partial_weight
     }
 
     /// Returns the regions and address families of a pool that are up without the endpoints for which `is_unknown`
@@ -264,7 +264,7 @@ impl State {
     /// Ends the wait of the endpoints that a new configuration removed or no longer monitors.
     fn prune_waiting(&mut self, before: &Self) {
         for id in before.awaiting_verdict.iter() {
-            if !self.config.endpoint(id).is_some_and(|(pool, _)| self.can_wait(pool)) {
+            if !self.config.endpoint(id).is_some_and(|(pool, it)| self.can_wait(pool, it)) {
                 self.forget_health(id);
             }
         }

@@ -46,7 +46,7 @@ impl State {
 mod tests {
     use super::*;
     use crate::{Health, Override, OverrideKind, OverrideTarget, Revision};
-    use gslb_model::{Endpoint, Target};
+    use gslb_model::{Endpoint, EndpointMonitor, Target};
     use std::sync::Arc;
 
     /// Builds a pool with endpoints `a1 a2 a3` in region `a` and `b1 b2` in region `b`.
@@ -57,6 +57,7 @@ mod tests {
             target: Target::Address([192, 0, 2, 1].into()),
             weight: 1,
             probe: None,
+            monitor: EndpointMonitor::Inherited,
         };
         let endpoints = ["a1", "a2", "a3", "b1", "b2"].iter().map(endpoint).collect();
         let monitor = Some("m".parse().unwrap());

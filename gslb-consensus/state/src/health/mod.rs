@@ -27,6 +27,8 @@ mod report_health;
 mod report_probes;
 
 #[cfg(test)]
+mod endpoint_monitor_tests;
+#[cfg(test)]
 mod fallback_tests;
 #[cfg(test)]
 mod first_verdict_tests;

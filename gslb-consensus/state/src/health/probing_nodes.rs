@@ -94,7 +94,7 @@ impl State {
         let probing_nodes = ProbingNodes::from_state(self);
         let health = Arc::make_mut(&mut self.health);
         for (pool, endpoint) in config.endpoints() {
-            let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
+            let monitor = config.monitor_of(pool, endpoint);
             let assigned =
                 monitor.and_then(|monitor| probing_nodes.assigned(&endpoint.id, monitor));
             if let (Some(assigned), Some(votes)) = (assigned, health.votes.get_mut(&endpoint.id)) {

@@ -65,8 +65,7 @@ impl State {
             table.probing_nodes.insert(report.node, probing_node).is_some_and(|v| v.live);
         let among = ProbingNodes::from_state(self);
         let is_assigned = |endpoint: &EndpointId| {
-            let monitor = config.endpoint(endpoint).and_then(|(pool, _)| pool.monitor.as_ref());
-            let monitor = monitor.and_then(|id| config.monitors.get(id));
+            let monitor = config.monitor_by_endpoint(endpoint);
             monitor.is_some_and(|monitor| among.probes(report.node, endpoint, monitor))
         };
         let table = Arc::make_mut(&mut self.health);

@@ -78,9 +78,8 @@ impl State {
         Some(ProbedTarget { host: endpoint.probe_target(), port, monitor: monitor.id.clone() })
     }
 
-    /// Returns the monitor of an endpoint's pool.
+    /// Returns the monitor of an endpoint.
     pub(crate) fn monitor_of(&self, id: &EndpointId) -> Option<&Monitor> {
-        let (pool, _) = self.config.endpoint(id)?;
-        self.config.monitors.get(pool.monitor.as_ref()?).map(AsRef::as_ref)
+        self.config.monitor_by_endpoint(id).map(AsRef::as_ref)
     }
 }

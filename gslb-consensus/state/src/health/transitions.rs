@@ -80,8 +80,7 @@ impl State {
             return;
         }
         for id in touched {
-            let pool = config.endpoint(id).map(|(pool, _)| pool);
-            let monitor = pool.and_then(|pool| config.monitors.get(pool.monitor.as_ref()?));
+            let monitor = config.monitor_by_endpoint(id);
             let Some(monitor) = monitor.filter(|_| self.health.is_up(id)) else { continue };
             // A held endpoint that passes has recovered. Any other endpoint that fails is held from now on.
             if self.voted_health(id, monitor) == Some(held.contains(id)) {

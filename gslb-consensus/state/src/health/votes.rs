@@ -82,28 +82,26 @@ impl HealthTable {
     /// Drops the votes and health of endpoints that a new configuration no longer probes. An endpoint whose probe
     /// changed loses its votes but keeps its last health.
     pub(crate) fn reconcile(&mut self, old: &Config, new: &Config) {
-        // Returns whether a pool's monitor uses pushed heartbeats, alone or together with probes.
-        let uses_push = |config: &Config, pool: &Pool| {
-            let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
+        // Returns whether an endpoint's monitor uses pushed heartbeats, alone or together with probes.
+        let uses_push = |config: &Config, id: &EndpointId| {
+            let monitor = config.monitor_by_endpoint(id);
             let mut probes = monitor.into_iter().flat_map(|monitor| config.leaves(monitor));
             probes.any(|monitor| monitor.check == Check::Push)
         };
         let probed =
-            |id: &EndpointId| new.endpoint(id).is_some_and(|(pool, _)| pool.monitor.is_some());
+            |id: &EndpointId| new.endpoint(id).is_some_and(|(pool, it)| pool.is_monitored(it));
         let same = |id: &EndpointId| match (old.endpoint(id), new.endpoint(id)) {
             (Some((old_pool, old_endpoint)), Some((new_pool, new_endpoint))) => {
                 old_endpoint.target == new_endpoint.target
                     && old_endpoint.probe == new_endpoint.probe
-                    && old_pool.monitor == new_pool.monitor
-                    && uses_push(old, old_pool) == uses_push(new, new_pool)
+                    && old_pool.monitor_of(old_endpoint) == new_pool.monitor_of(new_endpoint)
+                    && uses_push(old, id) == uses_push(new, id)
             }
             _ => false,
         };
         // If an endpoint that is up starts to use pushed heartbeats, drop its committed health. Missing heartbeats must
         // count only after its first heartbeat.
-        let waits = |id: &EndpointId| {
-            new.endpoint(id).is_some_and(|(pool, _)| uses_push(new, pool)) && !same(id)
-        };
+        let waits = |id: &EndpointId| uses_push(new, id) && !same(id);
         self.agreed.retain(|id, health| probed(id) && !(health.up && waits(id)));
         self.votes.retain(|id, _| probed(id) && same(id));
     }
@@ -124,13 +122,17 @@ impl State {
     /// The result is empty in format generation 1. That generation supports only one quorum rule, and older members
     /// never recompute health after a configuration change.
     pub(crate) fn endpoints_with_changed_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
-        let is_other = |pool: &&Arc<Pool>| {
-            let known = pool.monitor.as_ref().and_then(|id| old.monitors.get(id));
-            let now = pool.monitor.as_ref().and_then(|id| self.config.monitors.get(id));
-            known.zip(now).is_some_and(|(known, now)| known.quorum != now.quorum)
-        };
-        let pools = self.config.pools.values().filter(is_other);
-        pools.flat_map(|pool| &pool.endpoints).map(|endpoint| endpoint.id.clone()).collect()
+        let monitors = self.config.monitors.iter().filter(|(id, now)| {
+            old.monitors.get(*id).is_some_and(|known| known.quorum != now.quorum)
+        });
+        let changed: BTreeSet<_> = monitors.map(|(id, _)| id).collect();
+        if changed.is_empty() {
+            return BTreeSet::new();
+        }
+        let endpoints = self.config.endpoints().filter(|(pool, endpoint)| {
+            pool.monitor_of(endpoint).is_some_and(|monitor| changed.contains(monitor))
+        });
+        endpoints.map(|(_, endpoint)| endpoint.id.clone()).collect()
     }
 
     /// Recomputes the committed health of the given endpoints from their votes, pool by pool.
@@ -151,23 +153,31 @@ impl State {
 
     /// Recomputes the committed health of the given endpoints of one pool from their votes.
     pub(crate) fn recompute_pool_health(&mut self, pool: &Pool, endpoints: Vec<EndpointId>) {
-        let config = Arc::clone(&self.config);
-        let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
-        let Some(monitor) = monitor else { return };
-        let due = endpoints.iter().cloned();
-        let mut due: Vec<(EndpointId, bool)> =
-            due.filter_map(|id| self.voted_health(&id, monitor).map(|up| (id, up))).collect();
+        if pool.monitor.as_ref().is_none_or(|id| !self.config.monitors.contains_key(id)) {
+            return;
+        }
+        let change =
+            |id: &EndpointId| Some((id.clone(), self.voted_health(id, self.monitor_of(id)?)?));
+        let mut due: Vec<(EndpointId, bool)> = endpoints.iter().filter_map(change).collect();
         // Skip the mass-failure brake in format generation 1, because older members lack it and would diverge.
         if self.generation > Generation::FIRST {
-            due = self.apply_brake(pool, monitor, due);
+            due = self.apply_brake(pool, due);
         }
-        for (endpoint, up) in due {
-            self.set_agreed_health(&endpoint, up, monitor);
-        }
+        self.commit_health(due);
         endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
         self.release_needed(pool);
         self.update_failback(pool);
         self.update_slow_starts(pool);
+    }
+
+    /// Sets the committed health of each endpoint.
+    pub(super) fn commit_health(&mut self, changes: Vec<(EndpointId, bool)>) {
+        let config = Arc::clone(&self.config);
+        for (endpoint, up) in changes {
+            if let Some(monitor) = config.monitor_by_endpoint(&endpoint) {
+                self.set_agreed_health(&endpoint, up, monitor);
+            }
+        }
     }
 
     /// Returns whether the live votes put an endpoint up or down, or `None` if its committed health stays unchanged.
@@ -201,8 +211,8 @@ impl State {
         votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
     }
 
-    /// Sets an endpoint's committed health and records the transition if it changed. `monitor` is the monitor of the
-    /// endpoint's pool.
+    /// Sets an endpoint's committed health and records the transition if it changed. `monitor` is the endpoint's
+    /// monitor.
     pub(crate) fn set_agreed_health(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
         let mut before = self.health.agreed.get(endpoint).map(|health| health.up);
         if self.awaiting_verdict.contains(endpoint) {

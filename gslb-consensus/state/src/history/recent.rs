@@ -21,9 +21,10 @@ pub(super) struct MonitoredPool {
 impl MonitoredPool {
     pub(super) fn new(config: &Config, id: &PoolId) -> Option<Self> {
         let pool = Arc::clone(config.pools.get(id)?);
-        let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
-        let monitors = monitor.into_iter().flat_map(|own| once(own).chain(config.leaves(own)));
-        Some(Self { pool, monitors: monitors.cloned().collect() })
+        let monitors =
+            config.monitors_in(&pool).flat_map(|own| once(own).chain(config.leaves(own)));
+        let monitors = monitors.cloned().collect();
+        Some(Self { pool, monitors })
     }
 
     /// Returns whether an endpoint that passes these monitors also passes the monitors of `newer`. Ignores settings

@@ -9,7 +9,7 @@ use super::recent::{MonitoredPool, RecentChanges, Switch};
 use super::revert::RevertTarget;
 use crate::{OverrideKind, Revision, State};
 use gslb_model::limits::{SUSPECT_MS, SUSPECT_ONSET_MS};
-use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId};
+use gslb_model::{DnsName, Endpoint, EndpointId, EndpointMonitor, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A recent change, and the ways in which answers got worse after it.
@@ -154,9 +154,11 @@ fn healthy_regions(pool: &Pool, passes: impl Fn(&Endpoint) -> bool) -> BTreeSet<
     regions.map(|(region, _)| region).collect()
 }
 
-/// Returns a key that identifies the server behind an endpoint, regardless of the endpoint's ID.
-fn server(endpoint: &Endpoint) -> (String, Option<String>) {
-    (endpoint.target.to_string(), endpoint.probe.as_ref().map(ToString::to_string))
+/// Returns a key that identifies the server behind an endpoint, regardless of the endpoint's ID. The key includes
+/// the endpoint's own monitor, because the result of another monitor is no evidence.
+fn server(endpoint: &Endpoint) -> (String, Option<String>, EndpointMonitor) {
+    let probe = endpoint.probe.as_ref().map(ToString::to_string);
+    (endpoint.target.to_string(), probe, endpoint.monitor.clone())
 }
 
 /// The health of the endpoints before and after one change.

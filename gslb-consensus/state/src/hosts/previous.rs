@@ -210,9 +210,10 @@ impl EndpointChange<'_> {
         let is_alias = |endpoint: &Endpoint| matches!(endpoint.target, Target::Alias(_));
         let is_usable = (!used.as_cname || is_alias(&kept) == is_alias(endpoint))
             && (!used.as_addresses || has_addresses(&kept.target))
-            && (!state.config.sends_probes(pool) || has_addresses(&kept.probe_target()));
+            && (!state.config.sends_probes(pool, endpoint) || has_addresses(&kept.probe_target()));
         let withholds_secrets = before.withholds_secrets(&old.id)
-            || (old_pool.monitor != pool.monitor && state.secrets_withheld.contains(&endpoint.id));
+            || (old_pool.monitor_of(old) != pool.monitor_of(endpoint)
+                && state.secrets_withheld.contains(&endpoint.id));
         (is_usable && kept != *endpoint).then(|| PreviousTarget {
             target: kept.target,
             probe: kept.probe,

@@ -85,9 +85,8 @@ impl State {
             for (id, pool) in
                 [Some(&name.pool), fallback].into_iter().filter_map(|id| entry(&all.pools, id?))
             {
-                config
-                    .monitors
-                    .extend(pool.monitor.as_ref().and_then(|id| entry(&all.monitors, id)));
+                let monitors = pool.monitors().into_iter().chain(&pool.monitor);
+                config.monitors.extend(monitors.filter_map(|id| entry(&all.monitors, id)));
                 config.pools.insert(id, pool);
             }
             config.policies.extend(policy);

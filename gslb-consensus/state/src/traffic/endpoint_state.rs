@@ -80,7 +80,7 @@ impl State {
         let is_up = |endpoint: &Endpoint| {
             let own = self.overrides.get(&OverrideTarget::Endpoint(endpoint.id.clone()));
             own.map_or_else(
-                || pool.monitor.is_none() || self.health.is_up(&endpoint.id),
+                || !pool.is_monitored(endpoint) || self.health.is_up(&endpoint.id),
                 |own| own.kind == OverrideKind::ForceUp,
             )
         };
@@ -131,7 +131,7 @@ impl State {
         if let Some((entry, source)) = self.override_for(pool, endpoint) {
             return (state_for(entry.kind), source);
         }
-        if pool.monitor.is_none() {
+        if !pool.is_monitored(endpoint) {
             return (EndpointState::Up, StateSource::NoMonitor);
         }
         match self.health.agreed.get(&endpoint.id) {

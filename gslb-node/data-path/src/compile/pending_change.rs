@@ -118,7 +118,7 @@ fn is_changed(pool: &Arc<Pool>, pending: &Config) -> bool {
 fn keep_endpoint_states(state: &mut State, active: &State, pending: &Config) {
     let is_still_probed = |endpoint: &Endpoint| {
         pending.endpoint(&endpoint.id).is_some_and(|(pool, new)| {
-            pool.monitor.is_some() && new.target == endpoint.target && new.probe == endpoint.probe
+            pool.is_monitored(new) && new.target == endpoint.target && new.probe == endpoint.probe
         })
     };
     let keeps_state = |id: &&EndpointId| {

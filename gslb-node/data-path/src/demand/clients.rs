@@ -62,7 +62,8 @@ impl ClientAnswers {
             let Some(pool) = state.config.pools.get(group.pool) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();
             // The answers of a resolved pool also depend on the addresses behind its aliases.
-            if !group.is_resolved && is_fully_healthy(state, pool, checks) {
+            if !group.is_resolved && is_checked_alike(pool) && is_fully_healthy(state, pool, checks)
+            {
                 let part = classes.iter().map(|(_, rate)| rate).sum::<f64>() / all;
                 let shares = &mut found.shares;
                 shares.unanswered += part * refused;
@@ -96,7 +97,7 @@ impl ClientAnswers {
             AnswerContent::Endpoints { pool, endpoints: of, is_fallback } => {
                 for (endpoint, share) in of {
                     let part = part * share;
-                    let result = checks.result(pool, &endpoint.id);
+                    let result = checks.result(pool, endpoint);
                     if result == CheckResult::Failing {
                         self.failing.insert(endpoint.id.clone());
                     }
@@ -125,6 +126,11 @@ fn fraction_in_zones<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMa
     names_by_group(&state.config).into_iter().map(|(group, names)| (group, part(&names))).collect()
 }
 
+/// Returns whether all endpoints of a pool have a monitor, or the pool has none.
+fn is_checked_alike(pool: &Pool) -> bool {
+    pool.monitor.is_none() || pool.endpoints.iter().all(|endpoint| pool.is_monitored(endpoint))
+}
+
 /// Returns whether all endpoints of a pool are up, none fails its health checks, and the pool is served as declared.
 /// The client classes of such a pool need not be evaluated individually.
 fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
@@ -137,7 +143,7 @@ fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
     };
     endpoints.all(|endpoint| {
         state.endpoint_state(pool, endpoint).0 == EndpointState::Up
-            && is_good(checks.result(pool, &endpoint.id))
+            && is_good(checks.result(pool, endpoint))
     }) && state
         .regions_in(pool)
         .iter()

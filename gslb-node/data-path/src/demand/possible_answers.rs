@@ -102,7 +102,7 @@ impl PossibleAnswers<'_> {
         for (endpoint, _) in endpoints.into_iter().filter(|(_, share)| *share > 0.0) {
             self.regions.insert(endpoint.region.clone());
             self.targets.insert(endpoint.target.clone());
-            if checks.result(pool, &endpoint.id) == CheckResult::Failing {
+            if checks.result(pool, endpoint) == CheckResult::Failing {
                 quality = AnswerQuality::Failing;
             }
         }

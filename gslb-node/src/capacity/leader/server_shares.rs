@@ -35,7 +35,7 @@ pub(crate) async fn reconcile(capacity: &Capacity) {
 fn uses_server_shares(state: &State) -> bool {
     let config = &state.config;
     let monitors = config.pools.values().filter(|pool| pool.partial_weight);
-    let monitors = monitors.filter_map(|pool| config.monitors.get(pool.monitor.as_ref()?));
+    let monitors = monitors.flat_map(|pool| config.monitors_in(pool));
     monitors
         .flat_map(|monitor| config.leaves(monitor))
         .any(|monitor| matches!(monitor.check, Check::Balancer(_) | Check::Agent(_)))

@@ -61,7 +61,7 @@ pub(crate) async fn health(
                 .get(line.id.as_str())
                 .map_or_else(String::new, |warning| (*warning).clone());
         }
-        let fails = answers.checks.result(pool, &declared.id) == CheckResult::Failing;
+        let fails = answers.checks.result(pool, declared) == CheckResult::Failing;
         if filter.matches_state(line.state, fails) {
             endpoints.push(line);
         }
@@ -96,7 +96,7 @@ pub(crate) async fn overrides(
 
 fn health_state(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> HealthState {
     let effective = answers.state.endpoint_state(pool, endpoint).0;
-    match (effective, answers.checks.result(pool, &endpoint.id)) {
+    match (effective, answers.checks.result(pool, endpoint)) {
         _ if answers.failing.contains(&endpoint.id) => HealthState::Failing,
         (EndpointState::Up, CheckResult::Failing) => HealthState::Failing,
         (EndpointState::Up, CheckResult::NoResult) => HealthState::Unknown,
@@ -165,9 +165,8 @@ pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec
     };
     let mut down = Vec::new();
     for pool in state.config.pools.values() {
-        let fails = |endpoint: &&Endpoint| {
-            answers.checks.result(pool, &endpoint.id) == CheckResult::Failing
-        };
+        let fails =
+            |endpoint: &&Endpoint| answers.checks.result(pool, endpoint) == CheckResult::Failing;
         for endpoint in pool.endpoints.iter().filter(fails) {
             let committed = state.health.agreed.get(&endpoint.id).filter(|health| !health.up);
             let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();

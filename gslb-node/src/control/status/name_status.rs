@@ -86,7 +86,7 @@ impl Inputs<'_> {
     fn pool_sum(&self, pool: &Pool) -> PoolSum {
         let is_up = |endpoint: &&gslb_model::Endpoint| {
             self.state.endpoint_state(pool, endpoint).0 == EndpointState::Up
-                && self.checks.result(pool, &endpoint.id) != CheckResult::Failing
+                && self.checks.result(pool, endpoint) != CheckResult::Failing
         };
         let (up, endpoints) = (pool.endpoints.iter().filter(is_up).count(), pool.endpoints.len());
         let (state, problem) = match up == endpoints {

@@ -84,7 +84,7 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
         }
         for endpoint in &pool.endpoints {
             if let Some(region) = in_pool.get_mut(&endpoint.region) {
-                let result = current.checks.result(pool, &endpoint.id);
+                let result = current.checks.result(pool, endpoint);
                 region.sound += usize::from(result != CheckResult::Failing);
                 region.unknown += usize::from(result == CheckResult::NoResult);
                 region.failing += usize::from(current.failing.contains(&endpoint.id));

@@ -5,7 +5,7 @@ use crate::differing::differing;
 use crate::document::units::format_ms;
 use crate::error::Fault;
 use crate::id::{MonitorId, PoolId};
-use crate::traffic::endpoint::Target;
+use crate::traffic::endpoint::{EndpointMonitor, Target};
 use crate::traffic::pool::Pool;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -142,6 +142,14 @@ pub(super) fn lost_protection(
             lost.extend(slowdown.map(|text| format!("gets the monitor {monitor}, which {text}")));
         }
         _ => {}
+    }
+    for endpoint in new.endpoints.iter().filter(|it| it.monitor == EndpointMonitor::Off) {
+        if let Some(monitor) = old_config.monitor_by_endpoint(&endpoint.id) {
+            lost.push(format!(
+                "no longer checks {} with the monitor {}, so that endpoint stays in the answers if it fails",
+                endpoint.id, monitor.id
+            ));
+        }
     }
     let (count, regions) = (old.regions().len(), new.regions());
     if count > 1

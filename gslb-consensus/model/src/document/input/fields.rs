@@ -105,6 +105,11 @@ impl<'a, 't> Fields<'a, 't> {
         self.get(key).is_some()
     }
 
+    /// Returns whether a field is the Boolean `false`, which turns off a setting that otherwise holds a string.
+    pub fn is_false(&self, key: &'static str) -> bool {
+        self.get(key).is_some_and(|value| value.get_ref().as_bool() == Some(false))
+    }
+
     /// Marks fields as known, so that they are not reported as unknown even though they are not read.
     pub fn mark_known(&self, keys: &[&'static str]) {
         self.seen.borrow_mut().extend(keys);

@@ -181,7 +181,7 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
         let endpoints = here().map(|e| {
             let (endpoint_state, reason) = state.endpoint_state(&view.pool, e);
             let exclusion = state.exclusion(&view.pool, e);
-            let fails = checks.result(&view.pool, &e.id) == CheckResult::Failing;
+            let fails = checks.result(&view.pool, e) == CheckResult::Failing;
             let state_name = match endpoint_state {
                 EndpointState::Up if fails => FAILING.to_owned(),
                 other => other.to_string(),

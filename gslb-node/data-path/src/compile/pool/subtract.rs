@@ -96,7 +96,8 @@ fn has_live_endpoint(
     pool.endpoints.iter().any(|endpoint| {
         let passes = match endpoint.target {
             Target::Address(address) => {
-                address.is_ipv4() == is_v4 && own.get(&Subject::from(&endpoint.id)) == Some(&true)
+                let has_passed = own.get(&Subject::from(&endpoint.id)) == Some(&true);
+                address.is_ipv4() == is_v4 && (has_passed || !pool.is_monitored(endpoint))
             }
             Target::Alias(_) => live.contains(&(endpoint.id.clone(), is_v4)),
         };
@@ -132,7 +133,7 @@ fn removable_in_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Ve
         let counts = regions.entry(&endpoint.region).or_default();
         let (EndpointState::Up, reason) = state.endpoint_state(pool, endpoint) else { continue };
         let own = own.get(&Subject::from(&endpoint.id));
-        counts.up += usize::from(own == Some(&true));
+        counts.up += usize::from(own == Some(&true) || !pool.is_monitored(endpoint));
         counts.down += usize::from(own == Some(&false));
         // An endpoint that an operator forced up is never removed.
         if own == Some(&false) && matches!(reason, StateSource::Probes | StateSource::NoVerdictYet)
