@@ -88,8 +88,9 @@ pub use safety::SafetyRule;
 pub use shared_map::{Differing, SharedMap};
 pub use snapshot::RestoreDetails;
 pub use traffic::{
-    AwaitingFailback, Dial, EndpointState, Override, OverrideKind, OverrideTarget, RegionInPool,
-    Resume, RuntimeWeight, SetLoadShedding, SlowStart, StateSource, WeightKey, Weights,
+    AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, Override, OverrideKind,
+    OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, SlowStart, StateSource,
+    WeightKey, Weights,
 };
 
 #[cfg(test)]

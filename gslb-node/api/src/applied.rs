@@ -52,11 +52,22 @@ pub struct Applied {
     /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
+    /// The IDs of the endpoints that the change covers. Present only if its target is an address or prefix.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub endpoints: Vec<String>,
 }
 
 impl Applied {
     /// Creates a result that has only a revision and a description.
     pub fn new(revision: Revision, change: String) -> Self {
-        Self { revision, change, id: None, effect: None, notes: Vec::new(), stays: Vec::new() }
+        Self {
+            revision,
+            change,
+            id: None,
+            effect: None,
+            notes: Vec::new(),
+            stays: Vec::new(),
+            endpoints: Vec::new(),
+        }
     }
 }

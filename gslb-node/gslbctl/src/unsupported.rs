@@ -3,6 +3,7 @@
 use crate::CtlError;
 use crate::client::{Client, STATUS_TIMEOUT};
 use gslb_api::{ChangeRequest, ConfigParams, ErrorBody, ErrorCode};
+use gslb_state::AddressRange;
 use gslb_state::safety::Rule;
 
 /// A cheap route that was added in the same release as the features in this file.
@@ -16,6 +17,13 @@ pub(crate) fn new_change(change: &ChangeRequest) -> Option<&'static str> {
         ChangeRequest::AcceptTransfer(_) => Some("`zone accept`"),
         ChangeRequest::Weight(request) if request.lasts.is_some() => Some("`set-weight --for`"),
         ChangeRequest::Weight(request) if request.percent.is_some() => Some("a weight in percent"),
+        ChangeRequest::Override(request) if request.target.parse::<AddressRange>().is_ok() => {
+            Some("an address or prefix as the target")
+        }
+        // A plain IPv4 address may be the ID of a region, and `clear` then needs the node's own refusal.
+        ChangeRequest::Clear(request) if request.target.contains('/') => {
+            Some("an address or prefix as the target")
+        }
         ChangeRequest::Rule(request) => {
             let rule = request.rule.parse::<Rule>();
             matches!(rule, Ok(Rule::ProtectAnswers | Rule::ProbeFirst)).then_some("this rule")

@@ -154,6 +154,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
             | Command::SetWeight(_)
             | Command::SetOverride(_)
             | Command::ClearOverride(_)
+            | Command::OverrideAddresses(_)
             | Command::Resume(_)
     )
 }

@@ -32,7 +32,7 @@ impl Client<'_> {
 }
 
 /// Converts an IPv4-mapped prefix such as `::ffff:192.0.2.0/120` to IPv4. Other prefixes are returned unchanged.
-pub(crate) fn as_ipv4(prefix: Prefix) -> Prefix {
+pub fn as_ipv4(prefix: Prefix) -> Prefix {
     let length = prefix.length().checked_sub(96);
     let address = prefix.address().to_canonical();
     length

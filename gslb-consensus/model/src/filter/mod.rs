@@ -18,8 +18,7 @@ mod table;
 mod weighted;
 
 pub use asn::{Asn, AsnRule};
-pub use client::Client;
-pub(crate) use client::as_ipv4;
+pub use client::{Client, as_ipv4};
 pub use failover::{Failover, FailoverTier, Return, Spill};
 pub use fence::{FENCED_OFF, Fence, FenceRule};
 pub use geo::{Geo, GeoRule};

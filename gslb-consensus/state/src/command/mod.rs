@@ -36,5 +36,6 @@ pub use super::health::{AcceptBrake, ExpireProbingNode, ReportFailures, ReportPr
 pub use super::joining::{GrantCertificate, PutInvite, RemoveInvite, SealIssuer, SpendInvite};
 pub use super::nodes::{PutNode, RemoveNode, SetAutopilot, SetDesiredRole, SetSite};
 pub use super::traffic::{
-    AfterExpiry, ClearOverride, Resume, SetLoadShedding, SetOverride, SetWeight, TimeLimit,
+    AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, Resume, SavedOverride,
+    SetLoadShedding, SetOverride, SetWeight, TimeLimit,
 };

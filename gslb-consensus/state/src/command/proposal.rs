@@ -214,6 +214,7 @@ impl Proposal {
             Command::SetWeight(set) => set.last_change(state),
             Command::SetOverride(set) => state.last_override_change(&set.target),
             Command::ClearOverride(clear) => state.last_override_change(&clear.target),
+            Command::OverrideAddresses(change) => change.last_change(state),
             // Accept a precondition on a safety rule only from format generation 13 on. Older members refuse it, and
             // all members must reach the same result.
             Command::SetRule(set) if state.generation >= Generation::THIRTEENTH => {

@@ -106,6 +106,7 @@ commands! {
     2 | 110 | 241 = SetWeight(traffic::SetWeight) custom: STEERING own undo reason;
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
     4 | 81 = ClearOverride(traffic::ClearOverride) custom: STEERING own undo reason;
+    249 = OverrideAddresses(traffic::OverrideAddresses): STEERING own undo reason;
     5 = ReportHealth(Report): REPORT cluster final silent;
     6 = ExpireProbingNode(health::ExpireProbingNode): REPORT cluster final silent;
     7 = PassTime(super::PassTime): REPORT cluster final silent;
@@ -232,6 +233,7 @@ impl Command {
     pub(crate) fn later_by(self, passed_ms: u64) -> Self {
         match self {
             Self::SetOverride(set) => set.later_by(passed_ms),
+            Self::OverrideAddresses(set) => Self::OverrideAddresses(set.later_by(passed_ms)),
             Self::SetWeight(set) => Self::SetWeight(set.later_by(passed_ms)),
             Self::SetSiteRoute(set) => Self::SetSiteRoute(set.later_by(passed_ms)),
             Self::PauseProbes(pause) => Self::PauseProbes(pause.later_by(passed_ms)),

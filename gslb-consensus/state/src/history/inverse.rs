@@ -98,7 +98,12 @@ impl State {
         let undo = self.inverses.at(revision).and_then(|inverse| inverse.command().ok());
         matches!(
             undo,
-            Some(Command::SetWeight(_) | Command::SetOverride(_) | Command::ClearOverride(_))
+            Some(
+                Command::SetWeight(_)
+                    | Command::SetOverride(_)
+                    | Command::ClearOverride(_)
+                    | Command::OverrideAddresses(_)
+            )
         )
     }
 

@@ -200,9 +200,11 @@ impl State {
             Generation::FIRST => false,
             // Do not check a command that clears an override. It only lets probe results apply again, and probe results
             // are never refused.
-            generation if generation >= Generation::THIRTEENTH => {
-                command.moves_traffic() && !matches!(command, Command::ClearOverride(_))
-            }
+            generation if generation >= Generation::THIRTEENTH => match command {
+                Command::ClearOverride(_) => false,
+                Command::OverrideAddresses(change) => !change.only_clears(),
+                other => other.moves_traffic(),
+            },
             _ => matches!(
                 command,
                 Command::SetOverride(_) | Command::SetWeight(_) | Command::PutConfig(_)

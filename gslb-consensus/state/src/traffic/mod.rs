@@ -8,6 +8,7 @@ pub(crate) mod overrides;
 pub(crate) mod slow_start;
 pub(crate) mod weights;
 
+mod by_address;
 mod clear_override;
 mod follow;
 mod reductions;
@@ -25,6 +26,7 @@ mod slow_start_tests;
 #[cfg(test)]
 mod weight_expiry_tests;
 
+pub use by_address::{AddressAction, AddressMatch, AddressRange, OverrideAddresses, SavedOverride};
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};
 pub use manual_failback::AwaitingFailback;

@@ -1,12 +1,13 @@
 //! Health overrides, each with a reason, an owner and an optional expiry.
 
-use super::{ClearOverride, SetOverride};
+use super::{ClearOverride, OverrideAddresses, SetOverride};
 use crate::command::change::{Scope, or_none};
 use crate::expiry::Expired;
-use crate::{Command, Reply, Revision, State};
+use crate::{Command, Generation, Reply, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
 use gslb_model::{Config, EndpointId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -43,6 +44,14 @@ impl Override {
     /// Returns whether a permanent override has been in place for longer than the maximum duration of a timed override.
     pub fn is_forgotten(&self, now_ms: u64) -> bool {
         self.expires_ms.is_none() && now_ms.saturating_sub(self.since_ms) > OVERRIDE_MS_MAX
+    }
+
+    fn describe(&self) -> String {
+        let end = match self.expires_ms {
+            Some(at) => format!("until {at} ms"),
+            None => "until cleared".to_owned(),
+        };
+        format!("{} {end}, by {}: {}", self.kind, self.owner, self.reason)
     }
 }
 
@@ -120,12 +129,11 @@ impl State {
         let now = self.time_ms;
         let has_ended = |o: &Override| o.expires_ms.is_some_and(|at| at <= now);
         let ended = self.overrides.iter().filter(|(_, entry)| has_ended(entry));
-        let (scopes, ended): (Vec<Scope>, Vec<Expired>) = ended
-            .map(|(target, entry)| {
-                let before = self.describe_override(target);
-                (target.scope(self), Expired::removed(format!("{} {target}", entry.kind), before))
-            })
-            .unzip();
+        let scopes: Vec<Scope> = ended.clone().map(|(target, _)| target.scope(self)).collect();
+        let expired = |(targets, entry): (String, &Override)| {
+            Expired::removed(format!("{} {targets}", entry.kind), entry.describe())
+        };
+        let ended: Vec<Expired> = self.group_overrides(ended).into_iter().map(expired).collect();
         if !ended.is_empty() {
             Arc::make_mut(&mut self.overrides).retain(|_, o| !has_ended(o));
             match scopes.as_slice() {
@@ -136,16 +144,37 @@ impl State {
         ended
     }
 
+    /// Returns each override with a description of its target. From format generation 15 on, the endpoints that got the
+    /// same override from one command share an entry.
+    pub fn group_overrides<'o>(
+        &self,
+        overrides: impl Iterator<Item = (&'o OverrideTarget, &'o Override)>,
+    ) -> Vec<(String, &'o Override)> {
+        let mut groups: Vec<(&OverrideTarget, &Override, Vec<&EndpointId>)> = Vec::new();
+        let mut positions = BTreeMap::new();
+        for (target, entry) in overrides {
+            match target {
+                OverrideTarget::Endpoint(id) if self.generation >= Generation::FIFTEENTH => {
+                    let key = (entry.changed, entry.describe());
+                    let at = *positions.entry(key).or_insert(groups.len());
+                    match groups.get_mut(at) {
+                        Some((_, _, ids)) => ids.push(id),
+                        None => groups.push((target, entry, vec![id])),
+                    }
+                }
+                _ => groups.push((target, entry, Vec::new())),
+            }
+        }
+        let described = groups.into_iter().map(|(target, entry, ids)| match ids.len() {
+            0 | 1 => (target.to_string(), entry),
+            _ => (format!("endpoints {}", OverrideAddresses::list(&ids)), entry),
+        });
+        described.collect()
+    }
+
     /// Describes an override for the audit trail. Returns "none" if it does not exist.
     pub(crate) fn describe_override(&self, target: &OverrideTarget) -> String {
-        let describe = |entry: &Override| {
-            let end = match entry.expires_ms {
-                Some(at) => format!("until {at} ms"),
-                None => "until cleared".to_owned(),
-            };
-            format!("{} {end}, by {}: {}", entry.kind, entry.owner, entry.reason)
-        };
-        or_none(self.overrides.get(target).map(describe))
+        or_none(self.overrides.get(target).map(Override::describe))
     }
 
     pub(super) fn override_command(&self, target: &OverrideTarget) -> Command {

@@ -69,21 +69,23 @@ impl SetOverride {
 
     fn check(&self, state: &State) -> Result<(), Reply> {
         self.target.check(&state.config)?;
-        if self.reason.trim().is_empty() || self.reason.len() > REASON_LEN_MAX {
-            refuse!(
-                Invalid,
-                "an override needs a reason of 1 to {REASON_LEN_MAX} bytes: --reason \"...\""
-            );
-        }
-        if self.for_ms.is_some_and(|ms| ms == 0 || ms > OVERRIDE_MS_MAX) {
-            refuse!(
-                Invalid,
-                "an override lasts at most 72h; use --permanent for one without an end"
-            );
-        }
+        check_reason_and_duration(&self.reason, self.for_ms)?;
         if state.overrides.len() >= OVERRIDES_MAX && !state.overrides.contains_key(&self.target) {
             refuse!(Limit, "there are {OVERRIDES_MAX} overrides already");
         }
         Ok(())
     }
+}
+
+pub(super) fn check_reason_and_duration(reason: &str, for_ms: Option<u64>) -> Result<(), Reply> {
+    if reason.trim().is_empty() || reason.len() > REASON_LEN_MAX {
+        refuse!(
+            Invalid,
+            "an override needs a reason of 1 to {REASON_LEN_MAX} bytes: --reason \"...\""
+        );
+    }
+    if for_ms.is_some_and(|ms| ms == 0 || ms > OVERRIDE_MS_MAX) {
+        refuse!(Invalid, "an override lasts at most 72h; use --permanent for one without an end");
+    }
+    Ok(())
 }

@@ -93,7 +93,7 @@ changes! {
         /// Sets the weight of a region.
         #[at(POST, "/v1/weights")]
         Weight(WeightRequest),
-        /// Drains a region or endpoint, or forces its state.
+        /// Drains a region, endpoint or address, or forces its state.
         #[at(POST, "/v1/overrides")]
         Override(OverrideRequest),
         /// Ends a drain or a forced state.

@@ -54,6 +54,9 @@ pub struct PlanReply {
     /// endpoint. The preview of a configuration has its own field `answers` instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answers: Option<AnswerChanges>,
+    /// The IDs of the endpoints that the change covers. Present only if its target is an address or prefix.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub endpoints: Vec<String>,
 }
 
 /// A forecast of how a change would redistribute queries.

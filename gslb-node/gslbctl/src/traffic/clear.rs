@@ -18,6 +18,7 @@ Examples:
   gslbctl clear fra --wait
   gslbctl clear fra --pool web
   gslbctl clear web-fra-1 --reason \"done\"
+  gslbctl clear 192.0.2.0/24
   gslbctl clear fra --expect 1.57  # only the drain set at revision 1.57")]
 pub struct Clear {
     #[command(flatten)]

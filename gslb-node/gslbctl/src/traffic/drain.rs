@@ -5,11 +5,13 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::OverrideWord;
 
-/// Remove a region or endpoint from DNS answers, for example for maintenance.
+/// Remove a region, endpoint or address from DNS answers, for example for maintenance.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 New clients go to other regions or endpoints. Existing connections are not affected, and resolvers keep a cached \
 answer until its TTL expires. The drain ends after the time given with --for, or when you run `gslbctl clear`.
+
+An address or prefix covers every endpoint that has it, in all pools and regions, as one change.
 
 To prepare a DNS node for maintenance, use `gslbctl node drain` instead.
 
@@ -18,6 +20,7 @@ Examples:
   gslbctl drain fra --for 2h --reason \"CHG-1234\" --wait
   gslbctl drain fra --pool web --for 2h --reason \"web only\"
   gslbctl drain web-fra-1 --for 30m --reason \"kernel update\"
+  gslbctl drain 192.0.2.0/24 --for 4h --reason \"rack move\" --plan
   gslbctl clear web-fra-1")]
 pub struct Drain {
     #[command(flatten)]

@@ -5,7 +5,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::OverrideWord;
 
-/// Force a region or endpoint up or down, regardless of its health checks.
+/// Force a region, endpoint or address up or down, regardless of its health checks.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -13,6 +13,7 @@ Examples:
   gslbctl force fra down --for 30m --reason \"power work\" --wait
   gslbctl force fra down --pool web --for 30m --reason \"bad release of web\"
   gslbctl force web-fra-1 up --permanent --reason \"probes are blocked, INC-77\"
+  gslbctl force 2001:db8::10 down --for 1h --reason \"INC-78\"
   gslbctl clear fra")]
 pub struct Force {
     #[command(flatten)]

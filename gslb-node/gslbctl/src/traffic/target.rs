@@ -7,21 +7,27 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, OverrideRequest, OverrideWord};
 use gslb_model::{EndpointId, PoolId};
+use gslb_state::AddressRange;
 
 #[derive(Debug, Args)]
 #[group(skip)]
 pub struct Target {
-    /// The region or endpoint.
-    #[arg(value_parser = id)]
+    /// The region or endpoint, or an IP address or prefix, which stands for every endpoint that has it.
+    #[arg(value_parser = id_or_range)]
     pub target: String,
-    /// Limit the change to this pool in the region.
+    /// Limit the change of a region, address or prefix to this pool.
     #[arg(long)]
     pub pool: Option<PoolId>,
 }
 
-/// Parses a region or endpoint ID and returns its canonical form.
-fn id(text: &str) -> Result<String, String> {
-    text.parse::<EndpointId>().map(String::from).map_err(|error| error.to_string())
+/// Parses an ID, an address or a prefix, and returns its canonical form. An IPv4 address is also a valid ID, and is left
+/// for the node to interpret.
+fn id_or_range(text: &str) -> Result<String, String> {
+    match text.parse::<EndpointId>() {
+        Ok(id) => Ok(id.into()),
+        Err(_) if AddressRange::resembles(text) => Ok(text.parse::<AddressRange>()?.0.to_string()),
+        Err(error) => Err(error.to_string()),
+    }
 }
 
 #[derive(Debug, Args)]
@@ -74,5 +80,25 @@ impl OverrideArgs {
             override_safety,
         });
         session.change(&change, &how).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn target_is_an_id_an_address_or_a_prefix() {
+        for (text, expected) in [
+            ("Web-FRA-1", "web-fra-1"),
+            ("192.0.2.1", "192.0.2.1"),
+            ("192.0.2.1/32", "192.0.2.1/32"),
+            ("[2001:DB8::1]", "2001:db8::1/128"),
+            ("2001:db8::/48", "2001:db8::/48"),
+        ] {
+            assert_eq!(id_or_range(text).as_deref(), Ok(expected));
+        }
+        assert!(id_or_range("192.0.2.1/24").unwrap_err().contains("did you mean 192.0.2.0/24"));
+        assert!(id_or_range("a b").unwrap_err().contains("an identifier is"));
     }
 }

@@ -4,6 +4,7 @@
 //! including the records that older software versions wrote.
 
 use super::Changes;
+use super::address_overrides::already_cleared_note;
 use super::make::{notes, proposal};
 use crate::context::{ApiError, Result};
 use gslb_api::{ChangeRequest, Consistency, ErrorCode};
@@ -130,6 +131,7 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
             (is_clear && !keeps_refusal)
                 .then(|| format!("there is no override on {target}{}", hint.unwrap_or_default()))
         }
+        Command::OverrideAddresses(change) => already_cleared_note(state, change),
         Command::PauseProbes(pause) if pause.for_ms.is_none() => {
             let (region, regions) = (&pause.region, &state.config.regions);
             regions.contains_key(region).then(|| format!("the probes of {region} are not paused"))

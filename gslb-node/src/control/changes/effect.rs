@@ -13,6 +13,7 @@ use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::percent::Rounding;
 use gslb_model::{Pool, RegionId};
+use gslb_state::command::AddressAction;
 use gslb_state::{Checks, Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
 use jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +39,7 @@ pub(crate) struct Summary {
 
 impl Changes {
     /// Summarizes the effect of a committed command on the answers. The summary is empty unless the command concerns a
-    /// region or the mass-failure brake.
+    /// region, an address or the mass-failure brake.
     pub(crate) async fn summary(
         &self,
         before: Arc<State>,
@@ -46,7 +47,9 @@ impl Changes {
         revision: Revision,
     ) -> Summary {
         let region = affected_region(&before, &proposal.command);
-        if region.is_none() && !matches!(proposal.command, Command::AcceptBrake(_)) {
+        if region.is_none()
+            && !matches!(proposal.command, Command::AcceptBrake(_) | Command::OverrideAddresses(_))
+        {
             return Summary::default();
         }
         // Return no summary for a repeated request. It has the revision of the original request, and the state before
@@ -83,7 +86,7 @@ impl Changes {
             let cells = measured.unwrap_or_else(|| uniform.cells(&now));
             let shift = cells.shift(&now, &after);
             let (failing, failing_note) = failing_after([&now, &after], &cells);
-            let Some(region) = region else { return brake_effect(&shift, assumed, failing) };
+            let Some(region) = region else { return overall_effect(&shift, assumed, failing) };
             // The state has the time of the previous change, which may be hours ago. An expiry starts now.
             let after = State { time_ms: now_ms(&after), ..after };
             let mut effect =
@@ -110,6 +113,10 @@ pub(crate) fn affected_region(state: &State, command: &Command) -> Option<Region
         Command::StartDrill(start) => Some(start.region.clone()),
         Command::SetOverride(set) => target_region(&set.target),
         Command::ClearOverride(clear) => target_region(&clear.target),
+        Command::OverrideAddresses(change) => {
+            let mut regions = change.regions(state);
+            regions.pop_first().filter(|_| regions.is_empty())
+        }
         _ => None,
     }
 }
@@ -153,9 +160,9 @@ fn effect(
     Effect { summary, moved, failing: 0.0, assumed, shares }
 }
 
-/// Builds the effect of releasing the mass-failure brake. The release applies the health results that the brake had
-/// held back for a pool.
-fn brake_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
+/// Builds the effect of a command that concerns several regions: a release of the mass-failure brake, or an override of
+/// an address range.
+fn overall_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
     let moved = shift.moved / shift.queries.max(f64::MIN_POSITIVE);
     let mut summary = match moved < NEGLIGIBLE_SHARE {
         true => "no traffic moves".to_owned(),
@@ -183,6 +190,10 @@ pub(crate) fn failing_after(states: [&State; 2], cells: &Cells) -> (f64, Option<
 fn describe_expiry(state: &State, command: &Command) -> Option<String> {
     let for_ms = match command {
         Command::SetOverride(set) => set.for_ms,
+        Command::OverrideAddresses(change) => match change.action {
+            AddressAction::Set { for_ms, .. } => for_ms,
+            AddressAction::Clear | AddressAction::Restore(_) => return None,
+        },
         Command::SetWeight(set) => Some(set.limit.as_ref()?.for_ms),
         _ => return None,
     };

@@ -8,6 +8,7 @@
 //! ```
 
 use super::Changes;
+use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
@@ -76,11 +77,12 @@ async fn commit_change(
     }
     let (revision, id) = propose(changes, proposal.clone(), operator).await?;
     let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
+    let endpoints = covered_endpoints(&before, &proposal.command);
     let Summary { effect, stays, is_incomplete } =
         changes.summary(before, proposal, revision).await;
     notes.extend(StayingNames::describe(&stays));
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
-    Ok(Json(Applied { id, effect, notes, stays, ..Applied::new(revision, change) }))
+    Ok(Json(Applied { id, effect, notes, stays, endpoints, ..Applied::new(revision, change) }))
 }
 
 /// The commands that carry out a request.
@@ -106,7 +108,8 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
 }
 
 pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
-    let notes = [weight_notes, override_notes, shared_notes, disable_notes, grant_notes];
+    let notes =
+        [weight_notes, override_notes, address_notes, shared_notes, disable_notes, grant_notes];
     notes.into_iter().flat_map(|notes| notes(state, command)).collect()
 }
 

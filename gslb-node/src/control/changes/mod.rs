@@ -6,6 +6,7 @@
 //! plan ----------> the same checks on a copy of the state -> preview
 //! ```
 
+mod address_overrides;
 mod already_removed;
 pub(crate) mod answers;
 pub(crate) mod drill;

@@ -1,5 +1,6 @@
 //! Previews a change by running the real steering code on the measured query demand.
 
+use super::address_overrides::covered_endpoints;
 use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::{affected_region, failing_after};
 use super::safety_rule::freeze_warnings;
@@ -114,6 +115,7 @@ pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<Pl
             observers: demand_report.observers,
             notes,
             stays,
+            endpoints: covered_endpoints(&now, &proposal.command),
             refused,
             missing_observers: demand_report.missing_observers,
         })

@@ -23,8 +23,10 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
             attribution(&entry.owner, &entry.reason)
         )
     });
-    let ending = state.overrides.iter().filter_map(|(target, entry)| {
-        let (remaining, kind) = (ends_soon(entry.since_ms, entry.expires_ms?, now_ms)?, entry.kind);
+    let remaining = |entry: &Override| ends_soon(entry.since_ms, entry.expires_ms?, now_ms);
+    let ending = state.overrides.iter().filter(|(_, entry)| remaining(entry).is_some());
+    let ending = state.group_overrides(ending).into_iter().filter_map(|(target, entry)| {
+        let (remaining, kind) = (remaining(entry)?, entry.kind);
         Some(format!(
             "the {kind} on {target} ends in {remaining}{}. To extend it, set it again",
             attribution(&entry.owner, &entry.reason)

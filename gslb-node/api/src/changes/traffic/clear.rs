@@ -1,9 +1,9 @@
 //! Ends a drain or a forced state.
 
-use super::override_request::find_target;
+use super::override_request::{FoundTarget, find_target};
 use crate::changes::{RequestContext, Result, parse_expect};
 use gslb_model::PoolId;
-use gslb_state::command::ClearOverride;
+use gslb_state::command::{AddressAction, ClearOverride, OverrideAddresses};
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClearRequest {
-    /// The ID of a region or endpoint.
+    /// The ID of a region or endpoint, or an IP address or prefix. An address or prefix stands for every endpoint that
+    /// has it. An ID takes precedence over an address with the same text.
     pub target: String,
-    /// If the target is a region, clears the override that applies to this pool only.
+    /// If the target is a region, address or prefix, clears the override that applies to this pool only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
     /// The reason for the change, recorded in the audit trail.
@@ -32,7 +33,14 @@ impl ClearRequest {
         let target = find_target(context.state, &self.target, self.pool)?;
         let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
-        let command = Command::ClearOverride(ClearOverride { target, reason: self.reason });
+        let reason = self.reason;
+        let command = match target {
+            FoundTarget::One(target) => Command::ClearOverride(ClearOverride { target, reason }),
+            FoundTarget::Addresses(range, pool) => {
+                let action = AddressAction::Clear;
+                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })
+            }
+        };
         Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }
 }

@@ -1,18 +1,19 @@
-//! Drains a region or endpoint, or forces its state.
+//! Drains a region, endpoint or address, or forces its state.
 
 use crate::changes::{RequestContext, RequestError, Result, duration, parse_expect};
 use gslb_model::PoolId;
-use gslb_state::command::SetOverride;
-use gslb_state::{Command, OverrideKind, OverrideTarget, Proposal, State};
+use gslb_state::command::{AddressAction, OverrideAddresses, SetOverride};
+use gslb_state::{AddressRange, Command, OverrideKind, OverrideTarget, Proposal, State};
 use serde::{Deserialize, Serialize};
 
-/// A request to drain a region or endpoint, or to force its health state.
+/// A request to drain a region, endpoint or address, or to force its health state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OverrideRequest {
-    /// The ID of a region or endpoint.
+    /// The ID of a region or endpoint, or an IP address or prefix. An address or prefix stands for every endpoint that
+    /// has it. An ID takes precedence over an address with the same text.
     pub target: String,
-    /// If the target is a region, limits the override to this pool.
+    /// If the target is a region, address or prefix, limits the override to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
     /// The kind of override.
@@ -80,39 +81,59 @@ impl OverrideRequest {
         let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let (kind, reason) = (self.kind.into(), self.reason);
-        let command = Command::SetOverride(SetOverride { target, kind, reason, for_ms });
+        let command = match target {
+            FoundTarget::One(target) => {
+                Command::SetOverride(SetOverride { target, kind, reason, for_ms })
+            }
+            FoundTarget::Addresses(range, pool) => {
+                let action = AddressAction::Set { kind, for_ms };
+                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })
+            }
+        };
         Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }
 }
 
-/// Finds the region or endpoint with the given ID. `pool` narrows a region to one of its pools.
-pub(super) fn find_target(
-    state: &State,
-    input: &str,
-    pool: Option<PoolId>,
-) -> Result<OverrideTarget> {
+pub(super) enum FoundTarget {
+    One(OverrideTarget),
+    /// The endpoints within an address range, in one pool or in all pools.
+    Addresses(AddressRange, Option<PoolId>),
+}
+
+/// Finds the region or endpoint with the given ID, or else parses an address or prefix. `pool` narrows a region or an
+/// address range to one pool.
+pub(super) fn find_target(state: &State, input: &str, pool: Option<PoolId>) -> Result<FoundTarget> {
     // IDs are lower-case, but user input may have any case.
     let id = input.trim().to_ascii_lowercase();
     match (state.override_target(&id), pool) {
-        (Some(target), None) => Ok(target),
+        (Some(target), None) => Ok(FoundTarget::One(target)),
         (Some(OverrideTarget::Region(region)), Some(pool)) => {
-            Ok(OverrideTarget::Pool(pool, region))
+            Ok(FoundTarget::One(OverrideTarget::Pool(pool, region)))
         }
         (Some(_), Some(_)) => {
             let message = format!("{id} is an endpoint; `pool` can only be used with a region");
             Err(RequestError::bad_request(message))
         }
-        (None, _) => Err(RequestError::not_found(unknown_target_message(state, &id))),
+        (None, pool) => match id.parse::<AddressRange>() {
+            Ok(range) => Ok(FoundTarget::Addresses(range, pool)),
+            Err(error) => Err(RequestError::not_found(unknown_target_message(state, &id, &error))),
+        },
     }
 }
 
-/// Returns the error message for an ID that is neither a region nor an endpoint.
-fn unknown_target_message(state: &State, id: &str) -> String {
+/// Returns the error message for an ID that is neither a region nor an endpoint. `address_error` is the reason why
+/// the ID is not an address or prefix either.
+fn unknown_target_message(state: &State, id: &str, address_error: &str) -> String {
     if state.config.pools.contains_key(id) {
         return format!("{id} is a pool: name a region and add --pool {id}");
     }
     if state.nodes.values().any(|node| node.name == id) {
         return format!("{id} is a node, not a region or endpoint: see gslbctl node drain --help");
+    }
+    if AddressRange::resembles(id) {
+        return format!(
+            "there is no region or endpoint {id}, and it is not an address or prefix: {address_error}"
+        );
     }
     format!("there is no region or endpoint {id}: see gslbctl health")
 }

@@ -1,0 +1,226 @@
+//! Tests for overrides by address.
+
+use super::{AddressAction, AddressRange, OverrideAddresses};
+use crate::bench::{Bench, drain, endpoint, golden, overriding, region, set_override, user};
+use crate::history::RevertTarget;
+use crate::{
+    Command, Generation, Grant, LastChange, OverrideKind, Proof, Proposal, RefusalCode, Revert,
+    Revision, Role,
+};
+use gslb_model::limits::OVERRIDES_MAX;
+
+const DOCUMENT: &str = r#"
+regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
+names = [{ name = "www.a.example", pool = "web" }, { name = "api.a.example", pool = "api" }]
+[[zones]]
+name = "a.example"
+records = """
+@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
+@ 60 NS ns1
+ns1 60 A 203.0.113.53
+one 60 A 203.0.113.1
+one 60 AAAA 2001:db8:3::1
+two 60 A 203.0.113.1
+two 60 A 203.0.113.2
+"""
+[[pools]]
+id = "web"
+endpoints = [
+  { id = "w1", region = "fra", address = "192.0.2.1" },
+  { id = "w2", region = "fra", address = "192.0.2.2" },
+  { id = "w3", region = "iad", address = "198.51.100.1" },
+  { id = "w6", region = "fra", address = "2001:db8:1::1" },
+]
+[[pools]]
+id = "api"
+endpoints = [
+  { id = "a1", region = "sin", address = "192.0.2.1" },
+  { id = "a3", region = "iad", address = "198.51.100.1" },
+]
+[[pools]]
+id = "hosts"
+endpoints = [
+  { id = "h1", region = "fra", alias = "one.a.example" },
+  { id = "h2", region = "iad", alias = "two.a.example" },
+]
+"#;
+
+const DRAIN: AddressAction = AddressAction::Set { kind: OverrideKind::Drain, for_ms: Some(60_000) };
+
+fn cluster() -> Bench {
+    Bench::new(Generation::NEWEST, 1, DOCUMENT)
+}
+
+fn in_pool(range: &str, pool: Option<&str>, action: AddressAction) -> Command {
+    let (range, pool) = (range.parse().unwrap(), pool.map(|id| id.parse().unwrap()));
+    Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason: "x".to_owned() })
+}
+
+fn at(range: &str, action: AddressAction) -> Command {
+    in_pool(range, None, action)
+}
+
+fn undo(revision: Revision) -> Command {
+    let to = RevertTarget::Undo(revision);
+    Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false })
+}
+
+/// Returns the targets of all overrides, without the word "endpoint".
+fn overridden(bench: &Bench) -> String {
+    let targets: Vec<String> = bench.state.overrides.keys().map(ToString::to_string).collect();
+    targets.join(" ").replace("endpoint ", "")
+}
+
+#[test]
+fn range_covers_its_endpoints_in_all_pools_and_regions() {
+    for (range, pool, expected) in [
+        ("192.0.2.1", None, "a1 w1"),
+        ("::ffff:192.0.2.1", None, "a1 w1"),
+        ("192.0.2.1", Some("web"), "w1"),
+        ("192.0.2.0/24", None, "a1 w1 w2"),
+        ("[2001:DB8:1::1]", None, "w6"),
+        ("2001:db8::/32", None, "h1 w6"),
+        ("203.0.113.1", None, "h1"),
+        ("203.0.113.0/30", None, "h1 h2"),
+    ] {
+        let mut bench = cluster();
+        bench.done(in_pool(range, pool, DRAIN));
+        assert_eq!(overridden(&bench), expected, "{range}");
+        assert!(bench.state.is_up_to_date());
+        bench.done(in_pool(range, pool, AddressAction::Clear));
+        assert_eq!(overridden(&bench), "", "{range}");
+    }
+}
+
+#[test]
+fn range_without_an_endpoint_is_refused() {
+    let mut bench = cluster();
+    for (command, expected) in [
+        (at("192.0.2.9", DRAIN), "no endpoint matches address 192.0.2.9"),
+        (at("10.0.0.0/8", AddressAction::Clear), "no endpoint matches prefix 10.0.0.0/8"),
+        (in_pool("192.0.2.2", Some("api"), DRAIN), "matches address 192.0.2.2 in pool api"),
+        (in_pool("192.0.2.2", Some("nope"), DRAIN), "there is no pool nope"),
+        (at("203.0.113.2", DRAIN), "name the endpoint instead: h2"),
+        (at("192.0.2.1", AddressAction::Clear), "there is no override on address 192.0.2.1"),
+    ] {
+        bench.refused_because(command, RefusalCode::NotFound, expected);
+    }
+    let endless = AddressAction::Set { kind: OverrideKind::Drain, for_ms: Some(u64::MAX) };
+    bench.refused_because(at("192.0.2.1", endless), RefusalCode::Invalid, "at most 72h");
+}
+
+#[test]
+fn invalid_ranges_are_explained() {
+    for (text, expected) in [
+        ("192.0.2.1/24", "did you mean 192.0.2.0/24"),
+        ("192.0.2.0/33", "exceeds 32"),
+        ("192.0.2.1:443", "without a port"),
+        ("192.0.2", "expected an IP address"),
+    ] {
+        let error = text.parse::<AddressRange>().unwrap_err();
+        assert!(AddressRange::resembles(text) && error.contains(expected), "{text}: {error}");
+    }
+    assert!(!AddressRange::resembles("web-1.fra") && !AddressRange::resembles("12"));
+}
+
+#[test]
+fn change_and_expiry_have_one_audit_record_each() {
+    let mut bench = cluster();
+    let records = bench.state.audit.entries.len();
+    bench.done(at("192.0.2.0/24", DRAIN));
+    let entry = bench.last_audit_entry();
+    assert_eq!(entry.change, "drain prefix 192.0.2.0/24");
+    assert_eq!(entry.before, "a1, w1, w2: none");
+    assert_eq!(entry.after, "a1, w1, w2: drain until 61000 ms, by ann: x");
+    bench.pass(60_000);
+    assert_eq!(bench.last_audit_entry().change, "drain endpoints a1, w1, w2 has expired");
+    assert_eq!((bench.state.audit.entries.len(), &*overridden(&bench)), (records + 2, ""));
+}
+
+#[test]
+fn undo_restores_each_previous_override_with_its_expiry() {
+    let mut bench = cluster();
+    bench.done(set_override(endpoint("w1"), OverrideKind::ForceDown, 30_000));
+    bench.done(set_override(endpoint("w2"), OverrideKind::ForceUp, 5_000));
+    bench.done(at("192.0.2.0/24", DRAIN));
+    let drained = bench.state.revision();
+    bench.pass(10_000);
+    bench.done(undo(drained));
+    let undone = bench.state.revision();
+    assert_eq!(overridden(&bench), "w1");
+    let restored = &bench.state.overrides[&endpoint("w1")];
+    assert_eq!((restored.kind, restored.expires_ms), (OverrideKind::ForceDown, Some(31_000)));
+    bench.refused_because(undo(drained), RefusalCode::Conflict, "was changed since");
+
+    bench.done(undo(undone));
+    assert_eq!(overridden(&bench), "a1 w1 w2");
+    bench.done(at("192.0.2.1", AddressAction::Clear));
+    let cleared = bench.state.revision();
+    bench.pass(60_000);
+    bench.refused_because(undo(cleared), RefusalCode::NotFound, "would have ended by now");
+}
+
+#[test]
+fn safety_check_judges_all_endpoints_together() {
+    let mut bench = cluster();
+    bench.done(drain(region("iad")));
+    // Pool `web` would keep w2, but pool `api` would have nothing left.
+    bench.refused_because(at("192.0.2.1", DRAIN), RefusalCode::SafetyRule, "pool api");
+    bench.done(overriding("INC-1", at("192.0.2.1", DRAIN)));
+    bench.done(at("192.0.2.1", AddressAction::Clear));
+    assert_eq!(overridden(&bench), "region iad");
+}
+
+#[test]
+fn scoped_operator_needs_every_region() {
+    let mut bench = cluster();
+    let regions = ["fra".parse().unwrap()].into();
+    bench.done(user("bo", Grant { regions, ..Grant::new(Role::Operator) }));
+    let (_, message) = bench.refused_as(Proof::UserCertificate, "bo", at("192.0.2.1", DRAIN));
+    assert!(message.contains("region sin"), "{message}");
+    bench.done_as(Proof::UserCertificate, "bo", in_pool("192.0.2.1", Some("web"), DRAIN));
+    assert_eq!(overridden(&bench), "w1");
+    bench.done(at("192.0.2.1", DRAIN));
+    let revision = bench.state.revision();
+    let (_, message) = bench.refused_as(Proof::UserCertificate, "bo", undo(revision));
+    assert!(message.contains("region sin"), "{message}");
+}
+
+#[test]
+fn precondition_compares_the_newest_override() {
+    let mut bench = cluster();
+    let expecting = |seen| Proposal { expect: Some(seen), ..at("192.0.2.1", DRAIN).into() };
+    bench.done(expecting(LastChange::NotSet));
+    let first = bench.state.revision();
+    bench.done(drain(endpoint("w1")));
+    bench.refused_because(expecting(LastChange::At(first)), RefusalCode::Conflict, "last changed");
+    bench.done(expecting(LastChange::At(bench.state.revision())));
+}
+
+#[test]
+fn overrides_are_limited_and_the_audit_record_stays_short() {
+    let row = |at: usize| {
+        format!(
+            "{{ id = \"e{at}\", region = \"fra\", address = \"10.0.{}.{}\" }}",
+            at / 250,
+            at % 250
+        )
+    };
+    let pool = |number: usize| {
+        let rows: Vec<String> = (number * 50..(number + 1) * 50).map(row).collect();
+        format!("[[pools]]\nid = \"p{number}\"\nendpoints = [{}]\n", rows.join(", "))
+    };
+    let pools: String = (0..OVERRIDES_MAX / 50).map(pool).collect();
+    let mut bench = Bench::new(Generation::NEWEST, 1, &format!("{DOCUMENT}{pools}"));
+    bench.done(at("10.0.0.0/8", DRAIN));
+    let after = &bench.last_audit_entry().after;
+    assert!(after.len() < 300 && after.contains("and 9980 more"), "{after}");
+    bench.refused_because(at("192.0.2.2", DRAIN), RefusalCode::Limit, "10001 overrides");
+}
+
+#[test]
+fn command_matches_golden_bytes_of_generation_15() {
+    let command = in_pool("192.0.2.1", Some("web"), DRAIN);
+    assert_eq!(command.generation(), Generation::FIFTEENTH);
+    golden(command, 249, b"\x0c192.0.2.1/32\x01\x03web\x00\x02\x01\xe0\xd4\x03\x01x");
+}

@@ -1,0 +1,266 @@
+//! Notes for the caller that drains, forces or clears an address or prefix.
+
+use gslb_model::{AllDown, Endpoint, EndpointId, Fallback, Pool, PoolId, Target};
+use gslb_state::command::{AddressAction, OverrideAddresses};
+use gslb_state::{
+    AddressMatch, Command, EndpointState, Override, OverrideKind, OverrideTarget, State,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns the endpoints that a change by address covers. The list is empty for any other command.
+pub(crate) fn covered_endpoints(state: &State, command: &Command) -> Vec<String> {
+    let Command::OverrideAddresses(change) = command else { return Vec::new() };
+    change.endpoints(state).into_iter().map(String::from).collect()
+}
+
+/// Returns notes that list the covered endpoints, the overrides that end, and anything that limits the effect of the
+/// change.
+pub(crate) fn address_notes(state: &State, command: &Command) -> Vec<String> {
+    let Command::OverrideAddresses(change) = command else { return Vec::new() };
+    let (covered, shared): (Vec<_>, Vec<_>) =
+        change.matches(state).into_iter().partition(AddressMatch::is_covered);
+    let endpoints = change.endpoints(state);
+    let mut notes = Vec::from_iter(endpoint_list(state, &endpoints));
+    let own = endpoints.iter().filter_map(|id| Some((id, own_override(state, id)?)));
+    let verb = if change.action == AddressAction::Clear { "ends" } else { "replaces" };
+    notes.extend(by_override(own).map(|text| format!("this {verb} {text}")));
+    if !shared.is_empty() {
+        let ids: Vec<&EndpointId> = shared.iter().map(|found| &found.endpoint.id).collect();
+        notes.push(format!(
+            "not covered, because the host name also has other addresses: {}. To change the override \
+             of all its addresses, name the endpoint",
+            OverrideAddresses::list(&ids)
+        ));
+    }
+    match change.action {
+        AddressAction::Set { kind: OverrideKind::ForceUp, .. } => {
+            notes.extend(failing(state, &covered, "clients are still sent there"));
+            notes.extend(wider_overrides(state, &covered));
+        }
+        AddressAction::Set { .. } => {
+            notes.extend(last_of_family(state, change, &covered));
+            notes.extend(fixed_fallbacks(state, change));
+        }
+        AddressAction::Clear => {
+            notes.extend(failing(state, &covered, "the probe results apply again"));
+            notes.extend(wider_overrides(state, &covered));
+            notes.extend(rest_of_change(state, &endpoints));
+        }
+        AddressAction::Restore(_) => return Vec::from_iter(endpoint_list(state, &endpoints)),
+    }
+    notes
+}
+
+/// Returns a note if a request clears an address whose endpoints have no override.
+pub(crate) fn already_cleared_note(state: &State, change: &OverrideAddresses) -> Option<String> {
+    let is_clear = change.action == AddressAction::Clear
+        && change.endpoints(state).is_empty()
+        && change.matches(state).iter().any(AddressMatch::is_covered);
+    is_clear.then(|| format!("there is no override on {}", change.describe_target()))
+}
+
+fn own_override<'s>(state: &'s State, id: &EndpointId) -> Option<&'s Override> {
+    state.overrides.get(&OverrideTarget::Endpoint(id.clone()))
+}
+
+fn endpoint_list(state: &State, endpoints: &[EndpointId]) -> Option<String> {
+    let describe = |id: &EndpointId| {
+        let (pool, endpoint) = state.config.endpoint(id)?;
+        Some(format!("{id} ({}, pool {} in {})", endpoint.target, pool.id, endpoint.region))
+    };
+    let described: Vec<String> = endpoints.iter().filter_map(describe).collect();
+    let noun = if described.len() == 1 { "endpoint" } else { "endpoints" };
+    (!described.is_empty()).then(|| {
+        format!("this covers {} {noun}: {}", described.len(), OverrideAddresses::list(&described))
+    })
+}
+
+/// Describes each distinct override together with its endpoints, such as `the drain on a, b (by ann: CHG-1)`.
+fn by_override<'a>(
+    overrides: impl Iterator<Item = (&'a EndpointId, &'a Override)>,
+) -> impl Iterator<Item = String> {
+    let mut groups: BTreeMap<(String, &str, &str), Vec<&EndpointId>> = BTreeMap::new();
+    for (id, set) in overrides {
+        let key = (set.kind.to_string(), set.owner.as_str(), set.reason.as_str());
+        groups.entry(key).or_default().push(id);
+    }
+    groups.into_iter().map(|((kind, owner, reason), ids)| {
+        format!("the {kind} on {} (by {owner}: {reason})", OverrideAddresses::list(&ids))
+    })
+}
+
+fn failing(state: &State, covered: &[AddressMatch<'_>], consequence: &str) -> Option<String> {
+    let ids = covered.iter().map(|found| &found.endpoint.id);
+    let down: Vec<&EndpointId> = ids.filter(|id| !state.health.is_up(id)).collect();
+    (!down.is_empty()).then(|| {
+        format!("the health checks of {} fail: {consequence}", OverrideAddresses::list(&down))
+    })
+}
+
+/// Returns a note for each override of a region or pool that keeps covered endpoints out of service.
+fn wider_overrides(state: &State, covered: &[AddressMatch<'_>]) -> Vec<String> {
+    let wider = covered.iter().flat_map(|found| {
+        let region = &found.endpoint.region;
+        let in_pool = OverrideTarget::Pool(found.pool.id.clone(), region.clone());
+        [OverrideTarget::Region(region.clone()), in_pool]
+    });
+    let note = |target: OverrideTarget| {
+        let set = state.overrides.get(&target).filter(|set| set.kind != OverrideKind::ForceUp)?;
+        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
+        Some(format!("the {kind} on {target} still keeps its endpoints out (by {owner}: {reason})"))
+    };
+    wider.collect::<BTreeSet<_>>().into_iter().filter_map(note).collect()
+}
+
+/// Returns notes about the overrides that were set together with the cleared ones, but remain. Their endpoints lie
+/// outside the range, or have changed their address since.
+fn rest_of_change(state: &State, cleared: &[EndpointId]) -> Vec<String> {
+    let revisions: BTreeSet<_> =
+        cleared.iter().filter_map(|id| Some(own_override(state, id)?.changed)).collect();
+    let rest = state.overrides.iter().filter_map(|(target, set)| match target {
+        OverrideTarget::Endpoint(id) if revisions.contains(&set.changed) => Some((id, set)),
+        _ => None,
+    });
+    let rest = rest.filter(|(id, _)| cleared.binary_search(id).is_err());
+    by_override(rest).map(|text| format!("{text} remains")).collect()
+}
+
+/// Returns a note about the pools that keep answering with the range, because only endpoints of the other address
+/// family stay in service. Pools that lose a whole region are reported as names that stay.
+fn last_of_family(
+    state: &State,
+    change: &OverrideAddresses,
+    covered: &[AddressMatch<'_>],
+) -> Option<String> {
+    let ids: BTreeSet<&EndpointId> = covered.iter().map(|found| &found.endpoint.id).collect();
+    let keeps_only_other_family = |pool: &&Pool| {
+        let stays = |endpoint: &&Endpoint| {
+            !ids.contains(&endpoint.id)
+                && state.endpoint_state(pool, endpoint).0 <= EndpointState::Sick
+        };
+        let is_other_family = |endpoint: &Endpoint| matches!(endpoint.target, Target::Address(ip) if !change.range.has_family_of(ip));
+        let mut staying = pool.endpoints.iter().filter(stays).peekable();
+        staying.peek().is_some() && staying.all(is_other_family)
+    };
+    let pools: BTreeMap<&PoolId, &Pool> =
+        covered.iter().map(|found| (&found.pool.id, found.pool)).collect();
+    let pools = pools.into_values().filter(keeps_only_other_family);
+    let pools: Vec<String> = pools.map(|pool| format!("pool {}", pool.id)).collect();
+    let family = if change.range.0.address().is_ipv4() { "IPv4" } else { "IPv6" };
+    (!pools.is_empty()).then(|| {
+        format!(
+            "no other {family} endpoint is in service in {}, so {family} clients stay on these endpoints",
+            OverrideAddresses::list(&pools)
+        )
+    })
+}
+
+/// Returns a note about the policies whose `fallback` has an address within the range.
+fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<String> {
+    let policies = state.config.policies.values().filter(|policy| match &policy.all_down {
+        AllDown::Fallback(Fallback::Addresses(all)) => {
+            all.iter().any(|address| change.range.contains(*address))
+        }
+        _ => false,
+    });
+    let policies: Vec<String> = policies.map(|policy| format!("policy {}", policy.id)).collect();
+    (!policies.is_empty()).then(|| {
+        format!(
+            "{} also matches the `fallback` of {}. A fallback address is not an endpoint, so it is still \
+             returned while all regions are down",
+            change.range,
+            OverrideAddresses::list(&policies)
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use serde_json::{Value, json};
+
+    const MORE: &str = r#"
+[[pools]]
+id = "api"
+endpoints = [
+  { id = "api-fra", region = "fra", address = "192.0.2.11" },
+  { id = "api-iad", region = "iad", address = "2001:db8::21" },
+  { id = "api-fra-6", region = "fra", address = "2001:db8::11" },
+]
+[[pools]]
+id = "old"
+endpoints = [
+  { id = "192.0.2.99", region = "fra", address = "192.0.2.98" },
+  { id = "old-2", region = "fra", address = "192.0.2.99" },
+]
+[[policies]]
+id = "sorry"
+all_down = "fallback"
+fallback = ["192.0.2.11"]
+"#;
+
+    async fn start() -> TestNode {
+        let node = TestNode::start().await;
+        node.request_ok("PUT", "/v1/config", &format!("{TRAFFIC}{MORE}")).await;
+        node
+    }
+
+    fn drain(target: &str) -> Value {
+        json!({ "target": target, "kind": "drain", "reason": "x", "for": "1h" })
+    }
+
+    fn assert_notes(reply: &Value, expected: &[&str]) {
+        let notes = reply["notes"].to_string();
+        assert!(expected.iter().all(|text| notes.contains(text)), "{notes}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn preview_and_reply_list_the_endpoints_and_the_limits() {
+        let node = start().await;
+        let change = json!({ "override": drain("192.0.2.11") }).to_string();
+        for path in ["/v1/plan", "/v1/changes"] {
+            assert!(node.cluster.state().overrides.is_empty());
+            let reply = node.request_ok("POST", path, &change).await;
+            assert_eq!(reply["change"], "drain address 192.0.2.11");
+            assert_eq!(reply["endpoints"], json!(["api-fra", "web-fra-1"]));
+            let expected = [
+                "this covers 2 endpoints: api-fra (192.0.2.11, pool api in fra), web-fra-1",
+                "no other IPv4 endpoint is in service in pool api,",
+                "the `fallback` of policy sorry",
+            ];
+            assert_notes(&reply, &expected);
+        }
+        let reply = node.request_ok("DELETE", "/v1/overrides/192.0.2.11?pool=web", "").await;
+        assert_notes(&reply, &["this ends the drain on web-fra-1", "the drain on api-fra (by"]);
+        let reply = node.request_ok("DELETE", "/v1/overrides/192.0.2.0%2F24", "").await;
+        assert_eq!(reply["endpoints"], json!(["api-fra"]));
+
+        node.request_ok("POST", "/v1/overrides", &drain("fra").to_string()).await;
+        let reply = node.request_ok("DELETE", "/v1/overrides/2001:db8::11", "").await;
+        assert_eq!(reply["change"], "no changes");
+        assert_notes(&reply, &["no override on address 2001:db8::11", "on region fra still keeps"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn id_takes_precedence_and_bad_ranges_are_refused() {
+        let node = start().await;
+        let reply =
+            node.request_ok("POST", "/v1/overrides", &drain("192.0.2.99").to_string()).await;
+        assert_eq!(reply["change"], "drain endpoint 192.0.2.99");
+        let by_address = drain("192.0.2.99/32").to_string();
+        let reply = node.request_ok("POST", "/v1/overrides", &by_address).await;
+        assert_eq!(reply["endpoints"], json!(["old-2"]));
+        for (target, expected) in [
+            ("10.0.0.1", "no endpoint matches address 10.0.0.1"),
+            ("192.0.2.1/24", "did you mean 192.0.2.0/24"),
+        ] {
+            let (_, error) =
+                node.request("POST", "/v1/overrides", &drain(target).to_string()).await;
+            assert!(
+                error["code"] == "not_found" && error.to_string().contains(expected),
+                "{error}"
+            );
+        }
+        assert_eq!(node.request("DELETE", "/v1/overrides/10.0.0.1", "").await.0, 404);
+    }
+}
