@@ -63,7 +63,8 @@ impl<'g> Gtm<'g> {
         let head: Vec<&'g str> = object.head.iter().map(String::as_str).collect();
         let (name, body) = (short_name(head.last().copied().unwrap_or_default()), &object.body);
         let declared = |kind| Declared { file, object, kind, name, body };
-        let mut left_out = |reason| draft.left_out(&declared("").origin(head.join(" ")), reason);
+        let origin = || declared("").origin(head.join(" "));
+        let mut left_out = |reason| draft.left_out(&origin(), reason);
         match head.as_slice() {
             ["gtm", "datacenter", _] => drop(self.datacenters.insert(name, body)),
             ["gtm", "server", _] => {
@@ -80,9 +81,14 @@ impl<'g> Gtm<'g> {
             ["gtm", "region", _] => drop(self.regions.insert(name, declared(""))),
             ["gtm", "topology", ..] => self.records.push(declared("")),
             ["gtm", "global-settings", "load-balancing"] => self.defaults = Some(body),
-            ["gtm", "rule", ..] => left_out("iRules are not supported"),
+            ["gtm", "rule", ..] => draft.harmless_left_out(
+                &origin(),
+                "iRules are not supported; each wide IP that uses one has a note",
+            ),
             ["gtm", "link", ..] => left_out("links are not checked, only endpoints"),
-            ["gtm", "prober-pool", ..] => left_out("every node probes every endpoint"),
+            ["gtm", "prober-pool", ..] => {
+                draft.harmless_left_out(&origin(), "every node probes every endpoint")
+            }
             ["gtm", "distributed-app", ..] => {
                 left_out(
                     "each name fails over independently; give their pools the same monitor to make them fail over \

@@ -5,12 +5,14 @@
 //!
 //! ```text
 //! text -> tmsh: objects -> gtm: by kind and name -> wide_ip -> pool -> members with their monitor
-//!                                                       +--------+---> topology: ranks by clients
+//!                                                       +--------+---> topology, scores -> rankings
 //! ```
 
 mod gtm;
 mod monitor;
 mod pool;
+mod rankings;
+mod scores;
 mod states;
 mod tmsh;
 mod topology;
@@ -20,7 +22,10 @@ use crate::input::error_in;
 use crate::{Draft, Input, Origin};
 use gslb_model::Fault;
 use gtm::Gtm;
+use rankings::Ranking;
 use std::collections::HashMap;
+use std::rc::Rc;
+use topology::Candidate;
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let mut files = Vec::new();
@@ -36,14 +41,15 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         return Err(error_in(input.paths.first().map_or("", String::as_str), None, message));
     }
     let topology = topology::Topology::new(&gtm, draft);
-    let (origin, status_codes) = Default::default();
-    Reader { gtm: &gtm, topology, draft, origin, status_codes }.wide_ips();
+    let (rankings, origin, status_codes) = Default::default();
+    Reader { gtm: &gtm, topology, rankings, draft, origin, status_codes }.wide_ips();
     Ok(())
 }
 
 struct Reader<'r> {
     gtm: &'r Gtm<'r>,
     topology: topology::Topology<'r>,
+    rankings: rankings::Rankings,
     draft: &'r mut Draft,
     /// Source position of the wide IP that is being read. Notes with this origin appear above the wide IP's name in the
     /// traffic file.
@@ -52,13 +58,24 @@ struct Reader<'r> {
     status_codes: HashMap<&'r str, Option<Vec<u16>>>,
 }
 
-impl Reader<'_> {
+impl<'r> Reader<'r> {
     fn guess(&mut self, text: impl Into<String>) {
         self.draft.guess(&self.origin, text);
     }
 
     fn left_out(&mut self, text: impl Into<String>) {
         self.draft.left_out(&self.origin, text);
+    }
+
+    fn harmless_left_out(&mut self, text: impl Into<String>) {
+        self.draft.harmless_left_out(&self.origin, text);
+    }
+
+    /// Ranks pools or members by their topology scores.
+    fn ranked_by_topology(&mut self, candidates: &[Candidate<'r>]) -> Rc<Ranking> {
+        let scores: Vec<_> =
+            candidates.iter().map(|candidate| self.topology.scores_of(candidate)).collect();
+        self.rankings.scored(&scores, || self.topology.ranks(&scores))
     }
 }
 

@@ -2,12 +2,13 @@
 
 use super::Reader;
 use super::gtm::{Declared, Destination, address, base_name, short_name};
+use super::rankings::Ranking;
 use super::tmsh::Block;
 use super::topology::Candidate;
 use crate::draft::{Endpoint, Label};
-use crate::ranks::Ranks;
 use gslb_model::Target;
 use std::net::IpAddr;
+use std::rc::Rc;
 
 /// Region name for endpoints that belong to no data centre.
 const FIXED_REGION: &str = "fixed";
@@ -22,7 +23,7 @@ pub(super) struct Pool<'g> {
     pub(super) declared: Declared<'g>,
     /// The pool members. Their ratios become weights if the load balancing mode uses ratios.
     pub(super) endpoints: Vec<Endpoint>,
-    pub(super) ranks: Ranks,
+    pub(super) ranking: Rc<Ranking>,
     pub(super) is_sticky: bool,
     /// Whether all members of the pool were left out, so that only its fallback IP remains.
     pub(super) is_emptied: bool,
@@ -82,9 +83,12 @@ impl<'r> Reader<'r> {
             endpoints = fallback_ips(body);
         }
         if endpoints.is_empty() {
-            self.left_out(format!(
-                "pool {name}: it has no member to answer with in mode {preferred}"
-            ));
+            let text = format!("pool {name}: it has no member to answer with in mode {preferred}");
+            // BIG-IP also skips a pool without members. The other modes send an answer of their own.
+            match NO_MEMBER_MODES.contains(&preferred) {
+                true => self.left_out(text),
+                false => self.harmless_left_out(text),
+            }
             return None;
         }
         self.report_limits(body, &format!("pool {name}"));
@@ -108,20 +112,16 @@ impl<'r> Reader<'r> {
             (_, "ratio" | "static-persistence", Some(0)) => 1,
             _ => 0,
         };
-        let mut ranks = Ranks::for_all((0..endpoints.len()).map(rank).collect());
-        if mode == "topology" && candidates.len() > 1 {
-            ranks = Ranks::clone(&self.topology.ranks(&candidates));
-            let mut is_fenced = false;
-            for (at, member_rank) in ranks.0.values_mut().flat_map(|row| row.iter_mut().enumerate())
-            {
-                let has_no_score = *member_rank == u64::from(u32::MAX);
-                is_fenced |= has_no_score && second.is_none() && !STATIC_MODES.contains(&fallback);
-                *member_rank += if has_no_score { rank(at) } else { 0 };
-            }
-            if is_fenced {
+        let order: Vec<u64> = (0..endpoints.len()).map(rank).collect();
+        let ranking = if mode == "topology" && candidates.len() > 1 {
+            let scored = self.ranked_by_topology(&candidates);
+            if scored.has_unscored && second.is_none() && !STATIC_MODES.contains(&fallback) {
                 self.guess("members without a topology score for a client are now its last choice; BIG-IP never returned them");
             }
-        }
+            self.rankings.with_unscored_in(&scored, &order)
+        } else {
+            self.rankings.fixed(order)
+        };
         if matches!(base_mode, "ratio" | "static-persistence") {
             endpoints
                 .iter_mut()
@@ -129,7 +129,7 @@ impl<'r> Reader<'r> {
                 .for_each(|(endpoint, ratio)| endpoint.weight = Some(ratio.max(1)));
         }
         let is_sticky = mode == "static-persistence";
-        Some(Pool { declared, endpoints, ranks, is_sticky, is_emptied })
+        Some(Pool { declared, endpoints, ranking, is_sticky, is_emptied })
     }
 
     fn member(
@@ -152,7 +152,7 @@ impl<'r> Reader<'r> {
         if let Some((layer_name, _)) =
             layers.iter().find(|(_, layer)| layer.is_some_and(|block| block.has("disabled")))
         {
-            self.left_out(format!("{label}: {layer_name} is disabled"));
+            self.harmless_left_out(format!("{label}: {layer_name} is disabled"));
             return None;
         }
         if pool.kind == "cname" {
@@ -181,7 +181,8 @@ impl<'r> Reader<'r> {
             [settings, pool.body, found.body, found.server],
         );
         if endpoint.monitor.is_some() && translation(found.body).is_some() {
-            self.guess("probes go to the public address; if the nodes can reach only the translation address, set `probe`");
+            let text = "probes go to the public address; if the nodes can reach only the translation address, set `probe`";
+            self.draft.harmless_guess(&self.origin, text);
         }
         (candidate.datacenter, candidate.address) = (datacenter, Some(address));
         Some((endpoint, candidate))

@@ -2,6 +2,8 @@
 //! client and that pool or member. The highest score wins.
 
 use super::gtm::{Declared, Gtm, short_name};
+use super::rankings::UNSCORED;
+use super::scores::{Score, Scores, ScoresId, Side};
 use super::states::state;
 use crate::Draft;
 use crate::clients::Clients;
@@ -70,9 +72,6 @@ impl<'g> Set<'g> {
     }
 }
 
-/// The index of a client set, and the score that a topology record gives for those clients.
-type Score = (usize, u32);
-
 /// A lookup table for the topology records that match one pool or member. It maps a client group to the position and
 /// score of its record. The table avoids a linear scan, because there may be thousands of records with one subnet each.
 #[derive(Default)]
@@ -108,13 +107,11 @@ impl<'s, 'g> Index<'s, 'g> {
 #[derive(Default)]
 pub(super) struct Topology<'g> {
     clients: Vec<Rc<Set<'g>>>,
-    scores: Vec<Score>,
-    /// Positions of the topology records, keyed by each item (such as a pool or data centre) on the record's `server:`
-    /// side. Records with exceptions (`not` entries) on that side are stored in `others` instead.
+    scores: Scores,
+    /// The indexes of the distinct `server:` sides, keyed by each item (such as a pool or data centre) of the side.
+    /// Sides with exceptions (`not` entries) are stored in `others` instead.
     by_term: HashMap<Term<'g>, Vec<usize>>,
     others: Vec<(usize, Rc<Set<'g>>)>,
-    /// Cache of computed ranks. Most wide IPs choose among the same data centres.
-    rank_cache: HashMap<Vec<Vec<Score>>, Rc<Ranks>>,
 }
 
 impl<'g> Topology<'g> {
@@ -125,14 +122,15 @@ impl<'g> Topology<'g> {
         records.sort_by_cached_key(|record| record.body.number("order").unwrap_or(u32::MAX));
         let mut sets = Sets { gtm, draft, regions: HashMap::new() };
         let (mut topology, mut numbers) = (Self::default(), HashMap::new());
-        for record in records {
+        let (mut server_sides, mut side_numbers) = (Vec::<Side>::new(), HashMap::new());
+        for (position, record) in records.into_iter().enumerate() {
             let words: Vec<&str> = record.object.head.iter().skip(3).map(String::as_str).collect();
             let mut sides = words.split(|word| *word == "server:");
             let (ldns, server) =
                 (sides.next().unwrap_or_default(), sides.next().unwrap_or_default());
             let both =
                 sets.parse(ldns, 0).and_then(|clients| Ok((clients, sets.parse(server, 0)?)));
-            let (clients, server) = match both {
+            let (clients, servers) = match both {
                 Ok(both) => both,
                 Err(reason) => {
                     let origin =
@@ -145,43 +143,48 @@ impl<'g> Topology<'g> {
                 topology.clients.push(clients);
                 topology.clients.len() - 1
             });
-            let at = topology.scores.len();
-            topology.scores.push((number, record.body.number("score").unwrap_or(1)));
-            if server.is_plain() {
-                for term in &server.terms {
-                    topology.by_term.entry(term.clone()).or_default().push(at);
-                }
-            } else {
-                topology.others.push((at, server));
+            let side = *side_numbers.entry(server.to_vec()).or_insert_with(|| {
+                topology.add_side(server_sides.len(), servers);
+                server_sides.push(Side::new());
+                server_sides.len() - 1
+            });
+            if let Some(side) = server_sides.get_mut(side) {
+                side.push((position, (number, record.body.number("score").unwrap_or(1))));
             }
         }
+        topology.scores = Scores::new(server_sides);
         topology
     }
 
-    /// Ranks the candidates for each client group. Candidates without a score get the rank `u32::MAX`.
-    pub(super) fn ranks(&mut self, candidates: &[Candidate<'g>]) -> Rc<Ranks> {
-        let scores: Vec<Vec<Score>> =
-            candidates.iter().map(|candidate| self.scores_of(candidate)).collect();
-        let sets = &self.clients;
-        let ranks = self.rank_cache.entry(scores).or_insert_with_key(|scores| {
-            let numbers: BTreeSet<usize> = scores.iter().flatten().map(|(set, _)| *set).collect();
-            let mut all = BTreeSet::from([Clients::ALL]);
-            numbers.iter().filter_map(|at| sets.get(*at)).for_each(|set| set.add_clients(&mut all));
-            let indexes: Vec<_> =
-                scores.iter().map(|candidate_scores| Index::new(candidate_scores, sets)).collect();
-            let row = |clients: Clients| {
-                let terms: Vec<Term<'_>> = clients.ancestors().map(Term::Clients).collect();
-                (
-                    clients,
-                    indexes.iter().map(|index| u64::from(u32::MAX - index.score(&terms))).collect(),
-                )
-            };
-            Rc::new(Ranks(all.into_iter().map(row).collect()))
-        });
-        Rc::clone(ranks)
+    fn add_side(&mut self, number: usize, servers: Rc<Set<'g>>) {
+        if !servers.is_plain() {
+            return self.others.push((number, servers));
+        }
+        for term in &servers.terms {
+            self.by_term.entry(term.clone()).or_default().push(number);
+        }
     }
 
-    fn scores_of(&self, candidate: &Candidate<'g>) -> Vec<Score> {
+    /// Ranks candidates with these scores for each client group. Candidates without a score get the rank [`UNSCORED`].
+    pub(super) fn ranks(&self, scores: &[ScoresId]) -> Ranks {
+        let lists = || scores.iter().map(|id| self.scores.list(*id));
+        let numbers: BTreeSet<usize> = lists().flatten().map(|(set, _)| *set).collect();
+        let mut all = BTreeSet::from([Clients::ALL]);
+        for set in numbers.iter().filter_map(|at| self.clients.get(*at)) {
+            set.add_clients(&mut all);
+        }
+        let indexes: Vec<_> = lists().map(|list| Index::new(list, &self.clients)).collect();
+        let row = |clients: Clients| {
+            let terms: Vec<Term<'_>> = clients.ancestors().map(Term::Clients).collect();
+            (
+                clients,
+                indexes.iter().map(|index| UNSCORED - u64::from(index.score(&terms))).collect(),
+            )
+        };
+        Ranks(all.into_iter().map(row).collect())
+    }
+
+    pub(super) fn scores_of(&mut self, candidate: &Candidate<'g>) -> ScoresId {
         let host = candidate.address.map(|address| Clients::Network(geo::Prefix::host(address)));
         let mut terms: Vec<Term<'g>> =
             host.iter().flat_map(Clients::ancestors).map(Term::Clients).collect();
@@ -189,16 +192,8 @@ impl<'g> Topology<'g> {
         terms.extend(candidate.datacenter.map(Term::Datacenter));
         let listed = terms.iter().filter_map(|term| self.by_term.get(term)).flatten();
         let others = self.others.iter().filter(|(_, set)| set.matches(&terms)).map(|(at, _)| at);
-        let records: BTreeSet<&usize> = listed.chain(others).collect();
-        records.into_iter().filter_map(|at| self.scores.get(*at).copied()).collect()
-    }
-
-    /// Returns whether a client could match both a subnet record and a location record.
-    pub(super) fn mixes_kinds(ranks: &Ranks) -> bool {
-        let is_location =
-            |group: &Clients| matches!(group, Clients::Location(_)) && *group != Clients::ALL;
-        ranks.0.keys().any(is_location)
-            && ranks.0.keys().any(|group| matches!(group, Clients::Network(_)))
+        let sides = listed.chain(others).copied().collect();
+        self.scores.of_sides(sides)
     }
 }
 

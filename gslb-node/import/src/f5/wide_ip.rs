@@ -4,15 +4,16 @@
 use super::Reader;
 use super::gtm::{Declared, base_name, short_name};
 use super::pool::{Pool, fallback_ips, in_order, max_answers, modes};
+use super::rankings::Ranking;
 use super::tmsh::Block;
-use super::topology::{Candidate, Topology};
+use super::topology::Candidate;
 use crate::clients::Clients;
 use crate::daemon::note_client_subnets;
 use crate::draft::{AllDown, Endpoint, Filter, Steered};
-use crate::ranks::{Ranks, positions};
 use gslb_model::DnsName;
 use gslb_model::limits::TTL_DEFAULT;
 use std::collections::{BTreeSet, HashMap};
+use std::rc::Rc;
 
 /// Denominator for member shares. It is divisible by every number up to 16.
 const SHARE_DENOMINATOR: u64 = 720_720;
@@ -87,20 +88,18 @@ impl<'r> Reader<'r> {
             return None;
         };
         let mode = wide_ip.body.word("pool-lb-mode").unwrap_or("round-robin");
-        let ranks_of_pools = self.pool_ranks(mode, &choices);
-        let ranks = member_ranks(&ranks_of_pools, &choices);
-        self.report_topology(wide_ip.body, mode, &choices, &ranks);
-        let has_order =
-            |pool: &Pool<'_>| pool.ranks.0.values().any(|row| row.iter().min() != row.iter().max());
-        let has_ties = |row: &Vec<u64>| row.iter().collect::<BTreeSet<_>>().len() < row.len();
-        if ranks_of_pools.0.values().any(has_ties)
-            && choices.iter().any(|choice| has_order(&choice.pool))
-        {
+        let pools = self.rank_pools(mode, &choices);
+        let members: Vec<&Ranking> = choices.iter().map(|choice| &*choice.pool.ranking).collect();
+        let ranking = self.rankings.of_members(&pools, &members);
+        self.report_topology(wide_ip.body, mode, &choices, &ranking);
+        let has_member_order = members.iter().any(|pool| pool.has_order);
+        if pools.has_ties && has_member_order {
             self.guess("pools that share clients use their second choices only when the first choices of all these pools \
                  are down");
         }
         let mut steered = Steered::new(DnsName::root(), self.origin.clone());
-        for guess in ranks.steer(&mut steered, weighted(&choices, mode)) {
+        let endpoints = weighted(&choices, mode);
+        for guess in self.rankings.layout(&ranking, &endpoints).apply(&mut steered, endpoints) {
             self.guess(guess);
         }
         let ttls = choices
@@ -120,9 +119,8 @@ impl<'r> Reader<'r> {
         } else if answer_limit > 1 {
             steered.filters.push(Filter::All);
         }
-        let is_plain = !choices.iter().any(|choice| has_order(&choice.pool))
-            && !ranks_of_pools.0.values().any(has_ties)
-            && !steered.filters.contains(&Filter::Sticky);
+        let is_plain =
+            !has_member_order && !pools.has_ties && !steered.filters.contains(&Filter::Sticky);
         if choices.iter().any(|choice| max_answers(choice.pool.declared.body) != answer_limit)
             || answer_limit > 1 && !is_plain
         {
@@ -138,15 +136,15 @@ impl<'r> Reader<'r> {
         wide_ip: &'r Block,
         mode: &str,
         choices: &[Choice<'r>],
-        ranks: &Ranks,
+        ranking: &Ranking,
     ) {
-        if Topology::mixes_kinds(ranks) {
+        if ranking.mixes_kinds {
             self.guess(
                 "topology records for subnets take precedence over records for locations, regardless of their scores",
             );
         }
         let uses_subnets = self.gtm.block_enabling(wide_ip, "topology-prefer-edns0-client-subnet");
-        if ranks.0.len() > 1 && uses_subnets.is_none() {
+        if ranking.ranks.0.len() > 1 && uses_subnets.is_none() {
             note_client_subnets(self.draft, &self.origin);
         }
         let has_fallback =
@@ -183,7 +181,7 @@ impl<'r> Reader<'r> {
                 _ if choices.iter().any(is_known) || kind == "cname" && !has_hosts => {}
                 None => self.left_out(format!("pool {name}: it is not in these files")),
                 Some(pool) if pool.body.has("disabled") => {
-                    self.left_out(format!("pool {name}: it is disabled"))
+                    self.harmless_left_out(format!("pool {name}: it is disabled"))
                 }
                 Some(pool) => choices.extend(self.pool(*pool).map(|pool| Choice {
                     ratio: settings.and_then(|block| block.number("ratio")).map_or(1, u64::from),
@@ -195,30 +193,28 @@ impl<'r> Reader<'r> {
         choices
     }
 
-    fn pool_ranks(&mut self, mode: &str, choices: &[Choice<'r>]) -> Ranks {
+    fn rank_pools(&mut self, mode: &str, choices: &[Choice<'r>]) -> Rc<Ranking> {
         let rank = |(at, choice): (usize, &Choice<'_>)| match mode {
             "global-availability" => at as u64,
             "ratio" => u64::from(choice.ratio == 0),
             _ => 0,
         };
-        let mut ranks = Ranks::for_all(choices.iter().enumerate().map(rank).collect());
-        if mode == "topology" && choices.len() > 1 {
+        let ranking = if mode == "topology" && choices.len() > 1 {
             let candidate = |choice: &Choice<'r>| Candidate {
                 pool: Some(choice.pool.declared.name),
                 ..Candidate::default()
             };
-            ranks = Ranks::clone(
-                &self.topology.ranks(&choices.iter().map(candidate).collect::<Vec<_>>()),
-            );
-            if ranks.0.values().all(|row| row.iter().min() == row.iter().max()) {
+            let scored =
+                self.ranked_by_topology(&choices.iter().map(candidate).collect::<Vec<_>>());
+            if !scored.has_order {
                 self.guess("no topology record prefers one of its pools: they share all clients");
             }
-        }
-        for row in ranks.0.values_mut() {
-            let last = row.iter_mut().zip(choices).filter(|(_, choice)| choice.is_last_resort);
-            last.for_each(|(rank, _)| *rank = u64::MAX);
-        }
-        ranks
+            scored
+        } else {
+            self.rankings.fixed(choices.iter().enumerate().map(rank).collect())
+        };
+        let is_last: Vec<bool> = choices.iter().map(|choice| choice.is_last_resort).collect();
+        self.rankings.with_last_resorts(&ranking, &is_last)
     }
 
     /// Returns the answer to give when all members are down. For the `return-to-dns` mode, the answer is all endpoints.
@@ -257,31 +253,13 @@ impl<'r> Reader<'r> {
     }
 }
 
-/// Ranks all members, first by the rank of their pool and then by their position within the pool.
-fn member_ranks(pool_ranks: &Ranks, choices: &[Choice<'_>]) -> Ranks {
-    let all = choices.iter().map(|choice| &choice.pool.ranks).chain([pool_ranks]);
-    let all: BTreeSet<&Clients> = all.flat_map(|ranks| ranks.0.keys()).collect();
-    let row = |clients: &Clients| {
-        let mut pairs = Vec::new();
-        for (choice, rank) in choices.iter().zip(pool_ranks.for_clients(clients)) {
-            pairs.extend(
-                positions(choice.pool.ranks.for_clients(clients))
-                    .into_iter()
-                    .map(|position| (*rank, position)),
-            );
-        }
-        (clients.clone(), positions(&pairs))
-    };
-    Ranks(all.into_iter().map(row).collect())
-}
-
 /// Returns the members of all pools as weighted endpoints. A pool's ratio is divided among its members, separately for
 /// each group of members with equal rank.
 fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
     let mut all = Vec::new();
     for Choice { pool, ratio, .. } in choices {
         let ratio = if mode == "ratio" { (*ratio).clamp(1, 65_535) } else { 1 };
-        let members = || pool.endpoints.iter().zip(pool.ranks.for_clients(&Clients::ALL));
+        let members = || pool.endpoints.iter().zip(pool.ranking.ranks.for_clients(&Clients::ALL));
         let weight = |member: &Endpoint| member.weight.unwrap_or(1).min(65_535);
         let mut sums: HashMap<u64, u64> = HashMap::new();
         members().for_each(|(member, rank)| *sums.entry(*rank).or_default() += weight(member));
