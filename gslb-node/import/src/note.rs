@@ -1,6 +1,7 @@
 //! Notes about objects that an import approximated or left out, with their position in the source.
 
 use serde::Serialize;
+use std::collections::HashMap;
 use std::fmt;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
@@ -53,6 +54,48 @@ pub struct Note {
     pub text: String,
 }
 
+impl Effect {
+    /// The effects in the order in which reports list them.
+    pub const ALL: [Self; 2] = [Self::ChangesAnswers, Self::Harmless];
+
+    pub fn heading(self) -> &'static str {
+        match self {
+            Self::ChangesAnswers => "Differences that change what clients get",
+            Self::Harmless => "Harmless differences",
+        }
+    }
+}
+
+impl Note {
+    /// Returns the kind and the effect, such as `LEFT OUT (changes answers)`.
+    pub(crate) fn label(&self) -> String {
+        format!("{} ({})", self.kind, self.effect)
+    }
+}
+
+/// Groups the notes that have the same kind and the same `part` of their text, in the order of each group's first note.
+pub fn grouped<'n>(
+    notes: impl Iterator<Item = &'n Note>,
+    part: fn(&str) -> &str,
+) -> Vec<Vec<&'n Note>> {
+    let mut groups: HashMap<(NoteKind, &str), (usize, Vec<&Note>)> = HashMap::new();
+    for (at, note) in notes.enumerate() {
+        groups.entry((note.kind, part(&note.text))).or_insert((at, Vec::new())).1.push(note);
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.sort_unstable_by_key(|(at, _)| *at);
+    groups.into_iter().map(|(_, group)| group).collect()
+}
+
+impl fmt::Display for Effect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::ChangesAnswers => "changes answers",
+            Self::Harmless => "harmless",
+        })
+    }
+}
+
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.file, self.line) {
@@ -74,6 +117,6 @@ impl fmt::Display for NoteKind {
 
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}: {}", self.kind, self.origin, self.text)
+        write!(f, "{}: {}: {}", self.label(), self.origin, self.text)
     }
 }

@@ -9,7 +9,7 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use disk::Disk;
-use gslb_import::{FORMATS, Input, NameServer, NoteKind, Options};
+use gslb_import::{FORMATS, Input, NameServer, Options};
 use gslb_model::DnsName;
 use report::Report;
 use std::path::PathBuf;
@@ -18,7 +18,8 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The command writes traffic.toml and zone files that `apply` accepts. It lists every setting that it omitted or had \
-to guess, and adds the same notes to traffic.toml as comments. It works offline.
+to guess, starting with the differences that change what clients get. It adds the same notes to traffic.toml as \
+comments. It works offline.
 
 Examples:
   gslbctl import route53 records.json health-checks.json --out prod
@@ -44,7 +45,7 @@ pub struct Import {
     /// Overwrite existing files.
     #[arg(long)]
     force: bool,
-    /// Exit with code 1 if a setting was omitted.
+    /// Exit with code 1 if a setting was omitted, or if a difference changes what clients get.
     #[arg(long)]
     strict: bool,
 }
@@ -63,7 +64,6 @@ impl Import {
         let files = write_files(&self.out, &imported.files, self.force)?;
         let report = Report::new(&imported, files);
         session.output.show(&report, |output| report.print(output))?;
-        let is_complete = imported.notes.iter().all(|note| note.kind != NoteKind::LeftOut);
-        if self.strict && !is_complete { Err(CtlError::AlreadyReported) } else { Ok(()) }
+        if self.strict && !report.is_exact() { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
 }

@@ -1,15 +1,17 @@
 //! The report that `gslbctl import` prints.
 
 use crate::print::{Output, Tone, count, plural};
-use gslb_import::{Imported, Note, NoteKind};
+use gslb_import::note::grouped;
+use gslb_import::{Effect, Imported, Note, NoteKind};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 use std::path::PathBuf;
 
-/// Maximum number of affected source objects that are listed under each import note. `NOTES_SHOWN` limits the number of
-/// distinct notes of each kind. The traffic file and the `--json` output contain all notes and objects.
+/// Maximum number of source objects in a line. The traffic file, `--json` and `--wide` list all notes and objects.
 const OBJECTS_SHOWN: usize = 3;
-const NOTES_SHOWN: usize = 25;
+/// Maximum number of lines for the notes that change answers, and for the harmless notes.
+const CHANGES_SHOWN: usize = 40;
+const HARMLESS_SHOWN: usize = 10;
 
 #[derive(Serialize)]
 pub(super) struct Report<'a> {
@@ -19,6 +21,8 @@ pub(super) struct Report<'a> {
     names: usize,
     regions: usize,
     endpoints: usize,
+    /// Number of notes about differences that change what clients get.
+    changes_answers: usize,
     notes: &'a [Note],
 }
 
@@ -32,13 +36,18 @@ impl<'a> Report<'a> {
             names: config.names.len(),
             regions: config.regions.len(),
             endpoints: config.endpoints().count(),
+            changes_answers: with_effect(&imported.notes, Effect::ChangesAnswers).count(),
             notes: &imported.notes,
         }
     }
 
+    /// Returns whether the import passes `--strict`: no setting was omitted, and no difference changes answers.
+    pub(super) fn is_exact(&self) -> bool {
+        self.changes_answers == 0 && self.notes.iter().all(|note| note.kind != NoteKind::LeftOut)
+    }
+
     pub(super) fn print(&self, output: Output) {
-        self.print_notes(output, NoteKind::LeftOut);
-        self.print_notes(output, NoteKind::Guess);
+        Effect::ALL.into_iter().for_each(|effect| print_notes(output, self.notes, effect));
         let file = self.files.first().map(|path| path.display().to_string()).unwrap_or_default();
         let written = format!(
             "Wrote {file} and {}: {} with {} in {}, and {}.",
@@ -49,39 +58,131 @@ impl<'a> Report<'a> {
             plural(self.records, "static record"),
         );
         output.paragraph(Tone::Good, &written);
+        if self.changes_answers > 0 {
+            let differences = plural(self.changes_answers, "difference");
+            output.paragraph(
+                Tone::Warn,
+                &format!("! Review the {differences} in what clients get before you apply."),
+            );
+        }
         output.line("Next:");
         output.line(&format!("  gslbctl apply -f {file} --wait"));
         output.line("  gslbctl compare --with OLD-SERVER");
     }
+}
 
-    fn print_notes(&self, output: Output, kind: NoteKind) {
-        let notes = || self.notes.iter().filter(|note| note.kind == kind);
-        let mut by_text: BTreeMap<&str, Vec<&Note>> = BTreeMap::new();
-        notes().for_each(|note| by_text.entry(&note.text).or_default().push(note));
-        if by_text.is_empty() {
-            return;
-        }
-        let (tone, heading) = match kind {
-            NoteKind::LeftOut => (Tone::Bad, "Left out"),
-            NoteKind::Guess => (Tone::Warn, "Guessed, please check"),
-        };
-        output.styled_line(tone, &format!("{heading} ({}):", count(notes().count())));
-        let shown = if output.wide() { usize::MAX } else { NOTES_SHOWN };
-        let groups = notes().filter_map(|note| by_text.remove(note.text.as_str()));
-        let groups: Vec<Vec<&Note>> = groups.collect();
-        for group in groups.iter().take(shown) {
-            let objects = group.iter().take(OBJECTS_SHOWN).map(|note| note.origin.to_string());
-            let mut objects = objects.collect::<Vec<_>>().join(", ");
-            if group.len() > OBJECTS_SHOWN {
-                objects.push_str(&format!(" and {} more", count(group.len() - OBJECTS_SHOWN)));
+fn with_effect(notes: &[Note], effect: Effect) -> impl Iterator<Item = &Note> {
+    notes.iter().filter(move |note| note.effect == effect)
+}
+
+/// Prints the notes with one effect. Notes with the same text share a line, and the largest groups come first.
+fn print_notes(output: Output, notes: &[Note], effect: Effect) {
+    let total = with_effect(notes, effect).count();
+    if total == 0 {
+        return;
+    }
+    let (tone, limit) = match effect {
+        Effect::ChangesAnswers => (Tone::Bad, CHANGES_SHOWN),
+        Effect::Harmless => (Tone::Strong, HARMLESS_SHOWN),
+    };
+    let (limit, objects) =
+        if output.wide() { (usize::MAX, usize::MAX) } else { (limit, OBJECTS_SHOWN) };
+    let mut groups = grouped(with_effect(notes, effect), |text| text);
+    if groups.len() > limit {
+        // Many texts start with the name of a setting or member. One reason must not crowd out all others.
+        groups = grouped(with_effect(notes, effect), |text| {
+            text.split_once(": ").map_or(text, |(_, reason)| reason)
+        });
+    }
+    groups.sort_by_key(|group| Reverse(group.len()));
+    output.styled_line(tone, &format!("{} ({}):", effect.heading(), count(total)));
+    for line in groups.iter().take(limit).filter_map(|group| describe(group, objects)) {
+        output.paragraph(Tone::Plain, &line);
+    }
+    let rest: usize = groups.iter().skip(limit).map(Vec::len).sum();
+    if rest > 0 {
+        output.line(&format!(
+            "- {} more: see the comments in the traffic file, or use --wide",
+            count(rest)
+        ));
+    }
+    output.line("");
+}
+
+/// Returns the line for a group of notes, with at most `objects_max` objects.
+fn describe(group: &[&Note], objects_max: usize) -> Option<String> {
+    let first = group.first()?;
+    let same: Vec<_> = group.iter().filter(|note| note.text == first.text).collect();
+    let objects = same.iter().take(objects_max).map(|note| note.origin.to_string());
+    let mut objects = objects.collect::<Vec<_>>().join(", ");
+    if same.len() > objects_max {
+        objects.push_str(&format!(" and {} more", count(same.len() - objects_max)));
+    }
+    let similar = match group.len() - same.len() {
+        0 => String::new(),
+        others => format!(" (and {})", plural(others, "similar note")),
+    };
+    Some(format!("- {}: {objects}: {}{similar}", first.kind, first.text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_import::{Draft, Options, Origin};
+
+    fn imported(add_notes: impl FnOnce(&mut Draft)) -> Imported {
+        let name_servers = vec!["ns1.example.net".parse().unwrap()];
+        let mut draft = Draft::new(Options { name_servers, ..Options::default() });
+        draft.declare_zone(&"example.com".parse().unwrap());
+        add_notes(&mut draft);
+        draft.finish("Imported.").unwrap()
+    }
+
+    #[test]
+    fn strict_fails_on_omissions_and_on_changed_answers() {
+        let origin = Origin::without_file("www");
+        let is_exact = |result: Imported| Report::new(&result, Vec::new()).is_exact();
+        assert!(is_exact(imported(|draft| draft.harmless_guess(&origin, "text"))));
+        assert!(!is_exact(imported(|draft| draft.harmless_left_out(&origin, "text"))));
+        assert!(!is_exact(imported(|draft| draft.guess(&origin, "text"))));
+        assert!(!is_exact(imported(|draft| draft.left_out(&origin, "text"))));
+    }
+
+    #[test]
+    fn one_changed_answer_is_visible_among_hundreds_of_notes() {
+        let result = imported(|draft| {
+            for number in 0..300 {
+                let origin = Origin::without_file(format!("w{number}"));
+                draft.harmless_left_out(&origin, "a setting of the provider");
+                draft.left_out(&origin, format!("member m{number}: it has no address"));
             }
-            let text = group.first().map_or("", |note| &note.text);
-            output.paragraph(Tone::Plain, &format!("- {objects}: {text}"));
-        }
-        let rest: usize = groups.iter().skip(shown).map(Vec::len).sum();
-        if rest > 0 {
-            output.line(&format!("- {} more: see the comments in the traffic file", count(rest)));
-        }
-        output.line("");
+            draft.guess(&Origin::without_file("shop"), "its origin is public");
+        });
+        let report = Report::new(&result, Vec::new());
+        let (output, page) = Output::on_page(None);
+        report.print(output);
+        let expected = "\
+Differences that change what clients get (301):
+- LEFT OUT: w0: member m0: it has no address (and 299 similar notes)
+- GUESS: shop: its origin is public
+
+Harmless differences (300):
+- LEFT OUT: w0, w1, w2 and 297 more: a setting of the provider
+";
+        let printed = page.take();
+        assert!(printed.starts_with(expected), "{printed}");
+        let json = serde_json::to_value(&report).unwrap();
+        assert_eq!(json["changes_answers"], 301);
+        assert_eq!(json["notes"][300]["kind"], "guess");
+        assert_eq!(json["notes"][300]["effect"], "changes_answers");
+        assert_eq!(json["notes"][301]["effect"], "harmless");
+        let (changes, harmless) =
+            result.files[0].text.split_once("# Harmless differences:").unwrap();
+        assert!(
+            changes.contains("# GUESS (changes answers): shop: its origin is public"),
+            "{changes}"
+        );
+        assert_eq!(harmless.matches("a setting of the provider").count(), 1, "{harmless}");
+        assert!(harmless.contains("w299"), "{harmless}");
     }
 }

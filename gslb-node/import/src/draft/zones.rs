@@ -188,7 +188,7 @@ impl Draft {
             } else {
                 let reason = "its NS records are copied from the source: if your nodes have other names or addresses, \
                      specify them with --name-server";
-                self.guess(&origin, reason);
+                self.harmless_guess(&origin, reason);
             }
             old.into_iter().for_each(|record| self.add_record(&apex, record));
             // If the parent zone is imported too, replace its delegation, which would still point to the old servers.

@@ -9,6 +9,7 @@
 
 mod filters;
 mod monitors;
+mod notes;
 mod refused;
 mod regions;
 mod text;
@@ -39,6 +40,7 @@ pub struct OutputFile {
 pub struct Imported {
     /// The generated files, starting with the traffic file.
     pub files: Vec<OutputFile>,
+    /// The notes, starting with those that change answers.
     pub notes: Vec<Note>,
     /// The configuration that `apply` reads from the generated files.
     pub config: Config,
@@ -59,6 +61,7 @@ impl Draft {
         self.fit_limits();
         let mut errors = Faults::default();
         for _ in 0..ROUNDS_MAX {
+            self.notes.sort_by_key(|note| (note.effect, note.kind));
             let zones = self.zone_files(heading);
             let traffic = TrafficText::new(&self, heading, &zones);
             let by_path: HashMap<&str, &str> =

@@ -1,9 +1,10 @@
 //! Generates the text of the traffic file. Names with identical settings share their pool, policy and monitor.
 
+use super::notes::Comments;
 use super::text::{Ids, comment, key, list, quoted, scaled};
 use super::{OutputFile, filters, monitors};
 use crate::draft::{AllDown, Endpoint, Filter, Monitor, Steered};
-use crate::{Draft, Note, Origin, cloud};
+use crate::{Draft, cloud};
 use gslb_model::limits::{ANSWERS_MAX, TTL_MIN, WEIGHT_MAX};
 use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -78,16 +79,10 @@ impl TrafficText {
     pub(super) fn new(draft: &Draft, heading: &str, zones: &BTreeMap<DnsName, OutputFile>) -> Self {
         let mut writer = Writer::default();
         draft.sites.keys().for_each(|id| drop(writer.targets.new_id(id, "")));
-        let mut notes: HashMap<&Origin, Vec<&Note>> =
-            draft.names.values().map(|steered| (&steered.origin, Vec::new())).collect();
+        let comments = Comments::new(draft);
         let mut text = String::new();
         comment(heading, &mut text);
-        for note in &draft.notes {
-            match notes.get_mut(&note.origin) {
-                Some(name_notes) => name_notes.push(note),
-                None => comment(&note.to_string(), &mut text),
-            }
-        }
+        comments.write_top(&mut text);
         for (apex, file) in zones {
             let (name, file) = (without_final_dot(apex), quoted(&file.path));
             let _ = write!(text, "\n[[zones]]\nname = {}\nfile = {file}\n", quoted(&name));
@@ -98,9 +93,7 @@ impl TrafficText {
             if steered.origin.file.is_some() {
                 comment(&format!("From {}", steered.origin), &mut names);
             }
-            for note in notes.get(&steered.origin).into_iter().flatten() {
-                comment(&format!("{}: {}", note.kind, note.text), &mut names);
-            }
+            comments.write_for(&steered.origin, &mut names);
             writer.name(steered, &mut names);
         }
         let Writer { monitors, pools, policies, users, .. } = writer;
