@@ -23,8 +23,7 @@ pub struct Endpoint {
     pub target: Target,
     /// Weight of the endpoint within its region, in any scale.
     pub weight: Option<u64>,
-    /// Health check of the endpoint. A pool has only one monitor, so the writer uses the most common monitor and adds a
-    /// note if the endpoints differ.
+    /// Health check of the endpoint. If `None`, the endpoint is not probed and always counts as up.
     pub monitor: Option<Monitor>,
     pub probe: Option<ProbeAddress>,
 }

@@ -2,7 +2,7 @@
 //! Rejected objects are removed from the draft, and the text is generated again.
 //!
 //! ```text
-//! draft -> aliases, zones, regions, one monitor for each pool -> text -> read as `apply` does
+//! draft -> aliases, zones, regions, monitors of each pool     -> text -> read as `apply` does
 //!                                        ^                                  |
 //!                                        +---- remove rejected objects -----+
 //! ```

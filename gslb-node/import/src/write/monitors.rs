@@ -1,4 +1,4 @@
-//! Gives each pool one monitor that `apply` accepts.
+//! Chooses the monitor of each pool, and makes every monitor acceptable to `apply`. An endpoint keeps its own check.
 
 use super::text::{list, quoted};
 use crate::Draft;
@@ -12,7 +12,8 @@ use std::fmt::Write as _;
 /// settings were dropped.
 type Checked = (Option<Monitor>, Vec<String>);
 
-/// Gives all endpoints of each pool the same monitor.
+/// Removes the settings that `apply` rejects from all monitors. Endpoints whose check differs from the most common
+/// check of their pool only in its name or port get that monitor.
 pub(super) fn unify(draft: &mut Draft) {
     let mut checked: HashMap<Monitor, Checked> = HashMap::new();
     let mut names = std::mem::take(&mut draft.names);
@@ -22,52 +23,65 @@ pub(super) fn unify(draft: &mut Draft) {
             _ => &mut [],
         };
         for pool in [steered.endpoints.as_mut_slice(), fallback] {
-            let Some((monitor, guess)) = common(pool) else { continue };
-            let (monitor, reasons) = checked.entry(monitor).or_insert_with_key(accepted);
-            pool.iter_mut().for_each(|endpoint| endpoint.monitor.clone_from(monitor));
-            guess.into_iter().for_each(|reason| draft.guess(&steered.origin, reason));
-            reasons.iter().for_each(|reason| draft.left_out(&steered.origin, reason));
+            share_most_common(pool);
+            for endpoint in pool {
+                let Some(monitor) = endpoint.monitor.take() else { continue };
+                let (monitor, reasons) = checked.entry(monitor).or_insert_with_key(accepted);
+                endpoint.monitor.clone_from(monitor);
+                reasons.iter().for_each(|reason| draft.left_out(&steered.origin, reason));
+            }
         }
     }
     draft.names = names;
 }
 
-/// Returns the most common monitor of the endpoints, and a note if using that monitor changes the health check of any
-/// endpoint. If an endpoint's check differs only in the port, the endpoint gets a probe address with that port.
-fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)> {
+/// Returns the monitor of a pool: the most common monitor of its endpoints, or the first of several such monitors.
+pub(super) fn most_common(endpoints: &[Endpoint]) -> Option<&Monitor> {
     let mut counts: BTreeMap<&Monitor, usize> = BTreeMap::new();
     let monitors = || endpoints.iter().filter_map(|endpoint| endpoint.monitor.as_ref());
     monitors().for_each(|monitor| *counts.entry(monitor).or_default() += 1);
-    let chosen = monitors().rev().max_by_key(|monitor| counts.get(monitor))?.clone();
-    let mut guess = None;
+    monitors().rev().max_by_key(|monitor| counts.get(monitor).copied())
+}
+
+/// Returns whether a pool has an endpoint that is always up, and checked endpoints in several regions. The mass-failure
+/// brake could then keep clients from that endpoint.
+pub(super) fn has_unchecked_last_resort(endpoints: &[Endpoint]) -> bool {
+    let mut checked = endpoints.iter().filter(|endpoint| endpoint.monitor.is_some());
+    let first = checked.next();
+    first.is_some_and(|first| checked.any(|other| other.region != first.region))
+        && endpoints.iter().any(|endpoint| endpoint.monitor.is_none())
+}
+
+/// Gives the most common monitor to each endpoint whose own monitor differs only in the name or the port. Another port
+/// moves to the endpoint's probe address.
+fn share_most_common(endpoints: &mut [Endpoint]) {
+    let Some(chosen) = most_common(endpoints).cloned() else { return };
+    let split_port = |monitor: &Monitor| {
+        let mut rest = Monitor { name: None, ..monitor.clone() };
+        (rest.fields.remove("port"), rest)
+    };
+    let (chosen_port, chosen_rest) = split_port(&chosen);
     for endpoint in endpoints {
-        let Some(own) = &endpoint.monitor else {
-            guess = guess.or(Some(
-                "some endpoints had no health check: they now get the check of the other endpoints",
-            ));
-            continue;
-        };
-        let split_port = |monitor: &Monitor| {
-            let mut rest = Monitor { name: None, ..monitor.clone() };
-            (rest.fields.remove("port"), rest)
-        };
-        let ((port, rest), (chosen_port, chosen_rest)) = (split_port(own), split_port(&chosen));
+        let Some((port, rest)) = endpoint.monitor.as_ref().map(split_port) else { continue };
         if rest != chosen_rest {
-            guess = Some("its endpoints had different health checks: all get the most common one");
-        } else if port != chosen_port
-            && endpoint.probe.as_ref().is_none_or(|probe| probe.port.is_none())
-        {
-            let default_port = if own.kind == "http" { 80 } else { 443 };
+            continue;
+        }
+        if port != chosen_port && endpoint.probe.as_ref().is_none_or(|probe| probe.port.is_none()) {
+            let default_port = match rest.kind {
+                "http" => Some(80),
+                "https" => Some(443),
+                _ => None,
+            };
+            let Some(port) = port.map_or(default_port, |port| port.parse().ok()) else { continue };
             let address = match (endpoint.probe.take(), endpoint.target.clone()) {
                 (Some(probe), _) => probe.address,
                 (None, Target::Address(address)) => ProbeHost::Address(address),
                 (None, Target::Alias(name)) => ProbeHost::Name(name),
             };
-            let port = port.and_then(|port| port.parse().ok()).unwrap_or(default_port);
             endpoint.probe = Some(ProbeAddress { address, port: Some(port) });
         }
+        endpoint.monitor = Some(chosen.clone());
     }
-    Some((chosen, guess))
 }
 
 fn accepted(monitor: &Monitor) -> Checked {

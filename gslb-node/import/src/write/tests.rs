@@ -96,6 +96,25 @@ fn endpoints_keep_their_probe_ports() {
 }
 
 #[test]
+fn endpoints_keep_their_own_check_or_stay_unchecked() {
+    let all = [("a", "192.0.2.1"), ("b", "198.51.100.1"), ("c", "203.0.113.1")];
+    let mut name = steered("www.example.com", &all);
+    name.filters = vec![order(&["a", "b", "c"])];
+    name.endpoints[1].monitor = Some(Monitor::new("http").with("path", "/b"));
+    name.endpoints[2].monitor = None;
+    let imported = written([name]);
+    let down = all.map(|(_, address)| address);
+    assert_eq!(imported.answer("www.example.com", "DE", &down[..1]), "198.51.100.1");
+    assert_eq!(imported.answer("www.example.com", "DE", &down), "203.0.113.1");
+    imported.assert_written(&[
+        "\nmonitor = \"tcp\"\nbrake = \"off\"",
+        "\"198.51.100.1\", monitor = \"http\" }",
+        "\"203.0.113.1\", monitor = false }",
+    ]);
+    assert!(!imported.noted(NoteKind::Guess).contains("health check"));
+}
+
+#[test]
 fn source_text_cannot_inject_toml() {
     let evil = "x\"\n[[places]]\rprefix = \"10.0.0.0/8\"\u{7f}";
     let mut name = steered("www.example.com", &[(evil, "192.0.2.1")]);

@@ -16,7 +16,7 @@ const SECTION_COMMENTS: [&str; 5] = [
      proximity and latency.",
     "Monitors define how the nodes check endpoints. An endpoint is down after `fall` failures (3), up after `rise` \
      successes (2).",
-    "A pool has the endpoints of a service. A region is up while one of its endpoints passes the pool's monitor.",
+    "A pool has the endpoints of a service. A region is up while one of its endpoints passes its monitor.",
     "A policy ranks the regions for each client, filter by filter. The best regions that are up share the clients \
      by weight.",
     "Steered names are answered from a pool, by its policy or else by weight. Try: gslbctl explain NAME --client DE",
@@ -225,15 +225,27 @@ impl<'d> Writer<'d> {
         self.monitors.add("monitors", name, &monitors::body(monitor, &parts))
     }
 
+    /// Formats the `monitor` field of an endpoint. The text is empty if the endpoint uses the monitor of its pool.
+    fn monitor_field(&mut self, endpoint: &Endpoint, of_pool: Option<&Monitor>) -> String {
+        match endpoint.monitor.as_ref() {
+            own if own == of_pool => String::new(),
+            Some(own) => format!(", monitor = \"{}\"", self.monitor(own)),
+            None => ", monitor = false".to_owned(),
+        }
+    }
+
     fn pool(&mut self, name: &str, endpoints: &[Endpoint], settings: &str) -> String {
         let mut head = String::new();
-        if let Some(monitor) = endpoints.first().and_then(|first| first.monitor.as_ref()) {
+        let common = monitors::most_common(endpoints);
+        if let Some(monitor) = common {
             let _ = writeln!(head, "monitor = \"{}\"", self.monitor(monitor));
         }
         head.push_str(settings);
         let largest = endpoints.iter().filter_map(|endpoint| endpoint.weight).max().unwrap_or(0);
         let mut seen = BTreeSet::new();
-        let rows = endpoints.iter().map(|endpoint| (endpoint, endpoint_fields(endpoint, largest)));
+        let rows = endpoints.iter().map(|endpoint| {
+            (endpoint, endpoint_fields(endpoint, largest) + &self.monitor_field(endpoint, common))
+        });
         let rows: Vec<_> = rows.filter(|(_, fields)| seen.insert(fields.clone())).collect();
         let content = seen.into_iter().fold(head.clone(), |all, row| all + "\n" + &row);
         let (id, is_new) = self.pools.id_of(&content, name);
@@ -266,7 +278,9 @@ fn pool_settings(steered: &Steered) -> String {
     if steered.partial_weight {
         text.push_str("partial_weight = true\n");
     }
-    if !steered.fallback().is_empty() && steered.regions().len() > 1 {
+    if (!steered.fallback().is_empty() && steered.regions().len() > 1)
+        || monitors::has_unchecked_last_resort(&steered.endpoints)
+    {
         text.push_str(
             "brake = \"off\" # or the fallback would wait for an operator after some failures\n",
         );
