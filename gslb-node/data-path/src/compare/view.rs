@@ -99,6 +99,10 @@ impl<'s> View<'s> {
         };
         let path: Vec<DnsName> = ancestry(name).take_while(|below| *below != encloser).collect();
         for below in path.into_iter().rev() {
+            // A DNAME record hides every name below its owner (RFC 6672 2.4).
+            if let Some(found) = redirection(zone, &encloser) {
+                return Lookup { found, encloser };
+            }
             let node = match below == *name {
                 true => self.node(zone, &below),
                 false => self.shared_node(zone, &below),
@@ -118,12 +122,7 @@ impl<'s> View<'s> {
         if let Some(wildcard) = encloser.wildcard_below().filter(exists) {
             return owned_by(zone, wildcard, encloser);
         }
-        let dname = zone.zone.rrset(&encloser, rtype::DNAME).next();
-        let redirect = |record: RecordRef<'_>| {
-            Some(Found::Redirected(record.ttl, DnsName::from_wire(record.rdata).ok()?))
-        };
-        let found = dname.filter(|_| !encloser.is_wildcard()).and_then(redirect);
-        Lookup { found: found.unwrap_or(Found::Missing), encloser }
+        Lookup { found: Found::Missing, encloser }
     }
 
     fn node(&self, zone: ServedZone<'_>, name: &DnsName) -> Node {
@@ -159,6 +158,12 @@ impl<'s> View<'s> {
     pub(super) fn steered(&self, name: &SteeredName) -> Option<Rc<SteeredAnswers>> {
         self.steered.get(self.state, name)
     }
+}
+
+/// Returns the lookup result for the names below `owner`, or `None` if `owner` has no DNAME record that is in effect.
+fn redirection<'v>(zone: ServedZone<'v>, owner: &DnsName) -> Option<Found<'v>> {
+    let dname = zone.zone.rrset(owner, rtype::DNAME).next().filter(|_| !owner.is_wildcard())?;
+    Some(Found::Redirected(dname.ttl, DnsName::from_wire(dname.rdata).ok()?))
 }
 
 /// Returns the lookup result for an existing owner. A copy of a steered wildcard counts as a match of that wildcard.

@@ -1,8 +1,10 @@
 //! Tests that only the affected secondary zone is recompiled when a zone is transferred or expires. The answers must be
 //! the same as after a full compilation.
 
+use crate::ask::Engine;
 use crate::changes::{Fixture, signing};
 use crate::world::name;
+use gslb_model::record::rtype;
 use gslb_model::zone::read::read;
 use gslb_model::{Config, Zone, document};
 use gslb_state::Command;
@@ -24,19 +26,36 @@ names = [{ name = "www.z", pool = "web" }, { name = "*.w.c.e.z", pool = "web" }]
 /// The apexes of three nested zones.
 const ZONES: [&str; 3] = ["z", "c.e.z", "c.e.c.e.z"];
 
-const LINES: [&str; 8] = [
+const LINES: [&str; 11] = [
     "a A 192.0.2.1",
     "x.y TXT text",
     "* TXT wildcard",
     "to-www CNAME www",
     "moved DNAME a",
+    "a.moved A 192.0.2.2\nto-moved CNAME a.moved",
+    "*.moved TXT hidden",
+    "w DNAME y",
     "sub NS ns.other.",
     "c.e NS ns.other.\nc.e DS 1 13 2 0707070707070707070707070707070707070707070707070707070707070707",
     "to-child CNAME a.c.e",
 ];
 
-const LABELS: [&str; 11] =
-    ["", "a.", "y.", "www.", "to-www.", "moved.", "sub.", "e.", "to-child.", "w.", "*."];
+const LABELS: [&str; 14] = [
+    "",
+    "a.",
+    "y.",
+    "www.",
+    "to-www.",
+    "moved.",
+    "sub.",
+    "e.",
+    "to-child.",
+    "w.",
+    "*.",
+    "a.moved.",
+    "to-moved.",
+    "x.w.",
+];
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -156,6 +175,24 @@ fn transfer_and_expiry_recompile_one_zone() {
     apply_step(&mut fixture, Step::Expire("z0.example"));
     let names = fixture.compare(["a.z0.example", "a.z1.example"].into_iter()).names;
     assert_eq!(names.overlay_size(), 6 * PER_ZONE);
+}
+
+#[test]
+fn rfc6672_section_2_4_dname_hides_records_and_steered_names() {
+    let mut fixture = Fixture::new("", &[]);
+    declare(&mut fixture, &secondary_zones(ZONES));
+    let records = "a A 192.0.2.1\n* A 192.0.2.2\nsub NS ns.other.";
+    let redirected = format!("@ DNAME other.\n{records}");
+    for (lines, is_hidden) in [(records, false), (redirected.as_str(), true), (records, false)] {
+        transfer(&mut fixture, &zone("z", lines, 60));
+        let names = ["www.z", "a.z", "b.z", "x.sub.z"];
+        let mut engine = Engine { published: fixture.compare(names.into_iter()), ..Engine::new() };
+        for name in names {
+            let reply = engine.plain(name, rtype::A);
+            let first = reply.message.answers.first().map(|record| u16::from(record.record_type()));
+            assert_eq!(first == Some(rtype::DNAME), is_hidden, "{name}");
+        }
+    }
 }
 
 #[test]

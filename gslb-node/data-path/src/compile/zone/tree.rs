@@ -21,12 +21,15 @@ pub(in crate::compile) struct Node<'a> {
     count: u32,
     /// The name's index in the tree's list of steered names, or `NOT_STEERED`.
     steered: u32,
-    /// Whether the name is below a zone cut or in another locally served zone. Its records can then only be glue.
+    /// Whether the name is below a zone cut or a DNAME record, or in another locally served zone. Its records can then
+    /// only be glue.
     pub(in crate::compile) occluded: bool,
     /// Whether the name is a zone cut, delegated to other servers or to another locally served zone.
     pub(in crate::compile) is_cut: bool,
     /// Whether the name is the apex of a locally served child zone.
     pub(in crate::compile) is_child: bool,
+    /// Whether the name has a DNAME record that is in effect.
+    redirects: bool,
 }
 
 const NOT_STEERED: u32 = u32::MAX;
@@ -133,8 +136,8 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// Adds the empty non-terminals and marks zone cuts. Names below a cut, or at or below the apex of a locally served
-    /// child zone, are marked as occluded.
+    /// Adds the empty non-terminals and marks zone cuts. Names below a cut or a DNAME record (RFC 6672 2.4), and
+    /// names at or below the apex of a locally served child zone, are marked as occluded.
     fn connect(&self, owners: Vec<Node<'a>>, children: &[&'a [u8]]) -> Vec<Node<'a>> {
         let mut nodes: Vec<Node<'a>> = Vec::with_capacity(owners.len() + owners.len() / 16);
         // The indexes in `nodes` of the current name's ancestors, starting at the apex.
@@ -151,7 +154,8 @@ impl<'a> Tree<'a> {
             let known = above.map_or(self.apex.len(), |above| above.owner.len() + 1);
             let mut missing: Vec<&'a [u8]> =
                 name::ancestry(owner.owner).skip(1).take_while(|n| n.len() >= known).collect();
-            let hidden = above.is_some_and(|above| above.occluded || above.is_cut);
+            let hidden =
+                above.is_some_and(|above| above.occluded || above.is_cut || above.redirects);
             while let Some(name) = missing.pop() {
                 path.push(nodes.len());
                 nodes.push(Node { occluded: hidden, ..Node::empty(name) });
@@ -159,7 +163,8 @@ impl<'a> Tree<'a> {
             let is_child = !hidden && children.contains(owner.owner);
             let is_cut = self.is_delegated(&owner);
             path.push(nodes.len());
-            nodes.push(Node { occluded: hidden || is_child, is_cut, is_child, ..owner });
+            let node = Node { occluded: hidden || is_child, is_cut, is_child, ..owner };
+            nodes.push(Node { redirects: self.dname(&node).is_some(), ..node });
         }
         nodes
     }
@@ -246,19 +251,26 @@ impl<'a> Tree<'a> {
         if encloser == name {
             return Lookup::Node(node);
         }
-        let wildcard = [b"\x01*", encloser].concat();
-        match self.node(&wildcard) {
-            Some(node) => Lookup::Node(node),
-            None if self.dname(node).is_some() => Lookup::Elsewhere,
-            None => Lookup::Missing,
+        if node.redirects {
+            return Lookup::Elsewhere;
         }
+        self.node(&[b"\x01*", encloser].concat()).map_or(Lookup::Missing, Lookup::Node)
     }
 }
 
 impl<'a> Node<'a> {
     fn empty(owner: &'a [u8]) -> Self {
-        let [occluded, is_cut, is_child] = [false; 3];
-        Self { owner, first: 0, count: 0, steered: NOT_STEERED, occluded, is_cut, is_child }
+        let [occluded, is_cut, is_child, redirects] = [false; 4];
+        Self {
+            owner,
+            first: 0,
+            count: 0,
+            steered: NOT_STEERED,
+            occluded,
+            is_cut,
+            is_child,
+            redirects,
+        }
     }
 }
 

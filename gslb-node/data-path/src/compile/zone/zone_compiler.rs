@@ -82,7 +82,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         self.part.is_none_or(|part| part.due.contains(name))
     }
 
-    /// Returns the names to compile, excluding names that are occluded by a zone cut.
+    /// Returns the names to compile, excluding names that are occluded by a zone cut or a DNAME record.
     fn due(&self) -> impl Iterator<Item = &'t Node<'a>> {
         self.tree.nodes.iter().filter(|node| !node.occluded && self.is_due(node.owner))
     }
@@ -240,12 +240,11 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(Slot::Body(answer.store_own(builder, owner, rcode::NOERROR)?))
     }
 
-    /// Adds a wildcard-like entry that answers for all names below a DNAME record. Names that are nevertheless declared
-    /// below the DNAME keep their own answers.
+    /// Adds a wildcard-like entry that answers for all names below a DNAME record.
     fn redirect(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<(), ZoneError> {
         let Some((ttl, target)) = self.tree.dname(node) else { return Ok(()) };
         let below = [b"\x01*", node.owner].concat();
-        if self.tree.node(&below).is_some() || below.len() > name::MAX_LENGTH {
+        if below.len() > name::MAX_LENGTH {
             return Ok(());
         }
         let owner_length = u8::try_from(node.owner.len()).map_err(|_| ZoneError::Full)?;
