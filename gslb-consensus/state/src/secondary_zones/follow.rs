@@ -2,7 +2,7 @@
 
 use super::zone_map::Catalogs;
 use super::{Member, SecondaryZone, SecondaryZones, catalog};
-use crate::State;
+use crate::{Generation, State};
 use gslb_model::limits::ZONES_MAX;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName};
@@ -104,19 +104,29 @@ impl State {
         })
     }
 
-    /// Updates a zone's entry. If its source changed, a full transfer is requested, because serials of different
-    /// primaries are not comparable.
+    /// Updates a zone's entry. If its source changed, a full transfer is requested, because another primary or key may
+    /// return other records under the same serial.
     fn renewed(
         &self,
         known: SecondaryZone,
         member_of: Option<Member>,
         source_changed: bool,
     ) -> SecondaryZone {
-        match source_changed {
-            true => {
-                SecondaryZone { member_of, needs_full_transfer: true, index: self.index, ..known }
-            }
-            false => SecondaryZone { member_of, ..known },
+        if !source_changed {
+            return SecondaryZone { member_of, ..known };
+        }
+        // A new member label resets the zone, including its serial (RFC 9432 5.4).
+        let members = known.member_of.as_ref().zip(member_of.as_ref());
+        let is_reset =
+            members.is_some_and(|(old, new)| old.node.labels().next() != new.node.labels().next());
+        let refuses_older_serial =
+            self.generation >= Generation::FIFTEENTH && !is_reset && !known.accepts_older_serial();
+        SecondaryZone {
+            member_of,
+            needs_full_transfer: true,
+            refuses_older_serial,
+            index: self.index,
+            ..known
         }
     }
 

@@ -10,15 +10,18 @@
 //! ```
 //!
 //! The leader queries the primaries, and only the differences go through the log. Steered names of the traffic file
-//! override the transferred records when the zone is served. A harmful transfer is `held` instead of served.
+//! override the transferred records when the zone is served. A harmful transfer is `held` instead of served. A
+//! transferred delegation or DNAME record can hide steered names and other records (`hidden`).
 
 mod catalog;
 mod follow;
 mod held;
+mod hidden;
 mod note_refresh;
 mod put_transfer;
 mod retransfer;
 mod served;
+mod stored;
 mod zone_map;
 
 #[cfg(test)]
@@ -26,8 +29,9 @@ mod tests;
 
 pub use held::{
     AcceptTransfer, HeldTransfer, HoldTransfer, NoteTransferLoss, ServedLoss, TransferLoss,
-    accept_command,
+    accept_command, zone_command,
 };
+pub use hidden::{HiddenNames, Occluder, OccluderKind};
 pub use note_refresh::NoteRefresh;
 pub use put_transfer::PutTransfer;
 pub use retransfer::Retransfer;
@@ -43,7 +47,7 @@ use std::sync::Arc;
 pub struct SecondaryZone {
     /// The zone as transferred from the primary. `None` before the first transfer and after expiry.
     pub zone: Option<Arc<Zone>>,
-    /// Whether the next transfer must be a full transfer (AXFR), regardless of the primary's serial.
+    /// Whether the next transfer must be a full transfer (AXFR), even if the primary's serial is not newer.
     pub needs_full_transfer: bool,
     /// Log index at which the served or held records, or the need for a full transfer, last changed.
     pub index: u64,
@@ -63,6 +67,12 @@ pub struct SecondaryZone {
     /// The last harmful transfer that was served without being held.
     #[serde(skip)]
     pub served_loss: Option<Arc<ServedLoss>>,
+    /// Whether the pending full transfer must not lower the serial, because only the zone's settings have changed.
+    #[serde(skip)]
+    pub refuses_older_serial: bool,
+    /// The version that was served until the zone expired. It is kept for export until the next transfer.
+    #[serde(skip)]
+    pub expired: Option<Arc<Zone>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +83,16 @@ pub struct Member {
 }
 
 impl SecondaryZone {
+    /// Returns the served version, or the version that was served until the zone expired.
+    pub fn last_copy(&self) -> Option<&Arc<Zone>> {
+        self.zone.as_ref().or(self.expired.as_ref())
+    }
+
+    /// Returns whether the next transfer may have an older serial than the served version.
+    pub fn accepts_older_serial(&self) -> bool {
+        self.needs_full_transfer && !self.refuses_older_serial
+    }
+
     /// Returns when the zone expires unless a primary confirms it, in ms of cluster time (RFC 1034 4.3.5).
     pub fn expires_ms(&self) -> Option<u64> {
         let soa = self.zone.as_ref()?.soa()?;

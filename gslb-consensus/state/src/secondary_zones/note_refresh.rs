@@ -37,8 +37,9 @@ impl Change for NoteRefresh {
         let mut expired = None;
         if self.failure.is_some() && known.expires_ms().is_some_and(|at| at <= state.time_ms) {
             expired = Some(known.clone());
-            known.held = None;
-            (known.zone, known.needs_full_transfer, known.index) = (None, true, state.index);
+            (known.held, known.refuses_older_serial) = (None, false);
+            known.expired = known.zone.take().filter(|_| state.generation >= Generation::FIFTEENTH);
+            (known.needs_full_transfer, known.index) = (true, state.index);
             zones.catalogs = Catalogs::Unsettled;
         }
         zones.insert(self.zone.clone(), known);

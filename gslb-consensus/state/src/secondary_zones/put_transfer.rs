@@ -144,7 +144,13 @@ impl State {
         // A changed delegation in a configured zone can change which zones a catalog may add.
         let changes_delegation = entry.member_of.is_none()
             && removed.iter().chain(added.iter()).any(|record| record.rtype == rtype::NS);
-        let next = SecondaryZone { zone: Some(zone), held: None, index: self.index, ..entry };
+        let next = SecondaryZone {
+            zone: Some(zone),
+            held: None,
+            expired: None,
+            index: self.index,
+            ..entry
+        };
         Arc::make_mut(&mut self.secondary_zones).insert(apex.clone(), next);
         Arc::make_mut(&mut self.serials).insert(apex.clone(), serial);
         self.note_cached(&apex, removed.iter().map(|record| record.ttl).max().unwrap_or(0));
@@ -169,6 +175,7 @@ impl Change for PutTransfer {
         let (known, received) = self.receive(state, |known| known.zone.as_ref())?;
         let entry = SecondaryZone {
             needs_full_transfer: false,
+            refuses_older_serial: false,
             transferred_ms: state.time_ms,
             confirmed_ms: state.time_ms,
             failure: None,

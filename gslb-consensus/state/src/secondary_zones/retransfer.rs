@@ -27,6 +27,7 @@ impl Change for Retransfer {
             refuse!(NotFound, "{} is no secondary zone: see gslbctl zone list", self.zone);
         };
         (known.needs_full_transfer, known.index) = (true, state.index);
+        known.refuses_older_serial = false;
         Arc::make_mut(&mut state.secondary_zones).insert(self.zone.clone(), known);
         Ok(None)
     }

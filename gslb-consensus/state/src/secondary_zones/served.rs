@@ -106,7 +106,12 @@ impl State {
         for name in self.config.steered_names_in(&zone.name) {
             let is_replaced =
                 |record: &RecordRef<'_>| self.steered_name_replaces(name, record.rtype);
-            for record in zone.records_of(&name.name).filter(is_replaced) {
+            let mut records = zone.records_of(&name.name).filter(is_replaced).peekable();
+            // A hidden name is not steered, and its addresses may be the glue of the delegation.
+            if records.peek().is_none() || self.occluder_of(zone, &name.name).is_some() {
+                continue;
+            }
+            for record in records {
                 // This cannot fail, because the records were packed before.
                 let _ = replaced.push(record);
             }
@@ -118,7 +123,7 @@ impl State {
         Arc::new(Zone { name: zone.name.clone(), records: zone.records.without(&replaced) })
     }
 
-    fn steered_name_replaces(&self, name: &SteeredName, record_type: u16) -> bool {
+    pub(super) fn steered_name_replaces(&self, name: &SteeredName, record_type: u16) -> bool {
         let pool = self.config.pools.get(&name.pool);
         let is_alias = pool.is_some_and(|pool| self.config.families_of(&name.name, pool).alias);
         is_alias

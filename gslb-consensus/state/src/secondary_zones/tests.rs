@@ -103,6 +103,46 @@ fn zone_expires_after_soa_expire() {
 }
 
 #[test]
+fn expired_zone_keeps_its_last_copy_until_the_next_transfer() {
+    let known = |state: &State| state.secondary_zones.get(&name("a.example.")).unwrap().clone();
+    for (generation, is_kept) in [(Generation::FOURTEENTH, false), (Generation::FIFTEENTH, true)] {
+        let mut bench = Bench::new(generation, 1, FILE);
+        put(&mut bench, "a.example.", 7, "x TXT x");
+        let copy = known(&bench.state).zone.filter(|_| is_kept);
+        bench.pass(100_000);
+        fail(&mut bench, "a.example.");
+        fail(&mut bench, "a.example.");
+        bench.put(&FILE.replace("192.0.2.53", "192.0.2.55"));
+        let backup = bench.state.clone().in_previous_format_if_lossless().encode();
+        assert_eq!(known(&State::decode(&backup).unwrap()).last_copy(), copy.as_ref());
+        assert!(known(&bench.state).accepts_older_serial());
+        put(&mut bench, "a.example.", 1, "");
+        assert_eq!(known(&bench.state).expired, None);
+    }
+}
+
+#[test]
+fn only_a_retransfer_or_a_new_member_label_accepts_an_older_serial() {
+    let accepts = |state: &State, apex: &str| {
+        let state = State::decode(&state.encode()).unwrap();
+        let known = state.secondary_zones.get(&name(apex)).unwrap();
+        assert!(known.needs_full_transfer);
+        known.accepts_older_serial()
+    };
+    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
+    put(&mut bench, "a.example.", 20, "");
+    put(&mut bench, "b.example.", 20, "");
+    bench.put(&FILE.replace("192.0.2.53", "192.0.2.55"));
+    assert!(!accepts(&bench.state, "a.example.") && !accepts(&bench.state, "b.example."));
+
+    catalog(&mut bench, "one.invalid.", "y.zones PTR b.example.");
+    bench.done(Command::Retransfer(Retransfer { zone: name("a.example."), reason: String::new() }));
+    bench.put(FILE);
+    assert!(accepts(&bench.state, "a.example.") && accepts(&bench.state, "b.example."));
+}
+
+#[test]
 fn new_secondary_serves_old_records_until_transfer() {
     let own = "records = \"@ 60 SOA ns host 50 10 5 100 5\\n@ 60 NS invalid.\\nold 60 TXT x\"";
     let mut bench =
@@ -256,7 +296,9 @@ fn total_size_tracks_transfers_expiry_and_snapshots() {
     assert_eq!(records(&State::decode(&bench.state.encode()).unwrap()), 6);
     bench.pass(100_000);
     fail(&mut bench, "a.example.");
-    assert_eq!(records(&bench.state), 3);
+    assert_eq!(records(&bench.state), 6, "the last copy still takes memory");
+    put(&mut bench, "a.example.", 3, "");
+    assert_eq!(records(&bench.state), 5);
 }
 
 #[test]

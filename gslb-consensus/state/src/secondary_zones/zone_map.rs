@@ -63,13 +63,13 @@ impl Size {
 }
 
 impl SecondaryZones {
-    /// Returns the size of all zones together.
+    /// Returns the size of all zones together, including the last copies of expired zones.
     pub fn total(&self) -> Size {
         self.total
     }
 
     pub(crate) fn insert(&mut self, apex: DnsName, zone: SecondaryZone) {
-        self.total = self.total_with(&apex, zone.zone.as_deref());
+        self.total = self.total_with(&apex, zone.last_copy().map(Arc::as_ref));
         self.held = self.held_with(&apex, zone.held.as_ref().map(|held| &*held.zone));
         self.by_apex.insert(apex, zone);
     }
@@ -82,7 +82,8 @@ impl SecondaryZones {
 
     /// Returns the size that all zones would have if `apex` had the records of `zone`.
     pub(super) fn total_with(&self, apex: &DnsName, zone: Option<&Zone>) -> Size {
-        self.total.replacing(self.get(apex).and_then(|known| known.zone.as_deref()), zone)
+        let old = self.get(apex).and_then(SecondaryZone::last_copy);
+        self.total.replacing(old.map(Arc::as_ref), zone)
     }
 
     /// Returns the size that all held versions would have if `zone` were the held version of `apex`.

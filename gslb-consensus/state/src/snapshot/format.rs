@@ -13,7 +13,7 @@
 //!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail, the pending rollback,
-//!            the held zone transfers, the previous targets of endpoints, the unconfirmed losses of answers,
+//!            the held and expired zones, the previous targets of endpoints, the unconfirmed losses of answers,
 //!            the former nodes, the endpoints that await a verdict, the settings with an old meaning,
 //!            the time of the last latency rollback,
 //!            the seeds of sticky names, the health of addresses, the expiries of runtime weights
@@ -105,7 +105,7 @@ impl State {
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
             bytes = append(&self.pending_rollback, bytes);
-            bytes = append(&self.stored_holds(), bytes);
+            bytes = append(&self.added_zone_fields(), bytes);
             bytes = append(&self.previous_targets, bytes);
             bytes = append(&self.unconfirmed_losses, bytes);
             bytes = append(&self.former_nodes, bytes);
@@ -166,7 +166,7 @@ impl State {
         if format >= FORMAT_13 {
             state.audit_retention = take(body)?;
             state.pending_rollback = take(body)?;
-            state.restore_holds(take(body)?);
+            state.restore_added_zone_fields(take(body)?);
             state.previous_targets = take(body)?;
             state.unconfirmed_losses = take(body)?;
             state.former_nodes = take(body)?;
@@ -189,7 +189,7 @@ impl State {
             && self.audit_retention == AuditRetention::default()
             && self.pending_rollback.is_none()
             && self.former_nodes.is_empty()
-            && self.held_transfers().next().is_none()
+            && !self.secondary_zones_need_format_13()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
             && self.sticky.is_empty()
             && self.weights.expiries.is_empty()

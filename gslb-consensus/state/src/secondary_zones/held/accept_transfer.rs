@@ -17,16 +17,19 @@ pub struct AcceptTransfer {
     pub reason: String,
 }
 
-/// Returns the shell command that accepts a held version. A primary chooses the names in its catalog, so a name with
-/// unusual characters is quoted.
+/// Returns the shell command that accepts a held version.
 pub fn accept_command(apex: &DnsName, serial: u32) -> String {
+    zone_command("accept", apex, &format!(" --serial {serial}"))
+}
+
+/// Returns the shell command `gslbctl zone VERB` for a zone. `flags` is empty or starts with a space. A primary chooses
+/// the names in its catalog, so a name with unusual characters is quoted.
+pub fn zone_command(verb: &str, apex: &DnsName, flags: &str) -> String {
     let name = apex.to_string();
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
     match is_plain && !name.starts_with('-') {
-        true => format!("gslbctl zone accept {name} --serial {serial}"),
-        false => {
-            format!("gslbctl zone accept --serial {serial} -- '{}'", name.replace('\'', "'\\''"))
-        }
+        true => format!("gslbctl zone {verb} {name}{flags}"),
+        false => format!("gslbctl zone {verb}{flags} -- '{}'", name.replace('\'', "'\\''")),
     }
 }
 

@@ -62,6 +62,7 @@ impl Change for HoldTransfer {
         let next = SecondaryZone {
             held: Some(Arc::new(held)),
             needs_full_transfer: false,
+            refuses_older_serial: false,
             index: state.index,
             confirmed_ms: state.time_ms,
             failure: None,

@@ -18,7 +18,7 @@ mod note_loss;
 #[cfg(test)]
 mod tests;
 
-pub use accept_transfer::{AcceptTransfer, accept_command};
+pub use accept_transfer::{AcceptTransfer, accept_command, zone_command};
 pub use hold_transfer::HoldTransfer;
 pub use note_loss::{NoteTransferLoss, ServedLoss};
 
@@ -29,7 +29,6 @@ use crate::{AuditEntry, State};
 use gslb_model::zone::is_newer;
 use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A version of a secondary zone that was transferred but is not served.
@@ -91,32 +90,11 @@ impl SecondaryZone {
     }
 }
 
-/// The fields of the secondary zones that snapshot format 13 adds.
-pub(crate) type StoredHolds =
-    BTreeMap<DnsName, (Option<Arc<HeldTransfer>>, Option<Arc<ServedLoss>>)>;
-
 impl State {
     /// Returns each held transfer with the apex of its zone.
     pub fn held_transfers(&self) -> impl Iterator<Item = (&DnsName, &HeldTransfer)> {
         let zones = self.secondary_zones.iter();
         zones.filter_map(|(apex, known)| Some((apex, known.held.as_deref()?)))
-    }
-
-    pub(crate) fn stored_holds(&self) -> StoredHolds {
-        let stored = |(apex, known): &(DnsName, SecondaryZone)| {
-            (known.held.is_some() || known.served_loss.is_some())
-                .then(|| (apex.clone(), (known.held.clone(), known.served_loss.clone())))
-        };
-        self.secondary_zones.iter().filter_map(stored).collect()
-    }
-
-    pub(crate) fn restore_holds(&mut self, holds: StoredHolds) {
-        for (apex, (held, served_loss)) in holds {
-            if let Some(known) = self.secondary_zones.get(&apex).cloned() {
-                let known = SecondaryZone { held, served_loss, ..known };
-                Arc::make_mut(&mut self.secondary_zones).insert(apex, known);
-            }
-        }
     }
 
     /// Audits the end of a hold that no operator has accepted. `previous` is the zone's entry before the change. Does
