@@ -1,43 +1,50 @@
 //! Imports a table of names, regions, addresses and weights, as saved by a spreadsheet.
 //!
 //! ```text
-//! CSV --[columns: meaning of each heading]--> rows --[row]--> endpoints by name --> steered names
+//! CSV --[columns, headings]--> rows --[row]--> endpoints by name --[steering, weights]--> steered names
 //! ```
 
 mod columns;
+mod headings;
 mod row;
+mod steering;
+mod weights;
 
 use crate::draft::{Filter, GeoRule, Steered};
 use crate::shorthand::add_policy;
 use crate::{Draft, Input, Origin, Text};
-use columns::{Column, Columns};
+use columns::Columns;
 use geo::Selector;
 use gslb_model::{DnsName, Fault};
-use row::{NO_REGION, Row};
+use headings::Column;
+use row::{NO_REGION, Row, locations};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
-    let mut names: BTreeMap<DnsName, Vec<Row>> = BTreeMap::new();
+    // If a name has rows in several files, the headings of the first file decide which columns steer it.
+    let mut names: BTreeMap<DnsName, (Rc<Columns>, Vec<Row>)> = BTreeMap::new();
     for text in input.texts(&[".csv", ".tsv", ".txt"])? {
-        for row in rows(&text, draft)? {
-            names.entry(row.name.clone()).or_default().push(row);
+        let (columns, rows) = rows(&text, draft)?;
+        let columns = Rc::new(columns);
+        for row in rows {
+            let first = || (Rc::clone(&columns), Vec::new());
+            names.entry(row.name.clone()).or_insert_with(first).1.push(row);
         }
     }
-    for mut rows in names.into_values() {
-        assign_regions(&mut rows, draft);
-        if let Some(steered) = steered(&rows, draft) {
+    for (columns, mut rows) in names.into_values() {
+        steering::resolve(&mut rows, &columns, draft);
+        rows.retain(|row| has_valid_clients(row, draft));
+        assign_regions(&mut rows);
+        if let Some(steered) = steered(&rows, &columns, draft) {
             draft.add_name(steered);
         }
     }
     Ok(())
 }
 
-fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
-    let (columns, lines) = Columns::find(text)?;
-    for heading in &columns.unknown {
-        let origin = Origin::new(&text.path, Some(columns.line), format!("column {heading:?}"));
-        draft.left_out(&origin, format!("not one of {}", Column::names()));
-    }
+fn rows(text: &Text, draft: &mut Draft) -> Result<(Columns, Vec<Row>), Fault> {
+    let (columns, lines) = Columns::find(text, draft)?;
     let (mut rows, mut previous) = (Vec::new(), [String::new(), String::new()]);
     for (line, cells) in lines {
         let cell = |column| columns.cell(&cells, column);
@@ -64,13 +71,28 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
             Err(reason) => draft.left_out(&origin, format!("this row: {reason}")),
         }
     }
-    Ok(rows)
+    Ok((columns, rows))
+}
+
+/// Returns whether all client locations of a row are valid. Adds a note for an invalid or ambiguous location.
+fn has_valid_clients(row: &Row, draft: &mut Draft) -> bool {
+    for location in locations(&row.clients) {
+        match location {
+            Ok((_, None)) => {}
+            Ok((_, Some(note))) => draft.guess(&row.origin, note),
+            Err(reason) => {
+                draft.left_out(&row.origin, format!("this row: {reason}"));
+                return false;
+            }
+        }
+    }
+    true
 }
 
 /// Creates regions for table rows that specify no region. A row starts a new region if it has a weight, a priority or
 /// clients, because those settings choose between regions. If the name has a policy other than `all`, every such row
-/// starts a new region.
-fn assign_regions(rows: &mut [Row], draft: &mut Draft) {
+/// starts a new region. Rows of one region that have different priorities are separated too.
+fn assign_regions(rows: &mut [Row]) {
     let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|policy| policy != "all"));
     let mut number = 0;
     for row in rows.iter_mut().filter(|row| row.region == NO_REGION) {
@@ -78,22 +100,22 @@ fn assign_regions(rows: &mut [Row], draft: &mut Draft) {
         number += usize::from(is_chosen || has_settings);
         if number > 0 {
             row.region = format!("group-{number}");
-            row.endpoints.iter_mut().for_each(|endpoint| endpoint.region.clone_from(&row.region));
         }
     }
-    let mut priorities = BTreeMap::new();
-    for row in rows.iter() {
-        if row
-            .priority
-            .is_some_and(|priority| *priorities.entry(&row.region).or_insert(priority) != priority)
-        {
-            let reason = "rows of one region have different priorities, and are answered together: give each a region of its own";
-            draft.guess(&row.origin, reason);
+    let mut best: BTreeMap<String, u64> = BTreeMap::new();
+    for (region, priority) in rows.iter().filter_map(|row| Some((&row.region, row.priority?))) {
+        let lowest = best.entry(region.clone()).or_insert(priority);
+        *lowest = priority.min(*lowest);
+    }
+    for row in rows {
+        if let Some(priority) = row.priority.filter(|own| best.get(&row.region) != Some(own)) {
+            row.region = format!("{}-priority-{priority}", row.region);
         }
+        row.endpoints.iter_mut().for_each(|endpoint| endpoint.region.clone_from(&row.region));
     }
 }
 
-fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
+fn steered(rows: &[Row], columns: &Columns, draft: &mut Draft) -> Option<Steered> {
     let first = rows.first()?;
     let mut steered = Steered::new(first.name.clone(), first.origin.clone());
     let ttls: BTreeSet<u32> = rows.iter().filter_map(|row| row.ttl).collect();
@@ -113,62 +135,34 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
             steered.endpoints.push(endpoint);
         }
     }
-    set_region_weights(rows, &mut steered, draft);
-    let mut locations: BTreeMap<&Selector, Vec<String>> = BTreeMap::new();
+    weights::set(rows, columns.heading(Column::Weight), &mut steered, draft);
+    let mut by_location: BTreeMap<Selector, Vec<String>> = BTreeMap::new();
     let mut tiers: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for row in rows {
-        row.clients
-            .iter()
-            .for_each(|selector| locations.entry(selector).or_default().push(row.region.clone()));
+        for (selector, _) in locations(&row.clients).flatten() {
+            by_location.entry(selector).or_default().push(row.region.clone());
+        }
         row.priority
             .into_iter()
             .for_each(|priority| tiers.entry(priority).or_default().push(row.region.clone()));
     }
-    let rule = |(location, regions): (&Selector, _)| GeoRule {
-        location: location.clone(),
-        regions,
-        is_order: false,
-    };
-    if !locations.is_empty() {
-        steered.filters.push(Filter::Geo(locations.into_iter().map(rule).collect()));
+    let policy = rows.iter().find_map(|row| row.policy).unwrap_or_default();
+    let rule = |(location, regions)| GeoRule { location, regions, is_order: false };
+    if !by_location.is_empty() {
+        steered.filters.push(Filter::Geo(by_location.into_iter().map(rule).collect()));
+    } else if policy == "geo" {
+        draft.guess(
+            &first.origin,
+            "no row lists its clients, so each client gets the nearest region",
+        );
     }
     if !tiers.is_empty() {
         steered.filters.push(Filter::tiers(tiers.into_values()));
+    } else if policy == "failover" && steered.regions().len() > 1 {
+        draft.harmless_guess(&first.origin, "it fails over in the order of its rows");
     }
-    add_policy(&mut steered, rows.iter().find_map(|row| row.policy).unwrap_or_default());
+    add_policy(&mut steered, policy);
     Some(steered)
-}
-
-/// Sets the region weights. If all rows of a region have the same weight, that is the weight of the region. If the
-/// weights differ, the region gets their sum.
-fn set_region_weights(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
-    let mut by_region: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-    rows.iter().for_each(|row| by_region.entry(&row.region).or_default().extend(row.weight));
-    if by_region.values().all(Vec::is_empty) {
-        return;
-    }
-    for (region, weights) in by_region {
-        let distinct: BTreeSet<u64> = weights.iter().copied().collect();
-        let weight = match (distinct.len(), distinct.first()) {
-            (1, Some(one)) => *one,
-            (0, _) => {
-                let reason =
-                    "a region without a weight has 0: it answers only when the others are down";
-                draft.guess(&steered.origin, reason);
-                0
-            }
-            _ => {
-                let reason = "rows of one region have different weights: the region gets their sum";
-                draft.guess(&steered.origin, reason);
-                weights.iter().sum()
-            }
-        };
-        steered.weights.insert(region.to_owned(), weight);
-    }
-    // Weights were parsed in hundredths. Divide them by 100 if the result is a whole number for every region.
-    if steered.weights.values().all(|weight| weight % 100 == 0) {
-        steered.weights.values_mut().for_each(|weight| *weight /= 100);
-    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Parses one row of an imported table.
 
-use super::columns::Column;
+use super::headings::Column;
 use crate::draft::{Endpoint, Label, Monitor, Site};
 use crate::shorthand::{parse_monitor, parse_policy};
 use crate::write::slug;
@@ -30,9 +30,12 @@ pub(super) struct Row {
     /// Weight of the row, in hundredths.
     pub(super) weight: Option<u64>,
     pub(super) priority: Option<u64>,
+    /// Whether the priority is a word such as `standby`, and not a number.
+    pub(super) has_role: bool,
     pub(super) ttl: Option<u32>,
     pub(super) policy: Option<&'static str>,
-    pub(super) clients: Vec<Selector>,
+    /// The cell as it is written. It is parsed by [`locations`] only if the column steers.
+    pub(super) clients: String,
     pub(super) monitor: Option<Monitor>,
 }
 
@@ -69,21 +72,31 @@ impl Row {
         if endpoints.is_empty() {
             return Err("it has no address".to_owned());
         }
-        let clients = cell(Column::Clients).split([',', ';', '\n']).map(str::trim);
-        let clients =
-            clients.filter(|text| !text.is_empty()).map(|text| parse_location(text, origin, draft));
         Ok(Self {
             weight: given(Column::Weight).map(parse_weight).transpose()?,
             priority: given(Column::Priority).map(parse_priority).transpose()?,
+            has_role: given(Column::Priority).is_some_and(|text| number(text).is_none()),
             ttl: given(Column::Ttl).map(parse_ttl).transpose()?,
             policy: given(Column::Policy).map(parse_policy).transpose()?,
-            clients: clients.collect::<Result<_, _>>()?,
+            clients: cell(Column::Clients).to_owned(),
             monitor: parse_monitor(cell(Column::Check), &name)?,
             origin: origin.clone(),
             name,
             region,
             endpoints,
         })
+    }
+}
+
+/// Returns whether `text` is a valid cell of `column`. Only the cells of optional settings are checked.
+pub(super) fn is_valid(column: Column, text: &str) -> bool {
+    match column {
+        Column::Priority => parse_priority(text).is_ok(),
+        Column::Policy => parse_policy(text).is_ok(),
+        Column::Clients => locations(text).any(|location| location.is_ok()),
+        Column::Check => parse_monitor(text, &DnsName::root()).is_ok(),
+        Column::Type => type_number(text).is_some(),
+        _ => true,
     }
 }
 
@@ -161,30 +174,35 @@ fn parse_ttl(text: &str) -> Result<u32, String> {
         .ok_or_else(|| format!("the TTL {text:?} is not a duration such as 30 or 5m"))
 }
 
-fn parse_location(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
+/// A location, and the text of a note if its code is ambiguous.
+type Location = (Selector, Option<String>);
+
+/// Parses a list of client locations.
+pub(super) fn locations(cell: &str) -> impl Iterator<Item = Result<Location, String>> {
+    cell.split([',', ';', '\n']).map(str::trim).filter(|text| !text.is_empty()).map(parse_location)
+}
+
+fn parse_location(text: &str) -> Result<Location, String> {
     let word = slug(text);
     if text == "*" || ["default", "anywhere", "world", "rest"].contains(&word.as_str()) {
-        return Ok(Selector::Anywhere);
+        return Ok((Selector::Anywhere, None));
     }
     let by_name =
         CONTINENTS.iter().find(|(name, _)| *name == word).map(|(_, continent)| *continent);
     let by_code = word.strip_prefix("continent-").unwrap_or(&word).to_uppercase().parse().ok();
     if let Some(continent) = by_name.or(by_code) {
-        if let Some(name) = Country::named(text).filter(|_| text.len() == 2).and_then(Country::name)
-        {
-            draft.guess(
-                origin,
-                format!("{text} is interpreted as the continent: for the country, write {name}"),
-            );
-        }
-        return Ok(Selector::Continent(continent));
+        let country = Country::named(text).filter(|_| text.len() == 2).and_then(Country::name);
+        let note = country.map(|name| {
+            format!("{text} is interpreted as the continent: for the country, write {name}")
+        });
+        return Ok((Selector::Continent(continent), note));
     }
     let parse_subdivision = || {
         let (country, code) = text.split_once('-')?;
         Some(Selector::Subdivision(Country::named(country)?, code.to_uppercase().parse().ok()?))
     };
     let found = Country::named(text).map(Selector::Country).or_else(parse_subdivision);
-    found.ok_or_else(|| {
+    found.map(|selector| (selector, None)).ok_or_else(|| {
         format!("{text:?} is not a continent, a country or a subdivision such as US-CA")
     })
 }

@@ -1,5 +1,5 @@
-use crate::NoteKind;
 use crate::testing::{damaged, import, seeded, try_import};
+use crate::{Effect, Imported, NoteKind};
 
 const CLEAN: &str = "\
 name,region,address,weight,priority,clients,check,ttl
@@ -52,7 +52,7 @@ shop.example.com;fra;192.0.2.9;;;\"continent EU;South Africa\";none;;
 
 #[test]
 fn bad_rows_are_reported_and_skipped() {
-    let text = "name\taddress\tweight\tcolour\n\nwww.example.com\t192.0.2.300\nwww\t192.0.2.1\n\
+    let text = "name\taddress\tweight\tcolour\n\nwww.example.com\t192.0.2.300\t\tred\nwww\t192.0.2.1\n\
                 a.example.com\t192.0.2.1\t1,000\nb.example.com\t192.0.2.1\n";
     let imported = import("table", &[("t.tsv", text)]);
     imported.assert_left_out(&[
@@ -103,13 +103,146 @@ fn dropped_or_ambiguous_cells_are_reported() {
         "(t:2): \"192.0.2.7\" is in no column",
         "(t:4): this row: only addresses",
     ]);
-    imported.assert_guessed(&[
-        "(t:3): rows of one region have different priorities",
-        "different policies",
-    ]);
+    imported.assert_guessed(&["disagrees with the policy `sticky`", "different policies"]);
     let open = "name,ip,note\na.example.com,192.0.2.1,\"old\nb.example.com,192.0.2.2,new\n";
     let refused = try_import("table", &["t"], &[("t", open)]).unwrap_err().to_string();
     assert!(refused.starts_with("t:2: a quotation mark"), "{refused}");
+}
+
+const WWW: &str = "www.example.com";
+const FRA: &str = "192.0.2.1";
+const IAD: &str = "198.51.100.1";
+
+/// Imports one name with two servers in `fra` and one in `iad`, or with one server in each. `cells` holds the further
+/// cells of each row.
+fn with_columns(headings: &str, cells: &[&str]) -> Imported {
+    let servers = ["fra,192.0.2.1", "fra,192.0.2.2", "iad,198.51.100.1"];
+    let servers = servers.into_iter().filter(|server| cells.len() == 3 || !server.ends_with('2'));
+    let rows = servers
+        .zip(cells)
+        .map(|(server, cells)| format!("{WWW},example.com,ping,{server},{cells}\n"));
+    let text = format!("name,zone,check,region,address,{headings}\n{}", rows.collect::<String>());
+    import("table", &[("t.csv", &text)])
+}
+
+#[test]
+fn stated_steering_wins_over_describing_column() {
+    let split = "192.0.2.1 75%, 198.51.100.1 25%";
+    for (headings, cells, answer, note) in [
+        (
+            "LB Method,Ratio,Order",
+            ["Ratio,3,0", "Ratio,1,1"],
+            split,
+            "\"Order\" disagrees with the policy `weighted`",
+        ),
+        ("Ratio,Order", ["3,0", "1,1"], split, "\"Order\" disagrees with the weights"),
+        ("policy,priority", ["latency,1", "latency,2"], IAD, "disagrees with the policy `latency`"),
+        (
+            "Country,Role",
+            ["Germany,Primary", "United States,DR"],
+            FRA,
+            "\"Country\" disagrees with the failover order",
+        ),
+        ("Geo,Role", ["EMEA,Primary", "US,DR"], FRA, "\"Geo\" disagrees"),
+        (
+            "Continent,Share",
+            ["Europe,75", "North America,25"],
+            split,
+            "\"Continent\" disagrees with the weights",
+        ),
+        (
+            "Countries,Method",
+            ["DE,failover", "US,failover"],
+            FRA,
+            "disagrees with the policy `failover`",
+        ),
+        (
+            "Method,Role",
+            ["Round Robin,Primary", ",Standby"],
+            FRA,
+            "fails over in the order of that column",
+        ),
+        ("weight,priority", ["3,1", "1,2"], FRA, "fails over in the order of that column"),
+        ("clients,policy", ["DE,failover", "US,"], IAD, "\"clients\" takes precedence"),
+        ("Country", ["DE", "US"], IAD, "is read as the clients of each region"),
+        ("Order", ["2", "1"], IAD, "is read as the failover order"),
+        (
+            "Role,weight",
+            ["web server,3", "web server,1"],
+            split,
+            "none of its cells is a valid `priority`",
+        ),
+        (
+            "Order,Role",
+            ["2,primary", "1,standby"],
+            FRA,
+            "column \"Role\" is used as `priority` instead",
+        ),
+    ] {
+        let imported = with_columns(headings, &cells);
+        let client = if headings.starts_with("policy") { "40.7,-74.0" } else { "US" };
+        assert_eq!(imported.answer(WWW, client, &[]), answer, "{headings}");
+        imported.assert_changes_answers(&[note]);
+    }
+}
+
+#[test]
+fn columns_that_agree_all_steer() {
+    for (headings, cells) in [
+        ("Country,Role", ["DE,Primary", "*,DR"]),
+        ("clients,priority", ["DE,1", "US,2"]),
+        ("Country,Routing,priority", ["DE,geo,1", "US,geo,2"]),
+    ] {
+        let imported = with_columns(headings, &cells);
+        assert_eq!(
+            ["DE", "US"].map(|client| imported.answer(WWW, client, &[])),
+            [FRA, IAD],
+            "{headings}"
+        );
+        assert_eq!(imported.noted_with(Effect::ChangesAnswers), "", "{headings}");
+    }
+    let tiers = with_columns("policy,priority", &["weighted,1", ",1", ",2"]);
+    assert_eq!(tiers.preference(WWW, "US", 2), ["192.0.2.1 192.0.2.2", IAD]);
+    let within_site = with_columns("priority", &["1", "3", "2"]);
+    assert_eq!(within_site.preference(WWW, "US", 3), [FRA, IAD, "192.0.2.2"]);
+}
+
+#[test]
+fn shares_of_single_servers_add_up() {
+    for (heading, cells, percent, effect) in [
+        ("share", ["25%", "25%", "50%"], 50, Effect::Harmless),
+        ("weight", ["0.3", "0.3", "0.4"], 60, Effect::Harmless),
+        ("weight", ["33", "33", "33"], 67, Effect::Harmless),
+        ("share", ["75%", "75%", "25%"], 75, Effect::Harmless),
+        ("Ratio", ["2", "2", "1"], 80, Effect::ChangesAnswers),
+        ("weight", ["3", "3", "1"], 75, Effect::ChangesAnswers),
+    ] {
+        let imported = with_columns(heading, &cells);
+        let expected = format!("192.0.2.1 192.0.2.2 {percent}%, {IAD} {}%", 100 - percent);
+        assert_eq!(imported.answer(WWW, "DE", &[]), expected, "{cells:?}");
+        assert!(imported.noted_with(effect).contains("is read as the"), "{cells:?}");
+    }
+    let unequal = with_columns("share", &["2", "8", "10"]);
+    unequal.assert_written(&[
+        "\"192.0.2.1\", weight = 200",
+        "\"192.0.2.2\", weight = 800",
+        "max_answers = 1",
+    ]);
+    assert!(unequal.answer(WWW, "DE", &[]).ends_with("198.51.100.1 50%"));
+}
+
+#[test]
+fn every_ignored_or_renamed_column_is_reported() {
+    let imported = with_columns("Notes,,Latitude,Type,Prio", &["new,x,50,web,1", "old,y,39,web,2"]);
+    imported.assert_harmless(&[
+        "\"Notes\" (t.csv:1): it is ignored as a comment",
+        "\"Prio\" as `priority`",
+    ]);
+    imported.assert_changes_answers(&[
+        "column 7 (t.csv:1): it is ignored, because it has no heading",
+        "needs both `lat` and `lon`",
+        "none of its cells is a valid `type`",
+    ]);
 }
 
 proptest::proptest! {
