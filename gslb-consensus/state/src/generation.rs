@@ -124,7 +124,9 @@ impl Change for SetGeneration {
         if self.to <= state.generation {
             refuse!(Conflict, "the cluster is at generation {} already", state.generation);
         }
+        let before = state.clone();
         state.raise_generation(self.to);
+        state.raise_serials_for_record_rules(&before);
         Ok(None)
     }
 }

@@ -5,6 +5,7 @@ use gslb_data_path::wire::code::{option, rcode, rtype};
 use gslb_data_path::wire::last_opt::LastOpt;
 use gslb_data_path::wire::{header, records};
 use gslb_dns_client::exchange::UDP_PAYLOAD_SIZE;
+use gslb_model::zone::lowercase_names;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
 use std::net::IpAddr;
@@ -82,6 +83,8 @@ impl Answer {
                 continue;
             }
             let (rtype, ttl, rdata) = (record.rtype, record.ttl, record.data().ok()?);
+            // Servers differ in the letter case of names, which has no meaning (RFC 4343).
+            let rdata = lowercase_names(rtype, &rdata);
             let (_, data) = presentation(RecordRef { owner: &[0], rtype, ttl, rdata: &rdata });
             records.push(Record { owner: record.name, rtype, ttl, data });
         }

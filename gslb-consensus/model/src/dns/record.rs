@@ -75,7 +75,7 @@ pub struct RecordRef<'a> {
     pub rtype: u16,
     /// The TTL, in seconds. All records of an RRset have the same TTL (RFC 2181 5.2).
     pub ttl: u32,
-    /// The RDATA in wire format, with uncompressed names.
+    /// The RDATA in wire format, with uncompressed names in any letter case.
     pub rdata: &'a [u8],
 }
 

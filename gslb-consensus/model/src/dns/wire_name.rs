@@ -78,10 +78,15 @@ pub fn is_in(name: &[u8], zone: &[u8]) -> bool {
 ///
 /// After an error, `wire` may end with a partial name.
 pub(crate) fn read(text: &str, wire: &mut Vec<u8>) -> Result<(), NameError> {
-    read_relative(text.as_bytes(), &[0], wire)
+    let start = wire.len();
+    read_relative(text.as_bytes(), &[0], wire)?;
+    // Lower-casing every byte does not change the length bytes, because a label length is at most 63, which is below
+    // 'A'.
+    wire.get_mut(start..).unwrap_or_default().make_ascii_lowercase();
+    Ok(())
 }
 
-/// Parses a name and appends it to `wire` in lower case. A name without a final dot is relative to `origin`.
+/// Parses a name and appends it to `wire` in its own letter case. A name without a final dot is relative to `origin`.
 pub(crate) fn read_relative(
     text: &[u8],
     origin: &[u8],
@@ -93,9 +98,6 @@ pub(crate) fn read_relative(
     } else {
         read_labels(to_ascii_name(text)?.as_bytes(), wire)?
     };
-    // Lower-casing every byte does not change the length bytes, because a label length is at most 63, which is below
-    // 'A'.
-    wire.get_mut(start..).unwrap_or_default().make_ascii_lowercase();
     wire.extend_from_slice(if is_absolute { &[0] } else { origin });
     if wire.len() - start > NAME_WIRE_MAX { Err(NameError::NameTooLong) } else { Ok(()) }
 }

@@ -5,7 +5,7 @@ use crate::dns::record::{RecordRef, rtype};
 use crate::document::input::Fields;
 use crate::document::write::quoted;
 use crate::id::RegionId;
-use crate::zone::{parse_rdata, type_mnemonic, type_number};
+use crate::zone::{lowercase_names, parse_rdata, type_mnemonic, type_number};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use toml::de::DeValue;
@@ -88,11 +88,15 @@ fn record(rtype: u16, text: &str) -> Result<Record, String> {
         (has_v4_hint, has_v6_hint) = (has_v4_hint || v4, has_v6_hint || v6);
         !(v4 || v6)
     };
+    // These records are stored as text, so every version must convert the text to the same answer.
+    let parse = |text: &str| {
+        parse_rdata(rtype, text).map(|data| lowercase_names(rtype, &data).into_owned())
+    };
     if ![rtype::HTTPS, rtype::SVCB].contains(&rtype) {
-        return Ok(Record { rdata: parse_rdata(rtype, text)?, has_v4_hint, has_v6_hint });
+        return Ok(Record { rdata: parse(text)?, has_v4_hint, has_v6_hint });
     }
     let rest: Vec<&str> = text.split(' ').filter(&mut is_data).collect();
-    let rdata = parse_rdata(rtype, &rest.join(" "))?;
+    let rdata = parse(&rest.join(" "))?;
     if (RecordRef { owner: &[0], rtype, ttl: 0, rdata: &rdata }).has_address_hints() {
         return Err(
             "write ipv4hint=auto and ipv6hint=auto: these are the addresses that are in use"

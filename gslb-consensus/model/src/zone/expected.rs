@@ -1,7 +1,7 @@
 //! Compares the RDATA of a record with an expected value given as text.
 
-use super::rdata;
 use super::read::{Lexer, Word};
+use super::{is_same_rdata, rdata};
 use crate::dns::record::rtype;
 use crate::encoding::Encoding;
 
@@ -14,11 +14,13 @@ pub fn rdata_matches(expected: &str, rtype: u16, data: &[u8]) -> bool {
         let text = joined(data);
         return text == expected.as_bytes() || parsed.is_some_and(|parsed| joined(&parsed) == text);
     }
-    // Normalize the RDATA through its text form, so that the case of names and alternative encodings do not matter.
+    // Normalize the RDATA through its text form, so that alternative encodings do not matter.
     let mut canonical = String::new();
     rdata::write(rtype, data, &mut canonical);
     let (_, canonical) = canonical.split_once(' ').unwrap_or_default();
-    parsed.is_some() && parsed == read(canonical, rtype)
+    parsed
+        .zip(read(canonical, rtype))
+        .is_some_and(|(one, other)| is_same_rdata(rtype, &one, &other))
 }
 
 fn read(text: &str, rtype: u16) -> Option<Vec<u8>> {

@@ -86,6 +86,8 @@ fn diff_config(old: &State, new: &State, emit: &mut Emit<'_>) {
     if !Arc::ptr_eq(&old.config, &new.config)
         || !Arc::ptr_eq(&old.legacy, &new.legacy)
         || old.generation != new.generation
+        || old.dynamic_records.has_inner_underscores()
+            != new.dynamic_records.has_inner_underscores()
     {
         emit(Object::generation_15(old), Object::generation_15(new));
     }

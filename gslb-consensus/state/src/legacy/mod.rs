@@ -194,7 +194,8 @@ impl State {
     fn steering_depends_on_generation(&self) -> bool {
         let config = &self.config;
         let merged_ranks = |filter: &Filter| filter.merges_ranks_of(config.regions.len());
-        config.policies.values().any(|policy| policy.filters.iter().any(merged_ranks))
+        self.dynamic_records.has_inner_underscores()
+            || config.policies.values().any(|policy| policy.filters.iter().any(merged_ranks))
             || OldSettings::affected_in(config).pools.iter().any(|pool| !self.is_old_pool(pool))
     }
 }

@@ -1,5 +1,6 @@
 //! Detects conflicts between the traffic file and dynamic records.
 
+use super::RecordRules;
 use crate::Reply;
 use gslb_model::record::rtype;
 use gslb_model::zone::{type_mnemonic, type_number};
@@ -11,7 +12,13 @@ use std::sync::Arc;
 const DNSSEC_TYPES: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
 
 /// Returns why dynamic records of this name and type conflict with the traffic file, or `None` if they can be served.
-pub(super) fn clash(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
+pub(super) fn clash(
+    config: &Config,
+    rules: RecordRules,
+    zone: &Zone,
+    name: &DnsName,
+    rtype: u16,
+) -> Option<String> {
     let (type_name, here) =
         (type_mnemonic(rtype), || zone.records_of(name).map(|record| record.rtype));
     if zone.is_secondary() {
@@ -46,13 +53,14 @@ pub(super) fn clash(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) ->
             return Some(format!("{name} is answered with a CNAME, which stands alone"));
         }
     }
-    clash_above(config, zone, name, rtype)
+    clash_above(config, rules, zone, name, rtype)
         .or_else(|| if rtype == rtype::NS { clash_below(config, zone, name) } else { None })
 }
 
 /// Refuses to remove records that the traffic file defines. A type or data of `None` matches any value.
 pub(super) fn check_removal(
     config: &Config,
+    rules: RecordRules,
     zone: &Zone,
     name: &DnsName,
     rtype: Option<u16>,
@@ -70,7 +78,7 @@ pub(super) fn check_removal(
     };
     let would_go = |record: &RecordRef<'_>| {
         matches_type(record.rtype)
-            && data.is_none_or(|data| data == record.rdata)
+            && data.is_none_or(|data| rules.is_same(record.rtype, data, record.rdata))
             && !stays(record.rtype)
     };
     if let Some(record) = zone.records_of(name).find(would_go) {
@@ -92,7 +100,13 @@ pub(super) fn steered_types(config: &Config, name: &DnsName) -> Vec<u16> {
 
 /// Returns the reason why a dynamic record at `name` conflicts with a zone, delegation, DNAME or steered wildcard at or
 /// above that name. Returns `None` if there is no conflict.
-fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
+fn clash_above(
+    config: &Config,
+    rules: RecordRules,
+    zone: &Zone,
+    name: &DnsName,
+    rtype: u16,
+) -> Option<String> {
     if let Some(other) = config.zone_of(name).filter(|parent| parent.name != zone.name) {
         return Some(format!("{name} is in the zone {}", other.name));
     }
@@ -111,8 +125,7 @@ fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Opti
     }
     let wildcard = steered_wildcard(config, zone, name)?;
     let (steered, below) = (&wildcard.name, name.depth().saturating_sub(wildcard.name.depth()));
-    if !begins_with_underscore(name) {
-        let hint = "only names that begin with an underscore can be added there";
+    if let Some(hint) = rules.underscore_error(name, steered) {
         return Some(format!("{name} is answered by the steered name {steered}: {hint}"));
     }
     (below > WILDCARD_DEPTH_MAX)
@@ -133,10 +146,6 @@ fn clash_below(config: &Config, zone: &Zone, name: &DnsName) -> Option<String> {
     let hidden = steered.map(|(steered, _)| steered.clone());
     let hidden = hidden.or_else(|| records.next().map(|record| record.owner_name()))?;
     Some(format!("a delegation would hide {hidden}, which the traffic file has"))
-}
-
-fn begins_with_underscore(name: &DnsName) -> bool {
-    name.wire().get(1) == Some(&b'_')
 }
 
 /// Returns the steered wildcard that matches a name that is not in the traffic file (RFC 4592 3.3.1).

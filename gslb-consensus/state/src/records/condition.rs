@@ -28,9 +28,10 @@ impl Condition {
     /// Returns a refusal whose message starts with the RCODE name from RFC 2136 2.2 if the prerequisite is not met.
     pub(super) fn check(&self, state: &State, zone: &Zone, with_hidden: bool) -> Result<(), Reply> {
         let Self { name, rtype, data, exist } = self;
+        let rules = state.record_rules();
         let matches_type = |candidate: u16| rtype.is_none_or(|rtype| rtype == candidate);
         let counts = |record: &RecordRef<'_>| {
-            with_hidden || clash(&state.config, zone, name, record.rtype).is_none()
+            with_hidden || clash(&state.config, rules, zone, name, record.rtype).is_none()
         };
         let own = state.dynamic_records.get(&(zone.name.clone(), name.clone()));
         let own = own.iter().flat_map(|records| records.iter());
@@ -38,14 +39,18 @@ impl Condition {
         let mut all = zone.records_of(name).filter(|record| matches_type(record.rtype)).chain(own);
         // Clients see the served SOA serial, not the serial in the file.
         let soa = state.serials.get(&zone.name).and_then(|now| zone.soa_rdata_with_serial(*now));
+        let comparable = |data: &[u8]| rules.comparable(rtype.unwrap_or(0), data).into_owned();
         let served = |record: RecordRef<'_>| match &soa {
-            Some(soa) if record.rtype == rtype::SOA => soa.clone(),
-            _ => record.rdata.to_vec(),
+            Some(soa) if record.rtype == rtype::SOA => comparable(soa),
+            _ => comparable(record.rdata),
         };
         // Steered records exist, but their RDATA differs per client, so it cannot be compared.
         let is_steered = steered_types(&state.config, name).into_iter().any(matches_type);
         let holds = match data {
-            Some(data) => all.map(served).collect::<BTreeSet<_>>() == *data,
+            Some(data) => {
+                let expected: BTreeSet<_> = data.iter().map(|data| comparable(data)).collect();
+                all.map(served).collect::<BTreeSet<_>>() == expected
+            }
             None => is_steered || all.next().is_some(),
         };
         let subject = match rtype {

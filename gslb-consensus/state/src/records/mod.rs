@@ -13,6 +13,7 @@ mod clash;
 mod condition;
 mod dynamic_records;
 mod edited_name;
+mod rules;
 mod served;
 mod served_zone;
 mod update_rcode;
@@ -23,6 +24,7 @@ mod reference_tests;
 
 pub use condition::Condition;
 pub use dynamic_records::DynamicRecords;
+pub use rules::RecordRules;
 pub use served::DynamicRecordRef;
 pub use served_zone::{ServedZone, ZoneAdditions};
 pub use update_rcode::UpdateRcode;

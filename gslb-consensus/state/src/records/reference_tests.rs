@@ -68,7 +68,7 @@ fn reference_add(
     if zone.rrset(&name, rtype).any(|declared| declared == record) {
         return Ok(());
     }
-    if let Some(reason) = clash(&state.config, zone, &name, rtype) {
+    if let Some(reason) = clash(&state.config, state.record_rules(), zone, &name, rtype) {
         refuse!(Conflict, reason);
     }
     let wildcard = steered_wildcard(&state.config, zone, &name);
@@ -120,7 +120,14 @@ fn reference_edit(
             });
             store(state, zone, name, kept);
             if is_dynamic || removed.is_empty() {
-                check_removal(&state.config, zone, name, *rtype, data.as_deref())?;
+                check_removal(
+                    &state.config,
+                    state.record_rules(),
+                    zone,
+                    name,
+                    *rtype,
+                    data.as_deref(),
+                )?;
             }
             Ok(())
         }

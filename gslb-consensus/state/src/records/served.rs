@@ -23,7 +23,9 @@ impl State {
             let zone = self.config.zones.get(apex);
             records.iter().map(move |record| {
                 let hidden = match zone {
-                    Some(zone) => clash(&self.config, zone, name, record.rtype),
+                    Some(zone) => {
+                        clash(&self.config, self.record_rules(), zone, name, record.rtype)
+                    }
                     None => Some(format!("the traffic file has no zone {apex}")),
                 };
                 DynamicRecordRef { zone: apex, record, hidden }
@@ -65,7 +67,12 @@ impl State {
     }
 
     fn served_zone<'s>(&'s self, zone: &'s Zone) -> ServedZone<'s> {
-        ServedZone { config: &self.config, zone, dynamic: &self.dynamic_records }
+        ServedZone {
+            config: &self.config,
+            zone,
+            dynamic: &self.dynamic_records,
+            rules: self.record_rules(),
+        }
     }
 }
 

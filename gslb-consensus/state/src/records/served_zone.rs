@@ -1,8 +1,8 @@
 //! Per-name lookups in a zone merged with its dynamic records. A function in this module scans the whole zone only if
 //! its documentation states that.
 
-use super::DynamicRecords;
 use super::clash::{clash, steered_wildcard};
+use super::{DynamicRecords, RecordRules};
 use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::collections::BTreeMap;
@@ -14,6 +14,7 @@ pub struct ServedZone<'s> {
     pub config: &'s Config,
     pub zone: &'s Zone,
     pub dynamic: &'s DynamicRecords,
+    pub rules: RecordRules,
 }
 
 /// The records and names that a zone serves in addition to the traffic file.
@@ -47,6 +48,7 @@ impl<'s> ServedZone<'s> {
                 ancestor.depth() >= wildcard.name.depth() && is_new(ancestor)
             });
             let copies = above.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten();
+            let copies = copies.filter(|copy| self.dynamic_records_of(copy).is_empty());
             additions.wildcard_copies.extend(copies.map(|name| (name, wildcard)));
         }
         additions
@@ -74,7 +76,8 @@ impl<'s> ServedZone<'s> {
             let wildcard = steered_wildcard(self.config, self.zone, name)?;
             (self.first_dynamic(name)? != name).then_some(wildcard)
         };
-        between(name).or_else(|| between(&name.parent().filter(|_| name.is_wildcard())?))
+        let is_free_wildcard = || name.is_wildcard() && self.dynamic_records_of(name).is_empty();
+        between(name).or_else(|| between(&name.parent().filter(|_| is_free_wildcard())?))
     }
 
     /// Returns any name at or below `name` that has records, is steered or is the apex of a zone.
@@ -120,7 +123,7 @@ impl<'s> ServedZone<'s> {
         records.retain(|record| {
             let has_room = match known {
                 Some((rtype, has_room)) if rtype == record.rtype => has_room,
-                _ => clash(self.config, self.zone, name, record.rtype).is_none(),
+                _ => clash(self.config, self.rules, self.zone, name, record.rtype).is_none(),
             };
             known = Some((record.rtype, has_room));
             has_room
@@ -139,18 +142,26 @@ mod tests {
     #[test]
     fn zone_scan_and_lookup_find_same_wildcard_copies() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
-        let owners = ["_a.b.c", "_d.b.c", "_e.c", "_f", "_g._f", "_h.i._f", "_j.*._f", "_k"];
+        let owners = [
+            "_a.b.c", "_d.b.c", "_e.c", "_f", "_g._f", "_h.i._f", "_j.*._f", "_k", "s._l", "!._m",
+            "*._m",
+        ];
         let owners = owners.map(|owner| format!("{owner}.w.a.example."));
         bench.done(update(owners.iter().map(|owner| add(owner, "TXT", "x")).collect()));
         let config = &bench.state.config;
         let zone = config.zones.values().next().unwrap();
-        let served = ServedZone { config, zone, dynamic: &bench.state.dynamic_records };
+        let served = ServedZone {
+            config,
+            zone,
+            dynamic: &bench.state.dynamic_records,
+            rules: bench.state.record_rules(),
+        };
         let lines = owners.iter().flat_map(|owner| successors(owner.parse().ok(), DnsName::parent));
         let names = lines.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten();
         let copies =
             names.filter_map(|name| served.answered_as(&name).map(|wildcard| (name, wildcard)));
         let expected: BTreeMap<_, _> = copies.collect();
-        assert_eq!(expected.len(), 8, "c, b.c, i._f and *._f, each with its wildcard");
+        assert_eq!(expected.len(), 11, "c, b.c, i._f, *._f and _l with their wildcards, and _m");
         assert_eq!(served.additions().wildcard_copies, expected);
     }
 }

@@ -11,7 +11,7 @@ use gslb_model::limits::{
     RECORD_SET_BYTES_MAX, RECORD_TTL_MAX,
 };
 use gslb_model::record::rtype;
-use gslb_model::zone::{Records, digest_error, type_mnemonic, write};
+use gslb_model::zone::{Records, digest_error, lowercase_names, type_mnemonic, write};
 use gslb_model::{DnsName, RecordRef, Zone};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,16 +121,35 @@ impl Change for UpdateRecords {
         }
         if self.records_in(state) != before {
             state.note_cached(&self.zone, old_ttl_s);
-            let previous = state.serials.get(&self.zone).copied().unwrap_or_default();
-            // The serial must never be zero (RFC 2136 7.11).
-            let serial = previous.wrapping_add(1).max(1);
-            Arc::make_mut(&mut state.serials).insert(self.zone.clone(), serial);
+            state.raise_serial_after_update(&self.zone);
         }
         Ok(None)
     }
 }
 
 impl UpdateRecords {
+    /// Returns the update as it must be proposed in `state`: with the names in its RDATA in lower case, unless the
+    /// cluster keeps their letter case.
+    #[must_use]
+    pub fn adapted_to(mut self, state: &State) -> Self {
+        if state.keeps_letter_case() {
+            return self;
+        }
+        for condition in &mut self.conditions {
+            if let Condition { rtype: Some(rtype), data: Some(all), .. } = condition {
+                *all = all.iter().map(|data| lowercase_names(*rtype, data).into_owned()).collect();
+            }
+        }
+        for edit in &mut self.edits {
+            if let Edit::Add { rtype, data, .. }
+            | Edit::Remove { rtype: Some(rtype), data: Some(data), .. } = edit
+            {
+                *data = lowercase_names(*rtype, data).into_owned();
+            }
+        }
+        self
+    }
+
     pub(crate) fn scope(&self, _: &State) -> Scope {
         Scope::Objects(vec![ChangedObject::Zone(self.zone.clone())])
     }
@@ -138,11 +157,12 @@ impl UpdateRecords {
     /// Applies the edits in order. The records of each name are unpacked only once, regardless of the number of edits.
     fn apply_edits(&self, state: &mut State, zone: &Zone) -> Result<(), Reply> {
         let mut edited: BTreeMap<&DnsName, EditedName> = BTreeMap::new();
+        let rules = state.record_rules();
         for edit in &self.edits {
             let name = edit.name();
             let own = edited.entry(name).or_insert_with(|| {
                 let known = state.dynamic_records.get(&(zone.name.clone(), name.clone()));
-                known.map(|records| EditedName::unpack(records)).unwrap_or_default()
+                EditedName::unpack(known.map(Arc::as_ref), rules)
             });
             let was_empty = own.is_empty();
             match edit {
@@ -157,7 +177,7 @@ impl UpdateRecords {
                     // dynamic record that the file overrides. A DNS update may not, because its client would assume
                     // that the RRset is gone, while the file's records are still served.
                     if self.is_dns_update || !is_removed {
-                        check_removal(&state.config, zone, name, *rtype, data.as_deref())?;
+                        check_removal(&state.config, rules, zone, name, *rtype, data.as_deref())?;
                     }
                 }
             }
@@ -232,8 +252,11 @@ impl State {
             let reason = format!("{name} is not in the zone {}", zone.name);
             return Err(UpdateRcode::NotZone.refusal(reason));
         }
-        let rtype = record.rtype;
-        if zone.rrset(name, rtype).any(|known| known == record) {
+        let (rtype, rules) = (record.rtype, self.record_rules());
+        let is_repeated = |known: RecordRef<'_>| {
+            known.ttl == record.ttl && rules.is_same(rtype, known.rdata, record.rdata)
+        };
+        if zone.rrset(name, rtype).any(is_repeated) {
             return Ok(());
         }
         // Ignore a SOA record whose serial is not newer than the zone's (RFC 2136 3.4.2.2, RFC 1982 3.2).
@@ -248,7 +271,7 @@ impl State {
         if let Some(reason) = digest_error(&record) {
             refuse!(Invalid, "{name}: {reason}");
         }
-        if let Some(reason) = clash(&self.config, zone, name, rtype) {
+        if let Some(reason) = clash(&self.config, rules, zone, name, rtype) {
             refuse!(Conflict, reason);
         }
         // Limit the dynamic names below a steered wildcard, because each may need wildcard copies for its intermediate
@@ -397,7 +420,7 @@ pub(super) mod tests {
             ("host1.a.example.", "CNAME", "x.", "a CNAME stands alone"),
             ("www.a.example.", "A", "192.0.2.9", "is a steered name"),
             ("www.a.example.", "CNAME", "x.", "is a steered name"),
-            ("shop.w.a.example.", "A", "192.0.2.9", "only names that begin with an underscore"),
+            ("shop.w.a.example.", "A", "192.0.2.9", "only names with an underscore label"),
             ("w.a.example.", "NS", "ns.example.net.", "would hide *.w.a.example."),
             ("x.d.a.example.", "TXT", "x", "has a DNAME record"),
             ("a.example.", "NS", "x.", "are in the traffic file"),

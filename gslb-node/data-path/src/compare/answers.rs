@@ -5,7 +5,7 @@ use super::steered::Hosts;
 use super::view::{Found, Lookup, View, rebase, records_of};
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
-use gslb_model::zone::type_number;
+use gslb_model::zone::{lowercase_names, type_number};
 use gslb_model::{DnsName, RecordRef, RegionId, SteeredName};
 use gslb_state::records::ServedZone;
 use std::collections::{BTreeMap, BTreeSet};
@@ -271,9 +271,12 @@ impl Resolver<'_, '_> {
     }
 
     fn add_records(&mut self, records: &[RecordRef<'_>], branch: &Branch) {
+        // The letter case of names does not change what clients get.
+        let comparable =
+            |record: &RecordRef<'_>| lowercase_names(record.rtype, record.rdata).into_owned();
         for set in records.chunk_by(|a, b| a.rtype == b.rtype) {
             let Some(first) = set.first() else { continue };
-            let values: Values = set.iter().map(|record| record.rdata.to_vec()).collect();
+            let values: Values = set.iter().map(comparable).collect();
             let rrset = Rrset { ttl: first.ttl, data: Rc::new(Data::fixed(values)), steered: None };
             self.add(first.rtype, rrset, branch);
         }

@@ -79,6 +79,19 @@ fn lines(changes: &AnswerChanges) -> String {
 }
 
 #[test]
+fn letter_case_of_targets_changes_no_answer() {
+    let capitals = edited(&[
+        ("NS ns1", "NS NS1"),
+        ("MX 10 mail", "MX 10 Mail.S."),
+        ("CNAME www", "CNAME WWW"),
+        ("cdn.example.net.", "CDN.Example.NET."),
+        ("DNAME g.example.", "DNAME G.Example."),
+    ]);
+    assert_ne!(capitals.config, state(FILE).config);
+    assert_eq!(lines(&compare_all_answers(&state(FILE), &capitals).with_rates(&rates())), "");
+}
+
+#[test]
 fn mistakes_are_losses_in_use() {
     let (old, mut wrong) = (state(FILE), Vec::new());
     for (from, to, expected) in [

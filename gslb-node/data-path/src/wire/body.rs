@@ -8,6 +8,9 @@
 //! A body is encoded as if the query name were exactly `base`, but it can serve any name that ends in `base`. Each
 //! compression pointer is then shifted by `delta`, the difference in length, and `fixups` lists the positions of those
 //! pointers. An owner that *is* the query name is a pointer to offset 12 and never shifts.
+//!
+//! The question has the letter case that the client chose. To keep its own case, a name with capitals therefore never
+//! points into the question, directly or through another name (RFC 4343 4.1).
 
 use super::code::{class, rtype};
 use super::{header, name};
@@ -69,6 +72,8 @@ pub struct BodyEncoder<'b> {
     rotation: Rotation,
     /// The message offset of each name already in the body, assuming that the query name is `base`.
     known: HashMap<Vec<u8>, usize>,
+    /// Like `known`, for the names with capitals and their suffixes.
+    known_with_capitals: HashMap<Vec<u8>, usize>,
     too_large: bool,
     /// Whether names in RDATA are written without compression.
     is_plain: bool,
@@ -96,7 +101,7 @@ impl<'b> BodyEncoder<'b> {
         rdatas: impl IntoIterator<Item = D>,
     ) {
         let start = self.bytes.len();
-        let known = self.known.len();
+        let known = self.known_count();
         let mut size = 0;
         let mut equal = true;
         let mut count: u16 = 0;
@@ -110,7 +115,7 @@ impl<'b> BodyEncoder<'b> {
         }
         // Allow rotation only if no name first appears inside the RRset. Compression pointers may refer to such a name,
         // and rotation would move it.
-        if section == Section::Answer && equal && count > 1 && self.known.len() == known {
+        if section == Section::Answer && equal && count > 1 && self.known_count() == known {
             let fits = (u16::try_from(start), u16::try_from(size));
             if let (Ok(start), Ok(size)) = fits {
                 self.rotation = Rotation { start, count, size };
@@ -189,8 +194,15 @@ impl<'b> BodyEncoder<'b> {
         self.bytes.extend(rest);
     }
 
+    fn known_count(&self) -> usize {
+        self.known.len() + self.known_with_capitals.len()
+    }
+
     /// Returns the message offset of an earlier occurrence of `suffix`, in the question or in the body.
-    fn target(&self, suffix: &[u8]) -> Option<usize> {
+    fn target(&self, suffix: &[u8], has_capitals: bool) -> Option<usize> {
+        if has_capitals {
+            return self.known_with_capitals.get(suffix).copied();
+        }
         if name::is_at_or_under(self.base, suffix) {
             return Some(header::LENGTH + self.base.len() - suffix.len());
         }
@@ -200,20 +212,23 @@ impl<'b> BodyEncoder<'b> {
     /// Writes a name, compressing its longest known suffix.
     fn name(&mut self, name: &[u8]) {
         let body_at = header::LENGTH + self.base.len() + 4;
+        let has_capitals = name.iter().any(u8::is_ascii_uppercase);
         for suffix in name::ancestry(name) {
             let Some((length, labels)) = suffix.split_first() else { return };
             if *length == 0 {
                 self.bytes.push(0);
                 return;
             }
-            if let Some(target) = self.target(suffix) {
+            if let Some(target) = self.target(suffix, has_capitals) {
                 self.fixups.push(u16::try_from(self.bytes.len()).unwrap_or(u16::MAX));
                 self.bytes.extend((0xc000 | (target & POINTER_MAX) as u16).to_be_bytes());
                 return;
             }
             let at = body_at + self.bytes.len();
             if at + name::MAX_LENGTH - self.base.len() <= POINTER_MAX {
-                self.known.insert(suffix.to_vec(), at);
+                let known =
+                    if has_capitals { &mut self.known_with_capitals } else { &mut self.known };
+                known.insert(suffix.to_vec(), at);
             }
             self.bytes.push(*length);
             self.bytes.extend(labels.iter().take(usize::from(*length)));
@@ -254,6 +269,19 @@ mod tests {
             Rotation::default(),
             "an RRset that pointers refer to is not rotated"
         );
+    }
+
+    #[test]
+    fn names_with_capitals_point_only_to_the_same_spelling() {
+        let base = name("a.b");
+        let mut encoder = BodyEncoder::new(&base);
+        let targets: [&[u8]; 3] =
+            [b"\x01x\x01a\x01b\0", b"\x01Y\x01x\x01a\x01b\0", b"\x01Z\x01a\x01b\0"];
+        encoder.rrset(Section::Answer, Owner::Question, rtype::NS, 60, targets);
+        let expected: &[u8] = b"\xc0\x0c\0\x02\0\x01\0\0\0\x3c\0\x04\x01x\xc0\x0c\
+                                \xc0\x0c\0\x02\0\x01\0\0\0\x3c\0\x09\x01Y\x01x\x01a\x01b\0\
+                                \xc0\x0c\0\x02\0\x01\0\0\0\x3c\0\x04\x01Z\xc0\x35";
+        assert_eq!(encoder.finish(0, 0).unwrap().bytes, expected);
     }
 
     #[test]

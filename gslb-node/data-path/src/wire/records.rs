@@ -71,7 +71,7 @@ impl Record<'_> {
         self.data_at == self.message.len()
     }
 
-    /// Returns the validated RDATA, with its names decompressed and in lowercase, as if read from a zone file.
+    /// Returns the validated RDATA, with its names decompressed, as if read from a zone file.
     pub fn data(&self) -> Result<Vec<u8>, String> {
         let data = self.uncompressed().ok_or("its data is cut short")?;
         parse_rdata(self.rtype, &format!("\\# {} {}", data.len(), hex(&data)))

@@ -58,6 +58,9 @@ pub(crate) async fn apply(
         };
         let Document { mut config, strict_errors: diagnostics, warnings } = parsed?;
         document::reveal(&mut config, &current.config)?;
+        if !current.keeps_letter_case() {
+            config.lowercase_rdata();
+        }
         let mut notes = existing_problem_notes(diagnostics, &current.config)?;
         notes.extend(lines(&warnings));
         notes.extend(unknown_location_notes(&config, &geoip_table));

@@ -65,6 +65,7 @@ impl Prepared {
         let is_reusable = || {
             self.made.elapsed() < REUSE_FOR
                 && Arc::ptr_eq(&self.state.dynamic_records, &state.dynamic_records)
+                && self.state.record_rules() == state.record_rules()
                 && Arc::ptr_eq(&self.state.transfer_digests, &state.transfer_digests)
                 && !transfers_may_differ(&self.state, state)
         };

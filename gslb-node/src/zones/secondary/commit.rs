@@ -50,6 +50,7 @@ impl<'a> Committer<'a> {
         let (apex, records) = (zone.name.clone(), zone.records.len());
         let serial = zone.soa().map_or(0, |soa| soa.serial);
         let state = self.zones.context.cluster.state();
+        let zone = if state.keeps_letter_case() { zone } else { in_lower_case(zone).await? };
         // Validate the zone before its chunks are written to the Raft log. Otherwise each retry would write the chunks
         // of an invalid zone again.
         let check = {
@@ -139,6 +140,14 @@ impl<'a> Committer<'a> {
         refusals.record_transfer(apex, None);
         Ok(())
     }
+}
+
+async fn in_lower_case(mut zone: Arc<Zone>) -> Result<Arc<Zone>, String> {
+    blocking(move || {
+        Zone::lowercase_rdata(&mut zone);
+        Ok(zone)
+    })
+    .await
 }
 
 fn prepare_hold(

@@ -3,7 +3,9 @@
 use gslb_data_path::wire::code::{class, rtype};
 use gslb_data_path::wire::records::{Reader, is_meta_type};
 use gslb_model::limits::{RECORD_TTL_MAX, RECORDS_MAX, TRANSFER_BYTES_MAX};
-use gslb_model::zone::{Records, RecordsBuilder, Soa, is_newer, type_mnemonic};
+use gslb_model::zone::{
+    Records, RecordsBuilder, Soa, is_newer, is_same_rdata, lowercase_names, type_mnemonic,
+};
 use gslb_model::{DnsName, Record, RecordRef, Zone};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,6 +33,9 @@ enum Stage {
     Done,
 }
 
+/// The owner, type and RDATA of a record, with all names in lower case.
+type RecordKey = (DnsName, u16, Vec<u8>);
+
 pub(crate) struct ZoneAssembler {
     apex: DnsName,
     /// The version of the zone that an IXFR is based on. `None` for an AXFR.
@@ -39,8 +44,8 @@ pub(crate) struct ZoneAssembler {
     serial: u32,
     /// The new SOA record and, in a full transfer, all other records.
     records: RecordsBuilder,
-    /// The changed records by name, type and data. The value is the new TTL, or `None` if the record is removed.
-    changes: BTreeMap<(DnsName, u16, Vec<u8>), Option<u32>>,
+    /// The changed records with their new TTL and RDATA, or with `None` if the record is removed.
+    changes: BTreeMap<RecordKey, Option<(u32, Vec<u8>)>>,
     count: usize,
     bytes: usize,
     pub(crate) has_signatures: bool,
@@ -121,18 +126,21 @@ impl ZoneAssembler {
             return Ok(self.records.push(record.as_ref())?);
         }
         let Record { owner, rtype, ttl, rdata } = record;
-        let key = (owner, rtype, rdata);
+        let key = (owner, rtype, lowercase_names(rtype, &rdata).into_owned());
         let has =
             self.changes.get(&key).map_or_else(|| self.in_base(&key).is_some(), Option::is_some);
         if stage == Stage::Removing && !has {
             return Err(format!("it removes a record of {} that is not here", key.0));
         }
-        self.changes.insert(key, (stage != Stage::Removing).then_some(ttl));
+        self.changes.insert(key, (stage != Stage::Removing).then_some((ttl, rdata)));
         Ok(())
     }
 
-    fn in_base(&self, (owner, rtype, rdata): &(DnsName, u16, Vec<u8>)) -> Option<RecordRef<'_>> {
-        self.base.as_ref()?.rrset(owner, *rtype).find(|record| record.rdata == rdata)
+    fn in_base(&self, (owner, rtype, rdata): &RecordKey) -> Option<RecordRef<'_>> {
+        self.base
+            .as_ref()?
+            .rrset(owner, *rtype)
+            .find(|record| is_same_rdata(*rtype, record.rdata, rdata))
     }
 
     /// Builds the new zone. This is slow for a large zone.
@@ -145,12 +153,18 @@ impl ZoneAssembler {
             .base
             .as_ref()
             .map_or_else(Records::default, |base| base.records.without(&removed.finish()));
-        for ((owner, rtype, rdata), ttl) in &self.changes {
-            if let Some(ttl) = *ttl {
-                self.records.push(RecordRef { owner: owner.wire(), rtype: *rtype, ttl, rdata })?;
+        for ((owner, rtype, _), added) in &self.changes {
+            if let Some((ttl, rdata)) = added {
+                self.records.push(RecordRef {
+                    owner: owner.wire(),
+                    rtype: *rtype,
+                    ttl: *ttl,
+                    rdata,
+                })?;
             }
         }
-        Ok(Zone { name: self.apex, records: kept.with(&self.records.finish())? })
+        let records = kept.with(&self.records.finish())?.without_case_duplicates();
+        Ok(Zone { name: self.apex, records })
     }
 }
 
@@ -207,13 +221,14 @@ mod tests {
         "a.example.".parse().unwrap()
     }
 
-    /// Builds a transfer message. A number in `words` becomes an SOA record with that serial, and any other word
-    /// becomes a TXT record with that name.
+    /// Builds a transfer message. A number in `words` becomes an SOA record with that serial, `>NAME` becomes an NS
+    /// record, and any other word becomes a TXT record with that name.
     fn message(words: &str) -> Vec<u8> {
         let mut message = request(1, 0, &apex(), rtype::IXFR);
         for word in words.split_whitespace() {
             let (owner, rtype, data) = match word.parse::<u32>() {
                 Ok(serial) => (apex(), rtype::SOA, format!("ns. host. {serial} 1 1 1 1")),
+                Err(_) if word.starts_with('>') => (apex(), rtype::NS, word.replace('>', "")),
                 Err(_) if word.ends_with('.') => (word.parse().unwrap(), rtype::TXT, "x".into()),
                 Err(_) => (format!("{word}.a.example.").parse().unwrap(), rtype::TXT, "x".into()),
             };
@@ -241,6 +256,17 @@ mod tests {
         for words in ["3 1 a 2 c 2 c 3 d 3", "3 | 1 a 3 d | 3", "3 b d b.example. d 3"] {
             assert_eq!(receive(Some(&old), words).unwrap(), new, "{words}");
         }
+    }
+
+    #[test]
+    fn rfc4343_names_keep_their_case_and_match_in_any_case() {
+        let servers = |zone: &Zone| -> Vec<String> {
+            zone.rrset(&apex(), rtype::NS).map(|record| write::presentation(record).1).collect()
+        };
+        let old = receive(None, "1 >one >Two >two >three 1").unwrap();
+        assert_eq!(servers(&old), ["Two.", "one.", "three."]);
+        let new = receive(Some(&old), "2 1 >ONE >two 2 >TWO >Four 2").unwrap();
+        assert_eq!(servers(&new), ["TWO.", "Four.", "three."]);
     }
 
     #[test]

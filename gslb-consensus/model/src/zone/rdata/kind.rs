@@ -55,8 +55,7 @@ impl<'a, 't> Input<'a, 't> {
     }
 }
 
-/// Parses a word as a domain name and appends it in lower case, so that equal zones have equal bytes. `@` means the
-/// origin.
+/// Parses a word as a domain name and appends it in its own letter case. `@` means the origin.
 pub(in crate::zone) fn name(
     word: &Word<'_>,
     origin: &[u8],

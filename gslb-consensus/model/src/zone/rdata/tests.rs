@@ -187,8 +187,7 @@ fn arbitrary_rdata_round_trips_through_text() {
                 return Ok(());
             }
             let again = rdata(&text).map_err(TestCaseError::fail)?;
-            // Compare without case, because parsing converts names to lower case.
-            prop_assert_eq!(again.to_ascii_lowercase(), bytes.to_ascii_lowercase(), "{}", text);
+            prop_assert_eq!(again, bytes, "{}", text);
             Ok(())
         })
         .unwrap();

@@ -62,7 +62,7 @@ pub fn read_all(
     reader.warn_about_signatures();
     let Reader { records, found, aliases, budget: left, .. } = reader;
     *budget = left;
-    let zone = Zone { name: apex.clone(), records: records.finish() };
+    let zone = Zone { name: apex.clone(), records: records.finish().without_case_duplicates() };
     found.errors.or(ReadZone { zone, warnings: found.warnings, aliases })
 }
 
@@ -223,6 +223,7 @@ impl<'a> Reader<'a> {
         }
         self.owner.clear();
         let read = name(first, &self.origin, self.encoding, &mut self.owner);
+        self.owner.make_ascii_lowercase();
         self.owner_is_broken = read.is_err();
         read.map_err(|error| to_error(format!("{first}: {error}")))?;
         self.record(entry.line, rest)
@@ -281,6 +282,7 @@ impl<'a> Reader<'a> {
         };
         name(word, &self.origin, self.encoding, &mut self.rdata)
             .map_err(|error| format!("{word}: {error}"))?;
+        self.rdata.make_ascii_lowercase();
         let [owner, target] =
             [&self.owner, &self.rdata].map(|wire| DnsName::from_wire_unchecked(wire));
         let ttl = self.ttl(head).ok_or(NO_TTL)?;

@@ -67,7 +67,7 @@ impl RecordRequest {
         }
         let conditions = Vec::new();
         let update = UpdateRecords { zone, conditions, edits, is_dns_update: false, reason };
-        Ok(Command::UpdateRecords(update))
+        Ok(Command::UpdateRecords(update.adapted_to(context.state)))
     }
 }
 

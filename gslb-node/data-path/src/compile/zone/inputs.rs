@@ -9,7 +9,7 @@ use crate::wire::code::rtype;
 use gslb_model::pool::Families;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
-use gslb_state::records::{DynamicRecords, ServedZone};
+use gslb_state::records::{DynamicRecords, RecordRules, ServedZone};
 use gslb_state::secondary_zones::SecondaryZones;
 use gslb_state::{Differing, SharedMap, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +30,7 @@ pub(in crate::compile) struct Inputs {
     declared: Arc<Config>,
     transferred: Arc<SecondaryZones>,
     pub(super) dynamic: Arc<DynamicRecords>,
+    rules: RecordRules,
     pub(in crate::compile) serials: Arc<SharedMap<DnsName, u32>>,
     keys: Arc<ZoneKeys>,
     /// The address families of each name whose alias endpoints are resolved to addresses.
@@ -67,6 +68,7 @@ impl Inputs {
             declared: Arc::clone(&state.config),
             transferred: Arc::clone(&state.secondary_zones),
             dynamic: Arc::clone(&state.dynamic_records),
+            rules: state.record_rules(),
             serials: Arc::clone(&state.serials),
             keys: Arc::clone(keys),
             resolved: if resolves_no_name { BTreeMap::new() } else { resolved(state) },
@@ -125,6 +127,8 @@ impl Inputs {
         };
         is_like_config
             && self.resolved == other.resolved
+            && (self.rules == other.rules
+                || !(self.dynamic.has_inner_underscores() || other.dynamic.has_inner_underscores()))
             && (Arc::ptr_eq(&self.keys, &other.keys) || self.keys == other.keys)
     }
 
@@ -136,7 +140,7 @@ impl Inputs {
     pub(in crate::compile) fn zone(&self, apex: &DnsName) -> Option<ZoneInputs<'_>> {
         let zone = self.records(apex)?;
         let dynamic = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.dynamic };
-        let served = ServedZone { config: &self.config, zone, dynamic };
+        let served = ServedZone { config: &self.config, zone, dynamic, rules: self.rules };
         Some(ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone)))
     }
 
