@@ -23,8 +23,18 @@ const RECORD_HEADER_LENGTH: usize = 12;
 /// resolver queries that name itself.
 pub(super) const RECORDS_LENGTH_MAX: usize = 4_096;
 
-/// Maximum number of DNAME records in one response. Resolvers follow the rest of a longer chain themselves.
-const CHAIN_LENGTH_MAX: usize = 4;
+/// Maximum number of DNAME substitutions in one response. Resolvers follow the rest of a longer chain themselves.
+const CHAIN_LENGTH_MAX: usize = 8;
+
+/// One substitution of a DNAME chain.
+#[derive(Clone, Copy)]
+struct Step<'a> {
+    dname: &'a Dname,
+    /// Hash of the name before the substitution.
+    name_hash: u64,
+    /// Message offset of the DNAME target.
+    target: usize,
+}
 
 /// Length and section counts of the records that [`follow`] stored in the worker.
 #[derive(Clone, Copy, Default)]
@@ -96,21 +106,38 @@ impl Records {
     ) -> Option<Reply<'static>> {
         let (names, mut query) = (&published.names, original.clone());
         let zone = names.zone(&original.name, &original.question?);
-        let mut seen = [None; CHAIN_LENGTH_MAX];
+        let mut steps: [Option<Step<'a>>; CHAIN_LENGTH_MAX] = [None; CHAIN_LENGTH_MAX];
         for depth in 0..CHAIN_LENGTH_MAX {
-            *seen.get_mut(depth)? = query.found;
             let question = query.question?;
             let name = query.name.get(..question.name_length.into())?;
             let prefix = name.get(..name.len().checked_sub(dname.owner_length.into())?)?;
-            let target = self.add_dname(dname, prefix.len(), wants_signatures(original))?;
-            if prefix.len() + dname.target.len() > name::MAX_LENGTH {
+            let name_hash = name::hash(name, name::STABLE_SEED);
+            let earlier = || steps.iter().flatten().filter(|step| std::ptr::eq(step.dname, dname));
+            let known_target = earlier().next().map(|step| step.target);
+            // A loop either returns to a name, or has a DNAME whose target is at or below its own owner.
+            let is_loop = earlier().any(|step| step.name_hash == name_hash)
+                || (known_target.is_some()
+                    && is_at_or_below(&dname.target, name.get(prefix.len()..)?));
+            if is_loop {
+                break;
+            }
+            let (before, is_signed) = (self.written, wants_signatures(original));
+            // A DNAME that is passed again appears only once, because an RRset has no duplicates (RFC 2181 5).
+            let target = known_target.or_else(|| self.add_dname(dname, prefix.len(), is_signed));
+            if target.is_some() && prefix.len() + dname.target.len() > name::MAX_LENGTH {
                 return Some(Reply::error(rcode::YXDOMAIN));
             }
-            self.add_alias(dname.ttl, prefix, target)?;
+            let target = target.filter(|at| self.add_alias(dname.ttl, prefix, *at).is_some());
+            let Some(target) = target else {
+                // The buffer is full, so end the response at the previous CNAME.
+                self.written = before;
+                return (depth > 0).then(|| Reply::error(rcode::NOERROR));
+            };
+            *steps.get_mut(depth)? = Some(Step { dname, name_hash, target });
             query = query.renamed([prefix, &dname.target], names)?;
             let is_inside = names.zone(&query.name, &query.question?) == zone;
             let is_answered = [rtype::CNAME, rtype::ANY].contains(&question.qtype);
-            if is_answered || !is_inside || seen.contains(&query.found) {
+            if is_answered || !is_inside {
                 break;
             }
             let next = match query.found {
@@ -216,6 +243,11 @@ impl ParsedQuery {
         renamed.find(names);
         Some(renamed)
     }
+}
+
+/// Returns whether `target`, in any letter case, equals `owner` or is a subdomain of it.
+fn is_at_or_below(target: &[u8], owner: &[u8]) -> bool {
+    name::ancestry(target).any(|suffix| suffix.eq_ignore_ascii_case(owner))
 }
 
 fn wants_signatures(query: &ParsedQuery) -> bool {

@@ -89,3 +89,25 @@ fn section_3_2_chain_is_followed_within_zone() {
     let last = engine.plain("x.again.top.z.example", 1).message.answers.pop().unwrap();
     assert_eq!(last.name.to_string(), "x.wild.z.example.");
 }
+
+#[test]
+fn section_2_2_same_dname_is_passed_again_but_listed_once() {
+    let mut engine = engine(Signed::Plainly);
+    // The chain is followed for 8 substitutions. The resolver continues a longer chain.
+    for (passes, last) in [(2, &[1_u16][..]), (8, &[1][..]), (9, &[][..])] {
+        let reply = engine.plain(&format!("b.{}z.example", "top.".repeat(passes)), 1);
+        let expected = [&[DNAME][..], &[CNAME].repeat(passes.min(8))[..], last].concat();
+        assert_eq!((reply.code(), types(&reply)), (ResponseCode::NoError, expected), "{passes}");
+    }
+    let answers = engine.plain("b.top.top.z.example", 1).message.answers;
+    let owners: Vec<String> = answers.iter().map(|record| record.name.to_string()).collect();
+    let expected = ["top.z.example.", "b.top.top.z.example.", "b.top.z.example.", "b.z.example."];
+    assert_eq!(owners, expected);
+}
+
+#[test]
+fn section_2_2_loop_ends_when_a_name_repeats() {
+    let reply = engine(Signed::Plainly).plain("x.ping.z.example", 1);
+    assert_eq!(types(&reply), [DNAME, CNAME, DNAME, CNAME]);
+    assert_eq!(reply.message.answers[1].data.to_string(), "x.Pong.z.example.");
+}

@@ -27,6 +27,8 @@ again 300 DNAME below
 top 300 DNAME z.example.
 deeper 300 DNAME x.deeper
 out 300 DNAME y.example.
+ping 300 DNAME Pong
+pong 300 DNAME ping
 mail 300 MX 10 ns
 mail 300 MX 20 b.mail
 far 300 CNAME mail
