@@ -37,6 +37,7 @@ pub mod monitor;
 pub mod percent;
 #[doc(hidden)]
 pub mod stored;
+pub mod text;
 mod traffic;
 pub mod zone;
 

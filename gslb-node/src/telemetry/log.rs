@@ -1,7 +1,11 @@
 //! Initializes logging.
 
+use gslb_model::text::sanitize;
+use std::fmt;
 use std::io::{IsTerminal, stderr};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::RecordFields;
+use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 
 /// The environment variable that overrides the log filter of the configuration file.
 const FILTER_VARIABLE: &str = "GSLB_LOG";
@@ -24,9 +28,20 @@ pub fn start_log(filter: &str, json: bool) -> Result<(), String> {
     let started = if json {
         builder.json().flatten_event(true).try_init()
     } else {
-        builder.with_ansi(stderr().is_terminal()).with_target(false).try_init()
+        builder.with_ansi(stderr().is_terminal()).with_target(false).fmt_fields(OneLine).try_init()
     };
     started.map_err(|error| format!("cannot start logging: {error}"))
+}
+
+/// Formats the fields of an event on one line, so that a reason or a peer's message cannot forge another event.
+struct OneLine;
+
+impl<'w> FormatFields<'w> for OneLine {
+    fn format_fields<R: RecordFields>(&self, mut writer: Writer<'w>, fields: R) -> fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        writer.write_str(&sanitize(&text, &[]))
+    }
 }
 
 fn parse_filter(directives: &str) -> Result<EnvFilter, String> {
@@ -52,6 +67,16 @@ mod tests {
         let words = ["own", "a call failed", "a malformed query"];
         let text = std::fs::read_to_string(file.path()).unwrap();
         words.into_iter().filter(|word| text.contains(word)).collect::<Vec<_>>().join(", ")
+    }
+
+    #[test]
+    fn an_event_is_always_one_line() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let log = tracing_subscriber::fmt().fmt_fields(OneLine).with_writer(file.reopen().unwrap());
+        let reason = "a\nERROR b\u{202e}";
+        tracing::subscriber::with_default(log.finish(), || tracing::info!(%reason, "by {reason}"));
+        let text = std::fs::read_to_string(file.path()).unwrap();
+        assert!(text.ends_with("by a ERROR b\\u{202e} reason=a ERROR b\\u{202e}\n"), "{text}");
     }
 
     #[test]

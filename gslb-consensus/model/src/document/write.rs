@@ -1,9 +1,11 @@
 //! Writes a configuration in its one canonical TOML form.
 
+use super::input::invalid_byte;
 use super::units::format_ms;
 use super::write_monitor::monitor;
 use crate::config::Config;
 use crate::id::RegionId;
+use crate::text::is_interpreted;
 use crate::traffic::all_down::{AllDown, Fallback};
 use crate::traffic::endpoint::{EndpointMonitor, Target};
 use crate::traffic::policy::Policy;
@@ -95,7 +97,8 @@ fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
     out
 }
 
-pub(crate) fn quoted(value: &impl Display) -> String {
+/// Formats a TOML string that reads back as the same text, and that a terminal displays without interpreting it.
+pub fn quoted(value: &impl Display) -> String {
     let text = value.to_string();
     // Fast path for names and IDs, which need no escaping and can be very numerous.
     let is_plain =
@@ -103,7 +106,29 @@ pub(crate) fn quoted(value: &impl Display) -> String {
     if text.bytes().all(is_plain) {
         return format!("\"{text}\"");
     }
-    toml::Value::String(text).to_string()
+    let needs_escape = |c: char| is_interpreted(c) || invalid_byte(c).is_some();
+    // The `toml` crate chooses the most readable form of a string, but escapes only ASCII characters.
+    if text.chars().all(|c| matches!(c, '\n' | '\r' | '\t') || !needs_escape(c)) {
+        return toml::Value::String(text).to_string();
+    }
+    let mut out = String::from('"');
+    for c in text.chars() {
+        let _ = match c {
+            '"' | '\\' => write!(out, "\\{c}"),
+            '\n' => out.write_str("\\n"),
+            '\r' => out.write_str("\\r"),
+            c if !needs_escape(c) => out.write_char(c),
+            '\0'..='\u{ffff}' => write!(out, "\\u{:04X}", u32::from(c)),
+            c => write!(out, "\\U{:08X}", u32::from(c)),
+        };
+    }
+    out.push('"');
+    out
+}
+
+/// Formats a region's ID as a TOML key. An ID with a dot is quoted, because a bare dot would start a nested table.
+pub(crate) fn region_key(id: &RegionId) -> String {
+    if id.as_str().contains('.') { quoted(id) } else { id.to_string() }
 }
 
 pub(crate) fn region_list<'r>(ids: impl IntoIterator<Item = &'r RegionId>) -> String {
@@ -127,7 +152,10 @@ fn pool(out: &mut String, pool: &Pool) {
         writeln!(out, "min_healthy = \"{}\"", pool.min_share)
     };
     if !pool.weights.is_empty() {
-        let weights = pool.weights.iter().map(|(region, weight)| format!("{region} = {weight}"));
+        let weights = pool
+            .weights
+            .iter()
+            .map(|(region, weight)| format!("{} = {weight}", region_key(region)));
         let _ = writeln!(out, "weights = {{ {} }}", weights.collect::<Vec<_>>().join(", "));
     }
     if pool.partial_weight {

@@ -4,6 +4,7 @@
 use super::client::Client;
 use super::{Kind, KindInfo};
 use crate::document::input::Fields;
+use crate::document::write::region_key;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
 use crate::limits;
@@ -90,7 +91,11 @@ impl Kind for Weights {
         let mut rules: BTreeMap<Clients, Vec<String>> = BTreeMap::new();
         for row in self.rows() {
             if let Some(region) = Self::regions(self).get(usize::from(row.region)) {
-                rules.entry(row.clients).or_default().push(format!("{region} = {}", row.value));
+                rules.entry(row.clients).or_default().push(format!(
+                    "{} = {}",
+                    region_key(region),
+                    row.value
+                ));
             }
         }
         out.push_str("rules = [\n");

@@ -21,6 +21,6 @@ pub struct Export {
 impl Export {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let text = session.client()?.get_text("/v1/config", &self.read.params()).await?;
-        session.output.show(&serde_json::json!({ "toml": text }), |o| o.line(text.trim_end()))
+        session.output.show(&serde_json::json!({ "toml": text }), |o| o.file(&text))
     }
 }

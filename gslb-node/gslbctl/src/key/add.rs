@@ -66,7 +66,7 @@ impl Add {
         let shown = import.is_none().then(|| key.text());
         let json = serde_json::json!({ "applied": applied, "key": shown });
         session.output.show(&json, |o| match &shown {
-            Some(text) => o.line(text.trim_end()),
+            Some(text) => o.file(text),
             None => {
                 o.line(&format!("{}: committed at revision {}", applied.change, applied.revision))
             }

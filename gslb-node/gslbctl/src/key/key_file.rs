@@ -3,8 +3,10 @@
 use crate::{CtlError, Result};
 use data_encoding::BASE64;
 use gslb_identity::crypto::random;
+use gslb_model::DnsName;
 use gslb_model::document::input::decode_text;
 use gslb_state::tsig::TsigAlgorithm;
+use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
@@ -44,12 +46,35 @@ impl KeyFile {
     /// Formats the key as in `named.conf`, which `nsupdate -k` can read.
     pub(super) fn text(&self) -> String {
         let Self { name, algorithm, secret } = self;
+        let name = escaped_name(name);
         format!("key \"{name}\" {{\n\talgorithm {algorithm};\n\tsecret \"{secret}\";\n}};\n")
     }
 }
 
+/// Formats a key name with `\DDD` escapes for all bytes that could have a meaning in a configuration file.
+fn escaped_name(name: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    if name.bytes().all(|byte| is_plain(byte) || byte == b'.') {
+        return name.to_owned();
+    }
+    let mut text = String::new();
+    // The cluster refuses a name that does not parse, so such a key is never printed.
+    let parsed = name.parse::<DnsName>().unwrap_or_else(|_| DnsName::root());
+    for label in parsed.labels() {
+        for byte in label {
+            let _ = if is_plain(*byte) {
+                text.write_char(char::from(*byte))
+            } else {
+                write!(text, "\\{byte:03}")
+            };
+        }
+        text.push('.');
+    }
+    text
+}
+
 fn choose(keys: Vec<KeyFile>, name: &str) -> Result<KeyFile, String> {
-    let plain = |name: &str| name.trim().trim_end_matches('.').to_ascii_lowercase();
+    let plain = |name: &str| name.trim().parse::<DnsName>().ok();
     let is_selected = |key: &&KeyFile| keys.len() == 1 || plain(&key.name) == plain(name);
     keys.iter().find(is_selected).cloned().ok_or_else(|| {
         let names: Vec<&str> = keys.iter().map(|key| &*key.name).collect();
@@ -166,6 +191,19 @@ mod tests {
         assert_eq!(choose(parse(two), "B").unwrap().secret, "y");
         assert_eq!(choose(parse(two), "c").unwrap_err(), "it has no key c, only a, b.");
         assert_eq!(parse("acme:c2VjcmV0")[0].algorithm, DEFAULT_ALGORITHM);
+    }
+
+    #[test]
+    fn key_name_cannot_break_the_key_file() {
+        for (name, written) in [
+            ("Acme.example", "Acme.example"),
+            ("a\" { };\nkey \"b", r"a\034\032\123\032\125\059\010key\032\034b."),
+            ("bücher", "xn--bcher-kva."),
+        ] {
+            let key = KeyFile::create(name, None).unwrap();
+            let file = format!("key other {{ secret x; }};\n{}", key.text());
+            assert_eq!(choose(parse(&file), name), Ok(KeyFile { name: written.into(), ..key }));
+        }
     }
 
     #[test]

@@ -35,11 +35,26 @@ struct Draft {
 
 impl Draft {
     fn put(&mut self, key: &str, value: impl Into<toml::Value>) {
-        self.lines.push(format!("{key} = {}", value.into()));
+        self.lines.push(format!("{key} = {}", toml_text(&value.into())));
     }
 
     fn note(&mut self, text: impl Display) {
         self.notes.push(text.to_string());
+    }
+}
+
+/// Formats a TOML value with the string escapes of an export.
+fn toml_text(value: &toml::Value) -> String {
+    match value {
+        toml::Value::String(text) => document::write::quoted(text),
+        toml::Value::Array(all) => {
+            format!("[{}]", all.iter().map(toml_text).collect::<Vec<_>>().join(", "))
+        }
+        toml::Value::Table(table) => {
+            let fields = table.iter().map(|(key, value)| format!("{key} = {}", toml_text(value)));
+            format!("{{ {} }}", fields.collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
     }
 }
 

@@ -35,7 +35,7 @@ impl Import {
             .map_err(|reason| CtlError::File(format!("{name}: {reason}")))?;
         session.output.show(&modules, |o| {
             for Module { monitor, .. } in &modules {
-                o.line(monitor);
+                o.file(&format!("{monitor}\n"));
             }
         })?;
         for Module { id, notes, .. } in &modules {

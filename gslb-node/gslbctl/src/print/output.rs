@@ -1,8 +1,9 @@
 //! The output of a command, as text for users or as JSON for programs.
 
 use super::table::{Screen, Table, View};
-use super::text::{sanitize, wrap};
+use super::text::wrap;
 use crate::{CtlError, Result};
+use gslb_model::text::{escape_json, sanitize};
 use gslb_sync::IgnorePoison;
 use serde::Serialize;
 use std::io::{ErrorKind, IsTerminal, Write};
@@ -89,18 +90,30 @@ impl Output {
     /// Prints `value` as JSON with `--json`, and otherwise calls `print_text`.
     pub fn show<T: Serialize>(self, value: &T, print_text: impl FnOnce(Self)) -> Result<()> {
         if self.json {
-            let text = serde_json::to_string_pretty(value);
-            self.write(&(text.map_err(|error| CtlError::Response(error.to_string()))? + "\n"));
-        } else {
-            print_text(self);
+            return self.write_json(serde_json::to_string_pretty(value));
         }
+        print_text(self);
         Ok(())
     }
 
     pub fn json_line<T: Serialize>(self, value: &T) -> Result<()> {
-        let text = serde_json::to_string(value);
-        self.write(&(text.map_err(|error| CtlError::Response(error.to_string()))? + "\n"));
+        self.write_json(serde_json::to_string(value))
+    }
+
+    fn write_json(self, json: serde_json::Result<String>) -> Result<()> {
+        let json = json.map_err(|error| CtlError::Response(error.to_string()))?;
+        self.write(&(escape_json(&json) + "\n"));
         Ok(())
+    }
+
+    /// Prints the content of a file. A pipe or file gets the text unchanged. A terminal gets it with the characters
+    /// escaped that it would interpret, which older nodes leave in their exports.
+    pub fn file(self, text: &str) {
+        if std::io::stdout().is_terminal() {
+            self.write(&sanitize(text, &['\n', '\t']));
+        } else {
+            self.write(text);
+        }
     }
 
     /// Prints a line without wrapping, so that it can be copied from a terminal of any width.

@@ -1,4 +1,4 @@
-//! Text on a terminal: its width, line breaks and control characters.
+//! Text on a terminal: its width and line breaks.
 
 use std::borrow::Cow;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
@@ -23,30 +23,6 @@ pub(crate) fn wrap<'t>(text: &'t str, width: usize, indent: &str) -> Vec<Cow<'t,
     textwrap::wrap(text, options)
 }
 
-/// Returns whether `c` is a control character or a bidirectional formatting character, which a terminal would interpret
-/// instead of displaying.
-fn is_control_or_bidi(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-/// Escapes the characters that a terminal would interpret, except for those in `breaks`. Reasons, names and endpoint
-/// responses are untrusted input.
-pub(crate) fn sanitize<'t>(text: &'t str, breaks: &[char]) -> Cow<'t, str> {
-    if !text.chars().any(|c| is_control_or_bidi(c) && !breaks.contains(&c)) {
-        return Cow::Borrowed(text);
-    }
-    let mut out = String::with_capacity(text.len() + 8);
-    for c in text.chars() {
-        match c {
-            c if breaks.contains(&c) || !is_control_or_bidi(c) => out.push(c),
-            '\n' | '\t' | '\r' => out.push(' '),
-            c => out.extend(c.escape_unicode()),
-        }
-    }
-    Cow::Owned(out)
-}
-
 /// Formats a number with thousands separators.
 pub(crate) fn count(number: usize) -> String {
     let digits = number.to_string();
@@ -68,15 +44,6 @@ pub(crate) fn plural(number: usize, noun: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn control_and_bidi_characters_are_escaped() {
-        assert_eq!(sanitize("zürich 日本", &[]), "zürich 日本");
-        assert_eq!(sanitize("a\x1b[2Jb\x07\nc", &[]), "a\\u{1b}[2Jb\\u{7} c");
-        assert_eq!(sanitize("a\nb\u{9b}1m", &['\n']), "a\nb\\u{9b}1m");
-        assert_eq!(sanitize("fra\u{202e}gro", &[]), "fra\\u{202e}gro");
-        assert_eq!(sanitize("\x1b[31mred\x1b[0m", &[]), "\\u{1b}[31mred\\u{1b}[0m");
-    }
 
     #[test]
     fn wraps_at_spaces_by_display_width() {

@@ -9,6 +9,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use gslb_api::{EXPORT_HEADER_PREFIX, ReadParams};
 use gslb_model::document;
+use gslb_model::text::sanitize;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ pub(crate) async fn export(
         .into_iter()
         .chain(dynamic_records::export_comments(&state))
     {
-        let _ = writeln!(text, "# {note}");
+        let _ = writeln!(text, "# {}", sanitize(&note, &[]));
     }
     let mut redacted = (*state.config).clone();
     document::hide(&mut redacted);

@@ -49,7 +49,8 @@ pub(super) fn first_invalid_byte(text: &str) -> Option<(usize, u8)> {
     text.char_indices().find_map(|(at, c)| invalid_byte(c).map(|byte| (at, byte)))
 }
 
-fn invalid_byte(c: char) -> Option<u8> {
+/// Returns the byte for which `c` is the placeholder, if it is one.
+pub(crate) fn invalid_byte(c: char) -> Option<u8> {
     u32::from(c).checked_sub(INVALID_BYTE_BASE).and_then(|byte| u8::try_from(byte).ok())
 }
 

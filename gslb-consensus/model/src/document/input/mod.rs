@@ -17,6 +17,7 @@ mod suggest;
 mod values;
 
 pub use encoding::decode_text;
+pub(super) use encoding::invalid_byte;
 pub use fields::Fields;
 pub use lines::Lines;
 pub use reading::DocumentParser;
