@@ -7,6 +7,8 @@
 //! distance to the region --> estimate ----------------+
 //! ```
 
+mod columns;
+mod headings;
 mod read;
 
 use super::client::Client;

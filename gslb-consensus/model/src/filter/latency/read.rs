@@ -5,6 +5,7 @@
 //! 203.0.113.0/24,fra,12.5                                       DE;18,2;96
 //! ```
 
+use super::columns::{Columns, Rtts, Start, is_clients, is_title};
 use crate::encoding::decode;
 use crate::error::{Fault, Faults};
 use crate::id::RegionId;
@@ -16,18 +17,11 @@ use std::collections::BTreeSet;
 /// Maximum RTT, in tenths of a ms.
 const TENTHS_MAX: f64 = 60_000.0;
 
-/// Accepted column headings, in lower case and without punctuation.
-const REGION_HEADINGS: [&str; 4] = ["region", "datacenter", "datacentre", "site"];
-const RTT_HEADINGS: [&str; 7] =
-    ["ms", "latency", "latencyms", "rtt", "rttms", "milliseconds", "roundtrip"];
+/// Maximum number of title rows above the header.
+pub(super) const TITLE_ROWS_MAX: usize = 30;
 
-/// The column layout of an RTT table.
-enum Columns {
-    /// One region per row: the indexes of the region column and the RTT column.
-    Long(usize, usize),
-    /// One column per region: the index of each column with its region.
-    Wide(Vec<(usize, RegionId)>),
-}
+/// Cells that stand for an unknown RTT, in lower case.
+const UNKNOWN: [&str; 9] = ["", "-", "–", "—", "n/a", "#n/a", "na", "nan", "null"];
 
 /// A parsed row: clients, region, RTT in tenths of a ms, and line number.
 type ParsedRow = (Clients, RegionId, u16, u32);
@@ -35,57 +29,33 @@ type ParsedRow = (Clients, RegionId, u16, u32);
 pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
     let (text, _) = decode(bytes);
     let text = String::from_utf8_lossy(&text);
-    let mut reader = ReaderBuilder::new();
-    reader.has_headers(false).flexible(true).trim(Trim::All).comment(Some(b'#'));
-    let mut reader = reader.delimiter(delimiter(&text)).from_reader(text.as_bytes());
-    let (mut errors, mut rows, mut columns) = (Faults::default(), Vec::new(), None);
-    for record in reader.records() {
-        let record = match record {
-            Ok(record) => record,
-            Err(error) => {
-                let line = error.position().map(csv::Position::line);
-                add_error(&mut errors, line.unwrap_or(1), error.to_string());
-                break;
+    let (delimiter, start) = find_start(&text);
+    let (mut errors, mut rows) = (Faults::default(), Vec::new());
+    let mut records = records(&text, delimiter).skip(start.titles).peekable();
+    let header = records.next_if(|_| start.has_header);
+    let mut columns =
+        start.columns.map_err(|message| (header.as_ref().map_or(1, line_of), message));
+    while let (Ok(layout), Some(record)) = (&columns, records.next()) {
+        let line = line_of(&record);
+        if let Err(message) = row(&record, layout, line as u32, &mut rows) {
+            // Concatenated tables repeat their title and header rows, which is not an error.
+            let may_be_header = !record.get(layout.clients).is_some_and(is_clients);
+            match Columns::of_header(&record, records.peek()).filter(|_| may_be_header) {
+                Some(next) => columns = next.map_err(|message| (line, message)),
+                None if is_title(&record) => {}
+                None => add_error(&mut errors, line, message),
             }
-        };
-        let line = record.position().map_or(1, csv::Position::line);
-        if record.iter().all(str::is_empty) {
-            continue;
-        }
-        let columns = match &columns {
-            Some(columns) => columns,
-            None => {
-                let (found, is_heading) = match heading(&record) {
-                    Ok(found) => found,
-                    Err(message) => {
-                        add_error(&mut errors, line, message);
-                        break;
-                    }
-                };
-                let found = columns.insert(found);
-                if is_heading {
-                    continue;
-                }
-                found
-            }
-        };
-        // Concatenated tables repeat the header row, which is not an error.
-        let is_heading = || matches!(heading(&record), Ok((Columns::Long(..), true)));
-        if let Err(message) = row(&record, columns, line as u32, &mut rows)
-            && !is_heading()
-        {
-            add_error(&mut errors, line, message);
         }
         if rows.len() > LATENCY_ROWS_MAX {
-            add_error(
-                &mut errors,
-                line,
-                format!("a table can have at most {LATENCY_ROWS_MAX} rows"),
-            );
+            let message = format!("a table can have at most {LATENCY_ROWS_MAX} rows");
+            add_error(&mut errors, line, message);
         }
         if errors.0.len() >= DIAGNOSTICS_MAX || rows.len() > LATENCY_ROWS_MAX {
             break;
         }
+    }
+    if let Err((line, message)) = columns {
+        add_error(&mut errors, line, message);
     }
     if rows.is_empty() && errors.0.is_empty() {
         add_error(
@@ -102,8 +72,33 @@ fn add_error(errors: &mut Faults, line: u64, message: String) {
     errors.0.push(Fault { line: u32::try_from(line).ok(), ..Fault::new("", message) });
 }
 
+/// Returns the rows of a table, except for comments, empty rows and the rule below a Markdown header.
+fn records(text: &str, delimiter: u8) -> impl Iterator<Item = StringRecord> {
+    let mut reader = ReaderBuilder::new();
+    reader.has_headers(false).flexible(true).trim(Trim::All).comment(Some(b'#'));
+    // A flexible reader cannot fail on valid UTF-8 in memory.
+    let records = reader.delimiter(delimiter).from_reader(text.as_bytes()).into_records();
+    let is_blank = |cell: &str| cell.bytes().all(|byte| b"-:".contains(&byte));
+    records.map_while(Result::ok).filter(move |record| !record.iter().all(is_blank))
+}
+
+fn line_of(record: &StringRecord) -> u64 {
+    record.position().map_or(1, csv::Position::line)
+}
+
+/// Returns the delimiter and the start of a table. A title may contain any delimiter, so each one is tried.
+fn find_start(text: &str) -> (u8, Start) {
+    let head = |delimiter| Vec::from_iter(records(text, delimiter).take(TITLE_ROWS_MAX + 2));
+    let likely = likely_delimiter(text);
+    let found = [likely, b'\t', b';', b',', b'|'].into_iter().find_map(|delimiter| {
+        let start = Start::find(&head(delimiter)).filter(|start| start.titles <= TITLE_ROWS_MAX)?;
+        Some((delimiter, start))
+    });
+    found.unwrap_or_else(|| (likely, Start::assume(&head(likely))))
+}
+
 /// Detects the delimiter from the first line that contains a tab, semicolon or comma.
-fn delimiter(text: &str) -> u8 {
+fn likely_delimiter(text: &str) -> u8 {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let first =
         lines.map(str::as_bytes).find(|line| line.iter().any(|byte| b",;\t".contains(byte)));
@@ -114,27 +109,6 @@ fn delimiter(text: &str) -> u8 {
     [b'\t', b';'].into_iter().find(|separator| count(separator) > 0).unwrap_or(b',')
 }
 
-/// Determines the column layout from the first row. Also returns whether that row is a header.
-fn heading(record: &StringRecord) -> Result<(Columns, bool), String> {
-    let normalize = |cell: &str| {
-        let letters = cell.chars().filter(|c| c.is_alphanumeric());
-        letters.collect::<String>().to_lowercase()
-    };
-    let find =
-        |words: &[&str]| record.iter().position(|cell| words.contains(&normalize(cell).as_str()));
-    match (find(&REGION_HEADINGS), find(&RTT_HEADINGS)) {
-        (Some(region), Some(ms)) => return Ok((Columns::Long(region, ms), true)),
-        (None, None) if record.iter().skip(1).all(|cell| parse_rtt(cell).is_err()) => {}
-        _ => return Ok((Columns::Long(1, 2), false)),
-    }
-    let regions = record.iter().enumerate().skip(1).filter(|(_, cell)| !cell.is_empty());
-    let region = |(at, cell): (usize, &str)| match cell.parse::<RegionId>() {
-        Ok(region) => Ok((at, region)),
-        Err(error) => Err(format!("column {cell:?}: {error}")),
-    };
-    Ok((Columns::Wide(regions.map(region).collect::<Result<_, _>>()?), true))
-}
-
 fn row(
     record: &StringRecord,
     columns: &Columns,
@@ -142,18 +116,17 @@ fn row(
     rows: &mut Vec<ParsedRow>,
 ) -> Result<(), String> {
     let cell = |at: usize| record.get(at).unwrap_or_default();
-    let clients = cell(0).parse()?;
-    match columns {
-        Columns::Long(region, ms) => {
+    let clients = parse_clients(cell(columns.clients), &columns.rtts)?;
+    match &columns.rtts {
+        Rtts::Long { region, ms } => {
             let region: RegionId = match cell(*region) {
                 "" => return Err("the region is missing".to_owned()),
                 text => text.parse().map_err(|error| format!("{text:?}: {error}"))?,
             };
             rows.push((clients, region, parse_rtt(cell(*ms))?, line));
         }
-        Columns::Wide(regions) => {
-            // An empty cell means that the RTT to that region is unknown.
-            for (at, region) in regions.iter().filter(|(at, _)| !cell(*at).is_empty()) {
+        Rtts::Wide(regions) => {
+            for (at, region) in regions.iter().filter(|(at, _)| !is_unknown(cell(*at))) {
                 rows.push((clients, region.clone(), parse_rtt(cell(*at))?, line));
             }
         }
@@ -161,8 +134,23 @@ fn row(
     Ok(())
 }
 
+/// Parses the clients of a row. Explains the mistake of using a cloud provider's table of RTTs between its regions.
+fn parse_clients(text: &str, rtts: &Rtts) -> Result<Clients, String> {
+    text.parse().map_err(|message: String| match rtts {
+        Rtts::Wide(regions) if regions.iter().any(|(_, region)| region.as_str() == text) => format!(
+            "{text} is a region, but a row needs clients: replace it with the country, subdivision or \
+             prefix of the clients near that region"
+        ),
+        _ => message,
+    })
+}
+
+pub(super) fn is_unknown(cell: &str) -> bool {
+    UNKNOWN.iter().any(|known| known.eq_ignore_ascii_case(cell))
+}
+
 /// Parses an RTT such as `12.5`, `12,5` or `12.5 ms`, and returns it in tenths of a ms.
-fn parse_rtt(text: &str) -> Result<u16, String> {
+pub(super) fn parse_rtt(text: &str) -> Result<u16, String> {
     let lower = text.to_ascii_lowercase();
     let number = lower.strip_suffix("ms").unwrap_or(&lower).trim_end();
     let tenths = number.replace(',', ".").parse::<f64>().map(|ms| (ms * 10.0).round());

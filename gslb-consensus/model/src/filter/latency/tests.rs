@@ -78,6 +78,95 @@ fn csv_variants_parse_and_round_trip() {
 }
 
 #[test]
+fn columns_are_found_by_header_below_title_rows() {
+    let clean = read(b"DE,fra,18.5\nDE,iad,96\nAS3320,fra,14\n").unwrap();
+    for table in [
+        "region,clients,ms\nfra,DE,18.5\niad,DE,96\nfra,AS3320,14\n",
+        "ms,Country,Site\n18.5,DE,fra\n96,DE,iad\n14,AS3320,fra\n",
+        "id,Land,region,ms\n1,DE,fra,18.5\n2,DE,iad,96\n3,AS3320,fra,14\n",
+        ",network,region,rtt\n0,DE,fra,18.5\n1,DE,iad,96\n2,AS3320,fra,14\n",
+        "Region,Site,ms\nDE,fra,18.5\nDE,iad,96\nAS3320,fra,14\n",
+        "Source region,Destination region,Min RTT,P50 RTT (ms),Samples\n\
+         DE,fra,1,18.5,7\nDE,iad,1,96,7\nAS3320,fra,1,14,7\n",
+        "RTT, March 2026\nDE,fra,18.5\nDE,iad,96\nAS3320,fra,14\n",
+        "sep=;\r\nRTT, measured;;\r\n;;\r\nclients;fra;iad\r\nDE;18,5;96\r\nAS3320;14;n/a\r\nSource: us;;\r\n",
+        "RTT, measured\nclients\tfra\tiad\nDE\t18,5\t96\nAS3320\t14\t-\n",
+        "Measured; not estimated\nAuthor,ann\nVersion,2\n,,,\n,,To,\n,From,fra,iad\n,DE,18.5,96\n,AS3320,14,\n",
+        "No.,ISP,Clients,fra,iad,Notes\n1,all,DE,18.5,96,\n2,Telekom,AS3320,14,,new\n",
+        "fra,iad,clients\n18.5,96,DE\n14,,AS3320\n",
+        "Region,fra,iad\nDE,18.5,96\nAS3320,14\n",
+        "| Source | fra | iad |\n|---|:-:|--:|\n| DE | 18.5 | 96 |\n| AS3320 | 14 | |\n",
+        "clients,fra\nDE,18.5\nAS3320,14\nAshburn measurements\nregion,ms,clients\niad,96,DE\n",
+    ] {
+        let found = read(table.as_bytes()).unwrap_or_else(|errors| panic!("{table}{errors}"));
+        assert_eq!(found, clean, "{table}");
+    }
+}
+
+#[test]
+fn first_column_with_clients_keeps_its_meaning() {
+    let clean = read(b"AS3320,fra,14\n").unwrap();
+    for table in [
+        "Netz,country,region,ms\n3320,DE,fra,14\n",
+        "id,country,region,ms\nAS3320,DE,fra,14\n",
+        "asn,prefix,region,median,ms\n3320,192.0.2.0/24,fra,9,14\n",
+        ",fra,iad\n3320,14,\n",
+        "clients,fra,iad\nDE,,\n3320,14,\n",
+        "3320,fra,14,a remark\n",
+    ] {
+        let found = read(table.as_bytes()).unwrap_or_else(|errors| panic!("{table}{errors}"));
+        assert_eq!(found, clean, "{table}");
+    }
+}
+
+#[test]
+fn damaged_rows_are_not_taken_for_titles() {
+    for (table, expected) in [
+        ("Atlantis,fra,3\nDE,fra,18\n", "\"Atlantis\": expected clients"),
+        ("clients,fra\nAtlantis,3\nDE,18\n", "\"Atlantis\": expected clients"),
+        ("clients,fra,iad\nDE,fast,3\nUS,90,9\n", "\"fast\": expected a round trip"),
+        ("US,fra,slow\nDE,fra,18\n", "\"slow\": expected a round trip"),
+        ("DE,fra,18\nUS;iad;9\n", "\"US;iad;9\": expected clients"),
+        ("clients,region,RTT (s)\nDE,fra,0.018\n", "cannot find the columns"),
+        ("region,ms\nfra,18\n", "no column for the clients"),
+        ("RTTs between regions\nSource,iad,sin\niad,1,210\n", "iad is a region, but a row needs"),
+    ] {
+        let errors = read(table.as_bytes()).unwrap_err();
+        assert!(errors.contains(expected), "{table}{errors}");
+    }
+}
+
+#[test]
+fn number_of_title_rows_is_limited() {
+    let table = |titles: usize| "Author,ann\n".repeat(titles) + "clients,fra\nDE,18\n";
+    assert!(read(table(super::read::TITLE_ROWS_MAX).as_bytes()).is_ok());
+    assert!(read(table(super::read::TITLE_ROWS_MAX + 1).as_bytes()).is_err());
+}
+
+#[test]
+fn every_order_of_columns_gives_the_same_table() {
+    let rows = [
+        ["Row", "Client network", "Data center", "Median RTT", "Comment"],
+        ["1", "DE", "fra", "18", "x"],
+        ["2", "3320", "iad", "96", ""],
+    ];
+    let clean = read(b"DE,fra,18\nAS3320,iad,96\n").unwrap();
+    for number in 0..120 {
+        let (mut left, mut rest) = (vec![0, 1, 2, 3, 4], number);
+        let mut order = Vec::new();
+        while !left.is_empty() {
+            let count = left.len();
+            order.push(left.remove(rest % count));
+            rest /= count;
+        }
+        let line = |row: [&str; 5]| Vec::from_iter(order.iter().map(|at| row[*at])).join(";");
+        let table = format!("Title, with a comma\n{}\n", rows.map(line).join("\n"));
+        let found = read(table.as_bytes()).unwrap_or_else(|errors| panic!("{table}{errors}"));
+        assert_eq!(found, clean, "{table}");
+    }
+}
+
+#[test]
 fn table_errors_report_their_line() {
     for (row, expected) in [
         (
