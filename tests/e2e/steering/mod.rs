@@ -2,6 +2,7 @@
 //!
 //! The tests set weights, GeoIP data, RTTs and capacities, then check which region each client receives.
 
+mod by_address;
 mod capacity;
 mod dials;
 mod drills;

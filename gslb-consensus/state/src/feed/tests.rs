@@ -359,3 +359,18 @@ $GENERATE 1-40000 host-$ 60 A 192.0.2.1
     let complete = take_all(&mut assembly, full(&sender)).unwrap().unwrap();
     assert_eq!(&*complete, Serving::from_state(&sender).state());
 }
+
+#[test]
+fn order_in_a_subnet_rule_needs_version_6() {
+    let with_field = |field: &str| {
+        let text = format!(
+            "regions = [{{ id = \"a\" }}, {{ id = \"b\" }}]\n[[policies]]\nid = \"p\"\n\
+             filters = [{{ kind = \"subnet\", rules = [{{ prefixes = \"10.0.0.0/8\", {field} = [\"b\", \"a\"] }}] }}]\n"
+        );
+        Bench::new(Generation::NEWEST, 1, &text).state
+    };
+    let (tied, ordered) = (with_field("regions"), with_field("order"));
+    assert!(Versions::for_state(&tied).contains(5) && !Versions::for_state(&ordered).contains(5));
+    let received = take_all(&mut Assembly::default(), full(&ordered)).unwrap().unwrap();
+    assert_eq!(received.config.policies["p"], ordered.config.policies["p"]);
+}

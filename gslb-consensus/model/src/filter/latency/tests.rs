@@ -2,6 +2,7 @@ use super::*;
 use crate::Config;
 use crate::document::{read_new, write};
 use geo::{Place, Point};
+use proptest::prelude::*;
 
 const REGIONS: &str = "[[regions]]\nid = \"fra\"\nlocation = { lat = 50.11, lon = 8.68 }\n\
                        [[regions]]\nid = \"iad\"\nlocation = { lat = 39.04, lon = -77.49 }\n\
@@ -189,4 +190,25 @@ fn table_errors_report_their_line() {
     }
     assert!(read(b"clients,region,ms\n").unwrap_err().contains("has no rows"));
     assert!(read(b"clients,New York\nDE,90\n").unwrap_err().contains("column \"New York\": "));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(13),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn titles_and_delimiters_do_not_change_a_table(
+        titles in prop::collection::vec("Title[a-z ,;|0-9]{0,12}[a-z]", 0..4),
+        delimiter in prop::sample::select(vec![",", ";", "\t"]),
+        is_wide in any::<bool>(),
+        (near, far) in (0..400_u16, 0..400_u16),
+    ) {
+        let long = format!("clients,region,ms\nDE,fra,{near}\nDE,iad,{far}\n");
+        let table = if is_wide { format!("clients,fra,iad\nDE,{near},{far}\n") } else { long.clone() };
+        let text = format!("{}\n{}", titles.join("\n"), table.replace(',', delimiter));
+        prop_assert_eq!(read(text.as_bytes()), read(long.as_bytes()), "{}", text);
+    }
 }
