@@ -1,6 +1,7 @@
 //! The confirmation prompt before a change that may affect clients immediately.
 
 use crate::{CtlError, Result};
+use gslb_model::text::sanitize;
 use std::fmt::Display;
 use std::io::{BufRead, IsTerminal, Write};
 
@@ -9,7 +10,8 @@ pub(super) fn is_interactive() -> bool {
 }
 
 pub(super) fn confirm(warning: &impl Display) -> Result<()> {
-    let _ = write!(std::io::stderr(), "{warning}\nContinue? [y/N] ");
+    let warning = warning.to_string();
+    let _ = write!(std::io::stderr(), "{}\nContinue? [y/N] ", sanitize(&warning, &['\n']));
     let mut answer = String::new();
     let read = std::io::stdin().lock().read_line(&mut answer);
     read.map_err(|error| CtlError::File(format!("standard input: {error}")))?;

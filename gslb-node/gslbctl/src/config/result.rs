@@ -4,6 +4,7 @@ use super::rollback::print_pending;
 use crate::change::{print_answers, print_plan};
 use crate::print::{Output, Tone, format_timestamps, utc};
 use gslb_api::{ChangeKind, ConfigApplied, ObjectChange, Removal, TakenBack};
+use gslb_model::text::sanitize;
 
 /// Maximum number of entries in the list of other users' changes that a traffic file would revert.
 const REVERTED_LISTED_MAX: usize = 10;
@@ -12,8 +13,8 @@ const REVERTED_LISTED_MAX: usize = 10;
 /// exported. Returns `None` if there are no such changes.
 pub(super) fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
     let line = |change: &TakenBack| {
-        let reason =
-            if change.reason.is_empty() { String::new() } else { format!(": {}", change.reason) };
+        let reason = sanitize(&change.reason, &[]);
+        let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
         format!(
             "  {} by {} at {}, {}{reason}",
             change.path,
@@ -44,10 +45,10 @@ pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
         removal.queried.retain(|line| {
             !shown.iter().any(|change| change.is_removal && change.name == line.name)
         });
-        output.styled_line(Tone::Warn, &removal.to_string());
+        removal.to_string().lines().for_each(|line| output.styled_line(Tone::Warn, line));
     }
     if let Some(reverted) = describe_reverted(&applied.takes_back) {
-        output.styled_line(Tone::Warn, &reverted);
+        reverted.lines().for_each(|line| output.styled_line(Tone::Warn, line));
     }
     if let Some(headline) = applied.probes.as_ref().and_then(|probes| probes.headline()) {
         output.line(&headline);

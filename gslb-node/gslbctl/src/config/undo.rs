@@ -9,6 +9,7 @@ use clap::Args;
 use gslb_api::{
     AppliedLine, AuditLine, AuditParams, AuditReply, Consistency, HistoryReply, ReadParams,
 };
+use gslb_model::text::sanitize;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
 
@@ -75,7 +76,8 @@ async fn confirm_older(client: &Client) -> Result<Option<String>> {
 fn prompt(target: &AppliedLine, history: &HistoryReply, records: &[AuditLine]) -> Option<String> {
     let line = |revision: Revision, at_ms, actor: &str, change: &str, reason: &str| {
         let (when, change) = (ago(at_ms, history.now_ms), format_timestamps(change));
-        let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
+        let reason =
+            if reason.is_empty() { String::new() } else { format!(" ({})", sanitize(reason, &[])) };
         (revision, format!("  {revision}, {when} by {actor}: {change}{reason}"))
     };
     let apply = |a: &AppliedLine| line(a.revision, a.at_ms, &a.actor, &describe(a), &a.reason);

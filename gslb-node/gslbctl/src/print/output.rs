@@ -121,9 +121,10 @@ impl Output {
         self.styled_line(Tone::Plain, text);
     }
 
-    /// Prints a line without wrapping, in the colour of `tone`.
+    /// Prints a line without wrapping, in the colour of `tone`. Line breaks become spaces, so that a reason cannot forge
+    /// another line.
     pub fn styled_line(self, tone: Tone, text: &str) {
-        let text = sanitize(text, &['\n', '\t']);
+        let text = sanitize(text, &['\t']);
         self.write(&format!("{}\n", paint(self.view.colour, tone, &text)));
     }
 
@@ -164,7 +165,7 @@ impl Output {
     /// Prints a progress message to standard error, if that is a terminal and `--json` is not set.
     pub fn progress(self, text: &str) {
         if !self.json && std::io::stderr().is_terminal() {
-            let _ = writeln!(std::io::stderr().lock(), "{text}");
+            let _ = writeln!(std::io::stderr().lock(), "{}", sanitize(text, &[]));
         }
     }
 
@@ -177,7 +178,7 @@ impl Output {
     /// Like `progress`, but also prints to a file or a pipe, where the message explains a delay in a pipeline's log.
     pub fn logged_progress(self, text: &str) {
         if !self.json {
-            let _ = writeln!(std::io::stderr().lock(), "{text}");
+            let _ = writeln!(std::io::stderr().lock(), "{}", sanitize(text, &[]));
         }
     }
 
