@@ -1,10 +1,18 @@
-# Terraform manages dynamic records alongside the records of the traffic file:
+# Terraform or OpenTofu manages dynamic records alongside the records of the traffic file. Create a key, and pass the
+# `secret` that the first command prints:
 #   gslbctl key add terraform --zone shop.example
-#   DNS_UPDATE_KEYSECRET=... terraform apply
+#   export TF_VAR_key_secret=...
+#   terraform init && terraform apply
 terraform {
   required_providers {
     dns = { source = "hashicorp/dns" }
   }
+}
+
+variable "key_secret" {
+  description = "The secret of the TSIG key, in Base64"
+  type        = string
+  sensitive   = true
 }
 
 provider "dns" {
@@ -15,6 +23,7 @@ provider "dns" {
     transport     = "tcp"
     key_name      = "terraform."
     key_algorithm = "hmac-sha256"
+    key_secret    = var.key_secret
   }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of DNS updates and dynamic records. The tests in this file use `nsupdate` and `gslbctl`.
 
 mod against_knot;
+mod mail_provider;
 pub(crate) mod message;
 mod programs_in_go;
 mod programs_in_python;

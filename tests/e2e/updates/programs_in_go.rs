@@ -148,6 +148,7 @@ fn terraform_reads_back_its_updates() {
     let server = format!("{}:{}", field("server"), field("port")).parse().unwrap();
     let key = key_of([field("key_name"), field("key_algorithm"), &key.secret]);
     assert_eq!((field("transport"), field("zone")), ("tcp", ZONE));
+    assert_eq!(field("key_secret"), "var.key_secret", "the provider needs all three key settings");
     let lookup = |name: &str, rtype: &str| {
         let query = Message::query(&format!("{name}{ZONE}"), rtype);
         query.sign(&key).over_tcp(server).valid().message()
