@@ -2,6 +2,7 @@
 
 pub(in crate::raft) mod log;
 pub(in crate::raft) mod log_age;
+mod replay;
 pub(in crate::raft) mod restore;
 pub(in crate::raft) mod snapshots;
 pub(in crate::raft) mod space;

@@ -14,6 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::log::{DataDir, OpenError, is_as_restored, last_entry, lock, write_restored};
+use super::replay::last_state;
 use super::snapshots::SnapshotDir;
 use crate::raft::types::{Dial, LeaderId, LogId, Membership, SnapshotMeta, StoredMembership};
 use gslb_backup::Backup;
@@ -181,6 +182,8 @@ fn state(request: &Restore<'_>, history: u32, previous_data: String, new_cluster
     let (id, record, details) =
         (request.identity.node_id, request.record.clone(), audit_details(request, previous_data));
     let mut state = request.backup.state.clone().restored(history, id, record, details);
+    let (saved_ms, replaced) = (request.backup.about.made_ms, last_state(request.data_dir));
+    state = state.with_unused_serials(saved_ms, request.at_ms, &replaced);
     if is_from_other_cluster(request) {
         state = state.with_new_ca();
     }

@@ -177,6 +177,7 @@ commands! {
     182 = SealTsigKeys(tsig::SealTsigKeys): ADMINISTRATION cluster final reason;
     190 = SetSecondary(secondaries::SetSecondary): ADMINISTRATION cluster undo reason;
     191 = RaiseSerials(secondaries::RaiseSerials): REPORT cluster final silent;
+    242 = AdvanceSerials(secondaries::AdvanceSerials): REPORT cluster final silent;
     192 = PutTransfer(secondary_zones::PutTransfer): REPORT cluster final silent;
     193 = NoteRefresh(secondary_zones::NoteRefresh): REPORT cluster final silent;
     194 = Retransfer(secondary_zones::Retransfer): OPERATING own final reason;

@@ -3,7 +3,7 @@
 use super::changed_objects::{changed_objects, describe_objects};
 use super::layout_1::PutConfigV1;
 use super::prepared::Replacement;
-use super::serials::{next_serials, retain_absent_zones};
+use super::serials::{next_serials, raise_for_moved_records, retain_absent_zones};
 use crate::audit::cluster_action;
 use crate::command::change::{Change, InLog, Scope, Sender};
 use crate::command::codec::{append, from_bytes};
@@ -179,6 +179,9 @@ impl State {
         let mut serials = next_serials(&self.config, &next, zones, &self.serials);
         if self.generation >= Generation::FOURTEENTH {
             retain_absent_zones(self, &mut serials);
+        }
+        if self.generation >= Generation::FIFTEENTH {
+            raise_for_moved_records(self, &next, &mut serials);
         }
         Arc::make_mut(&mut self.weights).reconcile(&next);
         Arc::make_mut(&mut self.health).reconcile(&self.config, &next);

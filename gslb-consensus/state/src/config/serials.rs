@@ -5,6 +5,7 @@ use gslb_model::limits::ZONES_MAX;
 use gslb_model::zone::is_newer;
 use gslb_model::{Config, DnsName, Zone, differing};
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
 use std::sync::Arc;
 
 /// Returns the new serial of each zone. An unchanged zone keeps its serial. A changed zone gets the greater of the old
@@ -51,6 +52,28 @@ pub(super) fn retain_absent_zones(old: &State, next: &mut SharedMap<DnsName, u32
     }
 }
 
+/// Raises the serial of each otherwise unchanged zone whose dynamic records are hidden by a new child zone, or are served
+/// again because the child zone is removed.
+pub(super) fn raise_for_moved_records(
+    old: &State,
+    new: &Config,
+    next: &mut SharedMap<DnsName, u32>,
+) {
+    let added = new.zones.keys().filter(|apex| !old.config.zones.contains_key(*apex));
+    let removed = old.config.zones.keys().filter(|apex| !new.zones.contains_key(*apex));
+    for child in added.chain(removed) {
+        for parent in successors(child.parent(), DnsName::parent) {
+            if new.zones.get(&parent).is_some_and(|zone| !zone.is_secondary())
+                && old.dynamic_records.count_at_and_below(&parent, child) > 0
+                && let Some(serial) = old.serials.get(&parent)
+                && next.get(&parent) == Some(serial)
+            {
+                next.insert(parent, serial.wrapping_add(1));
+            }
+        }
+    }
+}
+
 /// Returns the zones that gain or lose steered names. Adding or removing a steered name changes a zone's serial, but a
 /// change of the name's answers does not.
 pub(super) fn zones_with_other_names(old: &Config, new: &Config) -> BTreeSet<DnsName> {
@@ -78,7 +101,9 @@ fn names_by_zone(config: &Config) -> BTreeMap<DnsName, Vec<&DnsName>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::read;
+    use crate::Generation;
+    use crate::bench::{Bench, read};
+    use crate::records::update_records::tests::{FILE, add, update};
     use gslb_test_traffic::TrafficFile;
 
     fn config(zones: &[&str], names: &[(&str, u32)]) -> Arc<Config> {
@@ -94,6 +119,22 @@ mod tests {
             file.name(name, "web").ttl(*ttl);
         }
         read(&file.finish())
+    }
+
+    #[test]
+    fn child_zone_that_hides_dynamic_records_raises_the_serial_of_its_parent() {
+        let mut child = TrafficFile::extending(FILE.to_owned());
+        child.zone("x.a.example").records("@ 60 SOA ns1 host 7 2 3 4 5\n@ 60 NS ns.example.\n");
+        let (child, apex) = (child.finish(), "a.example.".parse::<DnsName>().unwrap());
+        for (generation, step) in [(Generation::FOURTEENTH, 0), (Generation::FIFTEENTH, 1)] {
+            let mut bench = Bench::new(generation, 1, FILE);
+            bench.done(update(vec![add("t.x.a.example.", "TXT", "text")]));
+            for file in [child.as_str(), FILE] {
+                let before = *bench.state.serials.get(&apex).unwrap();
+                bench.put(file);
+                assert_eq!(bench.state.serials.get(&apex), Some(&(before + step)));
+            }
+        }
     }
 
     #[test]

@@ -50,7 +50,7 @@ impl DynamicRecords {
     }
 
     /// Counts the names that [`Self::at_and_below`] returns, without visiting them.
-    pub(super) fn count_at_and_below(&self, zone: &DnsName, name: &DnsName) -> usize {
+    pub(crate) fn count_at_and_below(&self, zone: &DnsName, name: &DnsName) -> usize {
         let is_before = |(apex, own): &Key| (apex, own) < (zone, name);
         let is_within = |(apex, own): &Key| apex == zone && own.is_in(name);
         self.count_before(|key| is_before(key) || is_within(key)) - self.count_before(is_before)

@@ -17,7 +17,7 @@ mod rules;
 mod served;
 mod served_zone;
 mod update_rcode;
-mod update_records;
+pub(crate) mod update_records;
 
 #[cfg(test)]
 mod reference_tests;

@@ -338,7 +338,7 @@ fn too_large(reason: &'static str) -> Result<Records, Reply> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::bench::{Bench, user};
     use crate::history::{Revert, RevertTarget};
@@ -346,7 +346,7 @@ pub(super) mod tests {
     use gslb_model::limits::{INVERSES_MAX, UPDATE_INVERSES_MAX};
     use gslb_model::zone::{parse_rdata, type_number};
 
-    pub(in crate::records) const FILE: &str = "[[regions]]\nid = \"fra\"\n\
+    pub(crate) const FILE: &str = "[[regions]]\nid = \"fra\"\n\
         [[pools]]\nid = \"web\"\n\
         endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
         [[pools]]\nid = \"cdn\"\n\
@@ -358,13 +358,13 @@ pub(super) mod tests {
         ns1 60 A 192.0.2.53\nhost1 60 A 192.0.2.54\nalias 60 CNAME host1\nd 60 DNAME b.example.\n\
         host.up 60 A 192.0.2.55\ncut 60 NS ns.example.net.\n*.w 60 MX 10 host1\n\"\"\"\n";
 
-    pub(in crate::records) fn add(name: &str, type_name: &str, data: &str) -> Edit {
+    pub(crate) fn add(name: &str, type_name: &str, data: &str) -> Edit {
         let rtype = type_number(type_name).unwrap();
         let data = parse_rdata(rtype, data).unwrap();
         Edit::Add { name: name.parse().unwrap(), rtype, ttl: 60, data }
     }
 
-    pub(in crate::records) fn update(edits: Vec<Edit>) -> Command {
+    pub(crate) fn update(edits: Vec<Edit>) -> Command {
         let (zone, reason) = ("a.example.".parse().unwrap(), String::new());
         let conditions = Vec::new();
         Command::UpdateRecords(UpdateRecords {

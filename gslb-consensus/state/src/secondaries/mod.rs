@@ -3,11 +3,16 @@
 //! ```text
 //! gslbctl secondary add --> SetSecondary --> transfer permissions and NOTIFY targets
 //! leader: steered names or signatures in a transfer changed --> RaiseSerials --> NOTIFY --> transfer
+//! leader: a secondary has a serial from another source --> AdvanceSerials --> NOTIFY --> transfer
+//! gslbctl snapshot restore --> restored_serials: skips the serials that were used since the backup
 //! ```
 
+mod advance_serials;
 mod raise_serials;
+mod restored_serials;
 mod set_secondary;
 
+pub use advance_serials::AdvanceSerials;
 pub use raise_serials::{RaiseSerials, TransferDigests};
 pub use set_secondary::SetSecondary;
 

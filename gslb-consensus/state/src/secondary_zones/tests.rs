@@ -320,3 +320,18 @@ fn transfer_trial_isolates_small_zones() {
     }
     assert_eq!(tried(&mut bench, "a.example.", &format!("{large}\nnew TXT x")), None);
 }
+
+#[test]
+fn only_a_zone_that_differs_from_its_primary_gets_its_own_serial() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    catalog(&mut bench, "one.invalid", "m.zones PTR b.example.");
+    let zones = ["a.example", "b.example"];
+    zones.iter().for_each(|apex| put(&mut bench, apex, 5, ""));
+    let past = zones.map(|apex| bench.state.serial_past(&name(apex), 9));
+    assert_eq!(past, [Some(109), None], "only a.example has a steered name");
+    let saved = bench.state.clone();
+    zones.iter().for_each(|apex| put(&mut bench, apex, 6, ""));
+    let restored = saved.with_unused_serials(0, 0, &bench.state);
+    let serials = zones.map(|apex| *restored.serials.get(&name(apex)).unwrap());
+    assert_eq!(serials, [10_006, 5]);
+}

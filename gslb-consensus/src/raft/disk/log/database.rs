@@ -228,6 +228,13 @@ pub(crate) fn last_entry(dir: &Path) -> Option<u64> {
     contents.last().map(|id| id.index)
 }
 
+/// Returns the entries of a log that is not in use, by index. Returns no entries if the log is missing or corrupt.
+pub(in crate::raft) fn read_entries(dir: &Path) -> BTreeMap<u64, Entry> {
+    let bytes = std::fs::read(dir.join("log.redb")).ok();
+    let read = bytes.and_then(|bytes| Database::read(&bytes).ok());
+    read.map(|(contents, _)| contents.entries).unwrap_or_default()
+}
+
 /// Returns the redb builder for logs, which verifies every page at opening.
 fn builder() -> Builder {
     let mut builder = Builder::new();
