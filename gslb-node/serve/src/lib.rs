@@ -37,7 +37,7 @@ mod zone_version;
 pub use config::{RateLimit, ServeConfig, TcpLimits};
 pub use cut_networks::LimitedNetwork;
 pub use error::ServeError;
-pub use operations::{Operations, ResponseFuture, SignAnswer};
+pub use operations::{ListenerRefusal, Operations, ResponseFuture, SignAnswer};
 pub use protocol::Protocol;
 pub use proxy::{Proxies, ProxyHeader};
 pub use publication::Publication;

@@ -2,6 +2,7 @@
 
 use super::capture::Capture;
 use super::handler::{Handler, is_transfer};
+use super::operations::ListenerRefusal;
 use super::sys::{self, Control};
 use super::tap::Taps;
 use crate::protocol::Protocol;
@@ -55,16 +56,17 @@ impl SlowSender {
 pub(super) async fn run(mut jobs: SlowReceiver, handler: Arc<Handler>, taps: Taps) {
     let updates = Arc::new(Semaphore::new(CONCURRENT_UPDATES_MAX));
     while let Some(job) = jobs.recv().await {
-        let is_long = is_long_running(&job.query);
-        let answered = answer_job(job, Arc::clone(&handler), taps.clone());
-        if !is_long {
-            answered.await;
+        if !is_long_running(&job.query) {
+            answer_job(job, Arc::clone(&handler), taps.clone()).await;
         } else if let Ok(permit) = Arc::clone(&updates).try_acquire_owned() {
+            let answered = answer_job(job, Arc::clone(&handler), taps.clone());
             // The request may wait for consensus, so run it in its own task and keep serving other queries.
             tokio::task::spawn_local(async move {
                 answered.await;
                 drop(permit);
             });
+        } else if let Some(operations) = &handler.operations {
+            operations.note_refusal(&job.query, job.source, ListenerRefusal::Overload);
         }
     }
 }
@@ -113,10 +115,13 @@ pub(super) async fn answer(
             return messages.recv().await;
         }
         if let Some(tsig) = Tsig::find(&query) {
-            match operations.authenticate(&query) {
+            match operations.authenticate(&query, source) {
                 Ok(signs) => (query, sign) = (tsig.without(&query), Some(signs)),
                 Err(refused) => return Some(refused),
             }
+        }
+        if is_transfer(&query, Protocol::Tcp) {
+            operations.note_refusal(&query, source, ListenerRefusal::AxfrOverUdp);
         }
     }
     let start = query.first_chunk::<{ header::LENGTH }>().copied()?;

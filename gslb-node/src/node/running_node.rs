@@ -40,6 +40,7 @@ use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
 use crate::zones::primary::notify::notify_secondaries;
+use crate::zones::primary::watch::watch_secondaries;
 use crate::{backups, certificates, control, dns, dnssec, geoip, health, hosts, leader, serving};
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
@@ -427,6 +428,7 @@ impl RunningNode {
             self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
             self.tasks
                 .spawn(notify_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));
+            self.tasks.spawn(watch_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));
             let resolvers = self.config.dns.resolvers.clone();
             let found = Arc::clone(host_names);
             self.tasks.spawn(hosts::run_lookups(found, context.cluster.watch(), resolvers));

@@ -7,9 +7,11 @@
 //! ```
 //!
 //! `exchange` and `schedule` support the requests that this node sends as a primary or as a secondary.
+//! `refusals` counts and logs the requests that it refuses.
 
 mod exchange;
 pub(crate) mod primary;
+mod refusals;
 pub(crate) mod requests;
 pub(crate) mod routes;
 mod schedule;
@@ -32,6 +34,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
+use tokio::time::Instant;
 
 pub(crate) struct Zones {
     context: Arc<Context>,
@@ -43,6 +46,12 @@ pub(crate) struct Zones {
     pub(crate) notified: secondary::notify::Notified,
     /// The names and addresses of the secondaries that do not answer this node's NOTIFY messages.
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
+    findings: Mutex<primary::watch::Findings>,
+    secondary_requests: Mutex<primary::watch::SecondaryRequests>,
+    /// The serials that the members last sent, and the time at which they were collected.
+    transferred_serials:
+        tokio::sync::Mutex<Option<(Instant, Arc<primary::sent::TransferredSerials>)>>,
+    refusals: Mutex<refusals::Refusals>,
 }
 
 impl Zones {
@@ -53,7 +62,21 @@ impl Zones {
         admission: Arc<Admission>,
     ) -> Self {
         let (prepared, sent, notified, silent) = Default::default();
-        Self { context, serving, geoip, admission, prepared, sent, notified, silent }
+        let (findings, secondary_requests, transferred_serials, refusals) = Default::default();
+        Self {
+            context,
+            serving,
+            geoip,
+            admission,
+            prepared,
+            sent,
+            notified,
+            silent,
+            findings,
+            secondary_requests,
+            transferred_serials,
+            refusals,
+        }
     }
 
     pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
@@ -72,6 +95,16 @@ impl Zones {
         let help =
             "Zone transfers that are held because they would remove most zones or answers in use";
         out.gauge("transfers_held", help, state.held_transfers().count() as f64)?;
+        let help =
+            "Updates, transfers and signed requests that this node refused, by request and cause";
+        let refused = lock(&self.refusals).samples();
+        out.counters("dns_refused_requests", help, refused)?;
+        let help = "Secondary servers that do not follow, by problem: key (rejected), ahead or behind (in serial)";
+        out.gauges(
+            "secondaries_failing",
+            help,
+            by("problem", self.failing_secondary_counts(&state)),
+        )?;
         let help = "Addresses of secondary servers that do not answer the NOTIFY of this node";
         out.gauge("secondaries_silent", help, self.silent().len() as f64)
     }

@@ -8,12 +8,12 @@
 //!                     `-> query:    answered as usual, and signed
 //! ```
 
-use super::signature::Authenticated;
+use super::refusals::{Cause, Incoming, RequestKind};
 use super::{Zones, primary, secondary, update};
 use gslb_data_path::wire::code::rcode;
 use gslb_data_path::wire::header::{LENGTH, TC, write_answer};
 use gslb_data_path::wire::name;
-use gslb_serve::{Operations, Protocol, ResponseFuture, SignAnswer};
+use gslb_serve::{ListenerRefusal, Operations, Protocol, ResponseFuture, SignAnswer};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -49,16 +49,16 @@ impl fmt::Debug for DnsRequests {
 
 impl Operations for DnsRequests {
     fn update(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
-        let (context, runtime) = (Arc::clone(&self.zones.context), self.runtime.clone());
+        let (zones, runtime) = (Arc::clone(&self.zones), self.runtime.clone());
         Box::pin(async move {
             let answered =
-                runtime.spawn(async move { update::answer(&context, &message, source).await });
+                runtime.spawn(async move { update::answer(&zones, &message, source).await });
             answered.await.ok()
         })
     }
 
-    fn authenticate(&self, message: &[u8]) -> Result<SignAnswer, Vec<u8>> {
-        let authenticated = Authenticated::new(&self.zones.context, message)?;
+    fn authenticate(&self, message: &[u8], source: SocketAddr) -> Result<SignAnswer, Vec<u8>> {
+        let authenticated = self.zones.authenticate(classify(message, source))?;
         let mut truncated = reply(message, rcode::NOERROR);
         if let Some(flags) = truncated.get_mut(2) {
             *flags |= TC;
@@ -70,6 +70,14 @@ impl Operations for DnsRequests {
                 authenticated.sign(answer);
             }
         }))
+    }
+
+    fn note_refusal(&self, message: &[u8], source: SocketAddr, refusal: ListenerRefusal) {
+        let cause = match refusal {
+            ListenerRefusal::AxfrOverUdp => Cause::NeedsTcp,
+            ListenerRefusal::Overload => Cause::Overload,
+        };
+        self.zones.note_refusal(classify(message, source), cause);
     }
 
     fn notify(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
@@ -98,6 +106,10 @@ impl Operations for DnsRequests {
         });
         messages
     }
+}
+
+fn classify(message: &[u8], source: SocketAddr) -> Incoming<'_> {
+    Incoming { kind: RequestKind::of(message), message, source: source.ip().to_canonical() }
 }
 
 /// Builds an unsigned response without records from the header and the question of `message`.

@@ -1,18 +1,17 @@
 //! The routes that list zones, dynamic records and secondary servers.
 
-use super::{SENT_PATH, Zones};
+use super::Zones;
 use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{
     HeldLine, PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
-    TransferLine, ZoneLine, ZonesReply,
+    ZoneLine, ZonesReply,
 };
 use gslb_model::DnsName;
 use gslb_model::zone::write::presentation;
 use gslb_state::State;
 use gslb_state::records::DynamicRecordRef;
 use gslb_state::secondaries::{Client, Secondary};
-use std::cmp::Reverse;
 use std::sync::Arc;
 
 /// `GET /v1/zones`: returns every zone with its serial, and the primaries of the secondary zones.
@@ -78,14 +77,8 @@ pub(crate) async fn secondaries(
     Params(params): Params<ReadParams>,
 ) -> Result<Json<SecondariesReply>> {
     let (state, read) = zones.context.read(params.consistency).await?;
-    let mut transfers: Vec<TransferLine> = zones.context.collect_from_peers(SENT_PATH).await;
-    transfers.extend(zones.transfers_sent());
+    let mut transfers = zones.transfers_of_members().await;
     transfers.retain(|transfer| state.secondaries.contains_key(&transfer.secondary));
-    let recipient = |transfer: &TransferLine| {
-        (transfer.secondary.clone(), transfer.zone.clone(), transfer.address)
-    };
-    transfers.sort_by_cached_key(|transfer| (recipient(transfer), Reverse(transfer.at_ms)));
-    transfers.dedup_by_key(|transfer| recipient(transfer));
     let serial = |(zone, serial): &(DnsName, u32)| (zone.to_string(), *serial);
     Ok(Json(SecondariesReply {
         revision: state.revision(),

@@ -1,6 +1,8 @@
 //! Verifies the TSIG signatures of requests, and signs the responses (RFC 8945 5.2, 5.3).
 
+use super::refusals::{Cause, Incoming};
 use super::requests::reply;
+use super::{Zones, lock};
 use crate::context::Context;
 use crate::tsig::keys::{Signer, now_s};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -21,23 +23,52 @@ pub(crate) struct Authenticated {
     now_s: u64,
 }
 
+impl Zones {
+    /// Verifies the TSIG signature of a request, and records a failure as a refusal.
+    ///
+    /// # Errors
+    /// Returns the error response to send if the signature is missing or invalid.
+    pub(super) fn authenticate(&self, request: Incoming<'_>) -> Result<Authenticated, Vec<u8>> {
+        match Authenticated::new(&self.context, request.message) {
+            Ok(signed) => {
+                let state = self.context.cluster.state();
+                let mut requests = lock(&self.secondary_requests);
+                requests.note_verified(&state.secondaries, &signed.name, request.source);
+                Ok(signed)
+            }
+            Err((cause, answer)) => {
+                self.note_refusal(request, cause);
+                Err(answer)
+            }
+        }
+    }
+}
+
 impl Authenticated {
     /// Verifies the TSIG signature of `message`.
     ///
     /// # Errors
-    /// Returns the error response to send if the signature is missing or invalid.
-    pub(crate) fn new(context: &Context, message: &[u8]) -> Result<Self, Vec<u8>> {
+    /// Returns the cause and the error response if the signature is missing or invalid.
+    fn new(context: &Context, message: &[u8]) -> Result<Self, (Cause, Vec<u8>)> {
         let now_s = now_s(context);
-        let Some(tsig) = Tsig::find(message) else { return Err(reply(message, rcode::REFUSED)) };
+        let Some(tsig) = Tsig::find(message) else {
+            return Err((Cause::Unsigned, reply(message, rcode::REFUSED)));
+        };
         if !tsig.is_well_formed {
-            return Err(reply(message, rcode::FORMERR));
+            return Err((Cause::Malformed, reply(message, rcode::FORMERR)));
         }
         let refused = |code: u16, signer: Option<&Signer>| {
             let mut answer = reply(message, rcode::NOTAUTH);
             let sign = |bytes: &[u8]| signer.map_or_else(Vec::new, |signer| signer.sign(bytes));
             let sign = signer.is_some().then_some(&sign as _);
             tsig.answer(&mut answer, code, now_s, sign, PAYLOAD.into());
-            answer
+            let cause = match code {
+                error::BADKEY => Cause::BadKey,
+                error::BADSIG => Cause::BadSignature,
+                error::BADTIME => Cause::BadTime,
+                _ => Cause::Malformed,
+            };
+            (cause, answer)
         };
         let state = context.cluster.state();
         let name = DnsName::from_wire(&tsig.key).ok();
@@ -49,7 +80,7 @@ impl Authenticated {
             return Err(refused(error::BADKEY, None));
         };
         if !signer.allows_mac_length(tsig.mac.len()) {
-            return Err(reply(message, rcode::FORMERR));
+            return Err((Cause::Malformed, reply(message, rcode::FORMERR)));
         }
         match signer.tsig_error(message, &tsig, now_s) {
             error::NONE => {

@@ -87,6 +87,7 @@ pub(crate) fn secondary_warnings(zones: &Zones, state: &State) -> Vec<String> {
         let key = secondary.key.as_ref().filter(|key| !state.tsig_keys.contains_key(*key))?;
         Some(format!("secondary {name} gets no zones: its key {key} was removed"))
     });
+    let failing = zones.failing_secondary_warnings(state);
     let silent = zones.silent();
     let silent = silent.iter().map(|(name, address)| {
         format!(
@@ -94,5 +95,5 @@ pub(crate) fn secondary_warnings(zones: &Zones, state: &State) -> Vec<String> {
              gslbctl secondary list shows which serials it has"
         )
     });
-    without_key.chain(silent).collect()
+    without_key.chain(failing).chain(silent).collect()
 }

@@ -23,17 +23,21 @@ fn sections_3_6_and_3_10_retries_and_source_check() {
     secondary.set_read_timeout(Some(scaled(wait::DEFAULT_TIMEOUT))).unwrap();
     let address = secondary.local_addr().unwrap();
     operator.run(&format!("secondary add ns2 --from {} --notify {address}", address.ip()), &[]);
-    let receive = || {
+    let receive = || loop {
         let mut bytes = [0; 512];
         let (length, from) = secondary.recv_from(&mut bytes).unwrap();
         let message = Message::from_vec(&bytes[..length]).unwrap();
+        // The node also queries the secondary's serial.
+        if message.metadata.op_code == OpCode::Query {
+            continue;
+        }
         let question = (message.queries[0].name().to_string(), message.queries[0].query_type());
         assert_eq!(
             (message.metadata.op_code, question),
             (OpCode::Notify, ("shop.example.".into(), RecordType::SOA))
         );
         assert!(message.metadata.authoritative && from.ip() == node.ip());
-        (bytes[..length].to_vec(), from)
+        return (bytes[..length].to_vec(), from);
     };
     (0..3).for_each(|_| drop(receive()));
     operator.wait_for("status", "secondary ns2 does not answer NOTIFY");

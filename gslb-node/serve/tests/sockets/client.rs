@@ -175,11 +175,17 @@ pub(crate) struct MockNode {
     pub commits: Arc<Semaphore>,
     /// Source addresses of the update and transfer requests.
     pub sources: Mutex<Vec<SocketAddr>>,
+    /// Source addresses of the requests that the listener refused.
+    pub refused: Mutex<Vec<SocketAddr>>,
 }
 
 impl MockNode {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { commits: Arc::new(Semaphore::new(0)), sources: Mutex::default() })
+        Arc::new(Self {
+            commits: Arc::new(Semaphore::new(0)),
+            sources: Mutex::default(),
+            refused: Mutex::default(),
+        })
     }
 }
 
@@ -198,7 +204,11 @@ impl Operations for MockNode {
         self.update(message, source)
     }
 
-    fn authenticate(&self, _: &[u8]) -> Result<SignAnswer, Vec<u8>> {
+    fn note_refusal(&self, _: &[u8], source: SocketAddr, _: gslb_serve::ListenerRefusal) {
+        self.refused.lock().unwrap().push(source);
+    }
+
+    fn authenticate(&self, _: &[u8], _: SocketAddr) -> Result<SignAnswer, Vec<u8>> {
         Ok(Box::new(|_, _| {}))
     }
 

@@ -6,11 +6,14 @@
 //! ```text
 //! state -> prepared: steered answers, keys -> transfer -> messages -> sent: the base of the next IXFR
 //!             `-> serials (leader): raises a serial -> notify: NOTIFY to each secondary, until it answers
+//!                                                  `-> watch: checks that each secondary follows
 //! ```
 
 mod messages;
 pub(crate) mod notify;
 pub(crate) mod prepared;
+mod remote;
 pub(crate) mod sent;
 pub(crate) mod serials;
 pub(crate) mod transfer;
+pub(crate) mod watch;

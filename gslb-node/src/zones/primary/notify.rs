@@ -3,36 +3,24 @@
 //! Every member sends a NOTIFY once it serves the serial itself, because a secondary accepts a NOTIFY only from its
 //! configured primaries and then queries them immediately.
 
-use crate::tsig::keys::{Signer, now_s};
+use super::remote::{CONCURRENT_REQUESTS, PAUSE, Remote};
 use crate::zones::Zones;
-use crate::zones::exchange::Exchange;
 use crate::zones::schedule::Schedule;
 use futures::future::join_all;
-use gslb_data_path::wire::code::rtype;
-use gslb_data_path::wire::header::{AA, NOTIFY};
-use gslb_data_path::wire::opt::PAYLOAD;
-use gslb_data_path::wire::records::request;
 use gslb_model::DnsName;
 use gslb_state::secondaries::Secondary;
 use gslb_state::{SharedMap, State};
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::UdpSocket;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of attempts per NOTIFY. The pauses double from one second, for about eight minutes in total.
 const ATTEMPTS_MAX: u32 = 10;
 /// Number of completely unanswered rounds of NOTIFY messages after which `status` warns about the secondary.
 const ROUNDS_UNTIL_WARNING: u32 = 3;
-/// Maximum number of concurrent NOTIFY messages to one secondary.
-const CONCURRENT_NOTIFIES: usize = 16;
-/// Pause after each round of NOTIFY messages, so that closely spaced changes are notified together.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// Notifies all secondaries of new serials until the node stops. `own` lists the unicast addresses at which this node
 /// answers DNS.
@@ -63,7 +51,7 @@ pub(crate) async fn notify_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
 
 /// Returns the source address for a NOTIFY to `target`. A secondary recognizes this node by the address at which it
 /// answers DNS.
-fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
+pub(super) fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
     let reaches = |own: &&IpAddr| {
         own.is_ipv4() == target.is_ipv4() && (target.is_loopback() || !own.is_loopback())
     };
@@ -122,7 +110,7 @@ impl Target<'_> {
         silent_rounds: &mut u32,
     ) {
         let mut due = Vec::new();
-        while due.len() < CONCURRENT_NOTIFIES
+        while due.len() < CONCURRENT_REQUESTS
             && let Some(apex) = pending_zones.schedule.pop_due(Instant::now())
         {
             if state.zone(&apex).is_some() {
@@ -134,12 +122,9 @@ impl Target<'_> {
         if due.is_empty() {
             return;
         }
-        let signer = self
-            .secondary
-            .key
-            .as_ref()
-            .and_then(|key| Signer::for_key(&self.zones.context, key).ok());
-        let sent = join_all(due.iter().map(|apex| self.send(apex, signer.as_ref()))).await;
+        let remote = Remote::new(&self.zones.context, self.secondary, self.source, self.address);
+        // Any response ends the retries, even a refusal (RFC 1996 3.6). `watch` reports the refusals that matter.
+        let sent = join_all(due.iter().map(|apex| remote.notify(apex))).await;
         let target = (self.name.to_owned(), self.address);
         match sent.first() {
             Some(Err(error)) if sent.iter().all(Result::is_err) => {
@@ -162,32 +147,5 @@ impl Target<'_> {
             }
         }
         sleep(PAUSE).await;
-    }
-
-    /// Sends one NOTIFY. Any response counts as success, even a refusal (RFC 1996 3.6). Refusals are expected, because
-    /// a secondary only accepts a NOTIFY from the nodes that it transfers from.
-    async fn send(&self, apex: &DnsName, signer: Option<&Signer>) -> io::Result<()> {
-        let mut exchange = Exchange::new(
-            request(0, NOTIFY | AA, apex, rtype::SOA),
-            signer,
-            now_s(&self.zones.context),
-        );
-        let socket = UdpSocket::bind((self.source, 0)).await?;
-        socket.connect(self.address).await?;
-        socket.send(&exchange.request).await?;
-        let mut buffer = [0; PAYLOAD as usize];
-        let answered = async {
-            loop {
-                let length = socket.recv(&mut buffer).await?;
-                let answer = buffer.get(..length).unwrap_or_default();
-                if exchange.is_answer(answer) {
-                    return io::Result::Ok(exchange.check(answer, now_s(&self.zones.context)));
-                }
-            }
-        };
-        if let Err(reason) = timeout(RESPONSE_TIMEOUT, answered).await?? {
-            tracing::debug!(secondary = self.name, zone = %apex, reason, "NOTIFY was not accepted");
-        }
-        Ok(())
     }
 }

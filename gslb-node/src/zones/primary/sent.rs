@@ -7,9 +7,12 @@ use crate::zones::{Zones, lock};
 use gslb_api::TransferLine;
 use gslb_data_path::compile::ZoneCopy;
 use gslb_model::DnsName;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 
 pub(crate) const PEER_PATH: &str = "/v1/transfers";
 
@@ -26,6 +29,9 @@ pub(crate) struct Recipient {
     pub(crate) zone: DnsName,
     pub(crate) address: IpAddr,
 }
+
+/// The serial of the last transfer by any member, by the names of the secondary and the zone.
+pub(in crate::zones) type TransferredSerials = BTreeMap<(String, String), u32>;
 
 #[derive(Default)]
 pub(crate) struct SentCopies {
@@ -86,6 +92,37 @@ impl Zones {
         sent.bytes += last.bytes();
         sent.by_age.insert((last.at_ms, recipient.clone()));
         sent.all.insert(recipient, last);
+    }
+
+    /// Returns the last transfer of each zone to each server, among the transfers of all reachable members.
+    pub(in crate::zones) async fn transfers_of_members(&self) -> Vec<TransferLine> {
+        let mut transfers: Vec<TransferLine> = self.context.collect_from_peers(PEER_PATH).await;
+        transfers.extend(self.transfers_sent());
+        let recipient = |transfer: &TransferLine| {
+            (transfer.secondary.clone(), transfer.zone.clone(), transfer.address)
+        };
+        transfers.sort_by_cached_key(|transfer| (recipient(transfer), Reverse(transfer.at_ms)));
+        transfers.dedup_by_key(|transfer| recipient(transfer));
+        transfers
+    }
+
+    /// Returns the serials that the members last sent, as collected at most `age_max` before this call. Concurrent
+    /// callers share one request to each member.
+    pub(super) async fn transferred_serials(&self, age_max: Duration) -> Arc<TransferredSerials> {
+        let called = Instant::now();
+        let mut cached = self.transferred_serials.lock().await;
+        if let Some((at, serials)) = &*cached
+            && *at + age_max >= called
+        {
+            return Arc::clone(serials);
+        }
+        let (at, mut transfers) = (Instant::now(), self.transfers_of_members().await);
+        transfers.sort_by_key(|transfer| transfer.at_ms);
+        let mut serials = TransferredSerials::new();
+        for transfer in transfers {
+            serials.insert((transfer.secondary, transfer.zone), transfer.serial);
+        }
+        Arc::clone(&cached.insert((at, Arc::new(serials))).1)
     }
 
     pub(crate) fn transfers_sent(&self) -> Vec<TransferLine> {

@@ -1,8 +1,10 @@
 //! Answers requests for a zone transfer (AXFR, RFC 5936; IXFR, RFC 1995).
 
 use super::messages::Messages;
+use crate::context::now_ms;
+use crate::zones::refusals::{Cause, Incoming, RequestKind};
 use crate::zones::signature::Authenticated;
-use crate::zones::{Recipient, Zones};
+use crate::zones::{Recipient, Zones, lock};
 use gslb_data_path::compile::ZoneCopy;
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::records::Reader;
@@ -23,6 +25,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a transfer waits for the leader to raise the serial after steered answers have changed.
 const NEW_SERIAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long after the last change a node without a leader refuses to send new answers under the old serial.
+const RECENT_CHANGE_MS: u64 = 300_000;
 
 /// An unparsed transfer request.
 pub(crate) struct Request {
@@ -39,8 +43,8 @@ struct TransferQuery {
     has_edns: bool,
 }
 
-/// The RCODE of the response, and the reason for the log.
-type Refusal = (u16, String);
+/// The cause, which determines the RCODE of the response, and the reason for the log.
+type Refusal = (Cause, String);
 
 pub(crate) async fn answer(
     zones: &Arc<Zones>,
@@ -49,8 +53,8 @@ pub(crate) async fn answer(
     sender: Sender<Vec<u8>>,
 ) {
     let message = &request.message;
-    let signed =
-        Tsig::find(message).map(|_| Authenticated::new(&zones.context, message)).transpose();
+    let incoming = Incoming { kind: RequestKind::Transfer, message, source: request.source };
+    let signed = Tsig::find(message).map(|_| zones.authenticate(incoming)).transpose();
     let signed = match signed {
         Ok(signed) => signed,
         Err(refused) => return drop(sender.send(refused).await),
@@ -58,16 +62,19 @@ pub(crate) async fn answer(
     let query = TransferQuery::read(message);
     let has_edns = query.as_ref().is_some_and(|query| query.has_edns);
     let mut messages = Messages::new(&zones.context, message, has_edns, signed.as_ref(), &sender);
-    let Some(query) = query else { return messages.refuse(rcode::FORMERR).await };
+    let Some(query) = query else {
+        zones.note_refusal(incoming, Cause::Malformed);
+        return messages.refuse(rcode::FORMERR).await;
+    };
     let transfer =
         Transfer { zones, state: zones.context.cluster.state(), request: &request, query };
-    if let Err((code, reason)) = transfer.send(signed.as_ref(), running, &mut messages).await {
-        // Log unsigned requests only at debug level, because anyone can send any number of them.
-        let (zone, source) = (&transfer.query.apex, request.source);
-        match signed.is_some() || code == rcode::SERVFAIL {
-            true => tracing::info!(%zone, %source, reason, "zone transfer refused"),
-            false => tracing::debug!(%zone, %source, reason, "zone transfer refused"),
-        }
+    if let Err((cause, reason)) = transfer.send(signed.as_ref(), running, &mut messages).await {
+        zones.note_refusal_with(incoming, cause, &reason);
+        let code = match cause {
+            Cause::NoZone => rcode::NOTAUTH,
+            Cause::Failed => rcode::SERVFAIL,
+            _ => rcode::REFUSED,
+        };
         messages.refuse(code).await;
     }
 }
@@ -120,7 +127,10 @@ impl Transfer<'_> {
     ) -> Result<(), Refusal> {
         let apex = &self.query.apex;
         let recipient = self.authorize(signed)?;
-        let failed = |reason: &str| (rcode::SERVFAIL, reason.to_owned());
+        if let Some(Recipient { secondary, address, .. }) = &recipient {
+            lock(&self.zones.secondary_requests).note_authorized(secondary, *address);
+        }
+        let failed = |reason: &str| (Cause::Failed, reason.to_owned());
         let zone = self.state.zone(apex).ok_or_else(|| failed("the zone has no records"))?;
         let serial = self.state.serials.get(apex).copied().unwrap_or_default();
         // Send only the SOA record if the client is up to date or uses UDP. An outdated UDP client then retries over
@@ -162,7 +172,7 @@ impl Transfer<'_> {
     fn authorize(&self, signed: Option<&Authenticated>) -> Result<Option<Recipient>, Refusal> {
         let (apex, Request { source, protocol, .. }) = (&self.query.apex, self.request);
         if !self.state.has_zone(apex) || self.state.is_catalog(apex) {
-            return Err((rcode::NOTAUTH, "there is no such zone".to_owned()));
+            return Err((Cause::NoZone, "there is no such zone".to_owned()));
         }
         let key = signed.map(|signed| &signed.name);
         let all = self.state.secondaries.iter().filter(|(_, secondary)| {
@@ -174,7 +184,7 @@ impl Transfer<'_> {
         match all.min_by_key(|(_, secondary)| secondary.key.is_none()) {
             Some((_, secondary)) if secondary.key.is_none() && may_read => Ok(None),
             Some((name, secondary)) if secondary.needs_tls && *protocol != Protocol::Tls => Err((
-                rcode::REFUSED,
+                Cause::NeedsTls,
                 format!("secondary {name} must use TLS 1.3 with ALPN \"dot\""),
             )),
             Some((name, _)) => Ok(Some(Recipient {
@@ -184,7 +194,7 @@ impl Transfer<'_> {
             })),
             None if may_read => Ok(None),
             None => Err((
-                rcode::REFUSED,
+                Cause::NotAllowed,
                 "no secondary has this zone with this key and address".to_owned(),
             )),
         }
@@ -196,7 +206,7 @@ impl Transfer<'_> {
             .and_then(|recipient| self.state.secondaries.get(&recipient.secondary))
             .cloned();
         let state = match secondary {
-            Some(_) => self.state_with_current_serial().await,
+            Some(_) => self.state_with_current_serial().await?,
             None => Arc::clone(&self.state),
         };
         let copy = move || {
@@ -219,7 +229,10 @@ impl Transfer<'_> {
     ///
     /// New answers should not be sent under the old serial. If the change were undone immediately, the serial would
     /// never rise, and the secondary would keep the undone answers.
-    async fn state_with_current_serial(&self) -> Arc<State> {
+    ///
+    /// # Errors
+    /// Fails if the leader was lost before it raised the serial for a recent change. The secondary then retries.
+    async fn state_with_current_serial(&self) -> Result<Arc<State>, String> {
         let (mut states, deadline) =
             (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL_TIMEOUT);
         loop {
@@ -230,11 +243,19 @@ impl Transfer<'_> {
                 let known = snapshot.transfer_digests.get(&apex);
                 zones.prepared(&snapshot).is_ok_and(|now| now.digest(&apex).as_ref() != known)
             };
-            if !spawn_blocking(is_behind).await.unwrap_or_default()
-                || Instant::now() >= deadline
+            if !spawn_blocking(is_behind).await.unwrap_or_default() {
+                return Ok(state);
+            }
+            if Instant::now() >= deadline
                 || !matches!(timeout_at(deadline, states.changed()).await, Ok(Ok(())))
             {
-                return state;
+                // The digest also differs if this node has other GeoIP data than the leader, or renews its signatures
+                // during a long outage. Waiting would not resolve these differences, so the zone is sent.
+                let is_recent = now_ms(&state) - state.time_ms < RECENT_CHANGE_MS;
+                if is_recent && self.zones.context.cluster.linearizable().await.is_err() {
+                    return Err("the zone has changed, and no leader has raised its serial".into());
+                }
+                return Ok(state);
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Handles a NOTIFY from the primary of a secondary zone (RFC 1996). Any member accepts it and informs the leader.
 
 use crate::context::Context;
+use crate::zones::refusals::{Incoming, RequestKind};
 use crate::zones::requests::reply;
-use crate::zones::signature::Authenticated;
 use crate::zones::{Zones, lock};
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::header::{AA, LENGTH, write_answer};
@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 /// and retries (RFC 1996 3.6).
 pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
     let signed = match Tsig::find(message)
-        .map(|_| Authenticated::new(&zones.context, message))
+        .map(|_| zones.authenticate(Incoming { kind: RequestKind::Notify, message, source }))
         .transpose()
     {
         Ok(signed) => signed,

@@ -2,7 +2,9 @@
 //! passed on unchanged (RFC 2136 6).
 
 use super::{UpdateOutcome, process};
-use crate::context::{ApiError, Context, Result};
+use crate::context::{ApiError, Result};
+use crate::zones::Zones;
+use crate::zones::refusals::{Cause, Incoming};
 use crate::zones::requests::reply;
 use axum::body::Bytes;
 use axum::{Extension, Json};
@@ -21,27 +23,40 @@ struct Forwarded {
 }
 
 /// Sends an update to the upstream node, which may itself be an observer.
-pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr) -> UpdateOutcome {
+pub(super) async fn to_member(zones: &Zones, request: Incoming<'_>) -> UpdateOutcome {
+    let Incoming { message, source, .. } = request;
     let body = serde_json::to_vec(&Forwarded { message: message.to_vec(), source });
-    let response = context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
-    let read = |body: Bytes| serde_json::from_slice(&body).map_err(|error| error.to_string());
-    response.and_then(read).unwrap_or_else(|reason| {
-        tracing::info!(%source, reason, "cannot forward a DNS update");
-        UpdateOutcome { answer: reply(message, rcode::SERVFAIL), revision: None }
-    })
+    let response = zones.context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
+    let read = |body: Bytes| {
+        serde_json::from_slice::<UpdateOutcome>(&body).map_err(|error| error.to_string())
+    };
+    match response.and_then(read) {
+        Ok(outcome) => {
+            if outcome.revision.is_none() {
+                zones.note_refusal(request, Cause::Upstream);
+            }
+            outcome
+        }
+        Err(reason) => {
+            let reason = format!("cannot forward the update: {reason}");
+            zones.note_refusal_with(request, Cause::Failed, &reason);
+            UpdateOutcome { answer: reply(message, rcode::SERVFAIL), revision: None }
+        }
+    }
 }
 
 /// Handles an update that an observer has forwarded. Forwarding grants no privileges: the update must be signed like
 /// any other.
 pub(crate) async fn from_observer(
-    context: Arc<Context>,
+    zones: Arc<Zones>,
     Extension(peer): Extension<Peer>,
     body: Bytes,
 ) -> Result<Json<UpdateOutcome>> {
-    if !matches!(peer, Peer::Observer(id) if context.cluster.state().observers.contains_key(&id)) {
+    let state = zones.context.cluster.state();
+    if !matches!(peer, Peer::Observer(id) if state.observers.contains_key(&id)) {
         return Err(ApiError::forbidden("only observers may use this path"));
     }
     let Forwarded { message, source } =
         serde_json::from_slice(&body).map_err(|error| ApiError::bad_request(error.to_string()))?;
-    Ok(Json(process(&context, &message, source).await))
+    Ok(Json(process(&zones, &message, source).await))
 }

@@ -8,6 +8,8 @@
 pub(crate) mod forward;
 mod read;
 
+use super::Zones;
+use super::refusals::{Cause, Incoming, RequestKind};
 use super::requests::reply;
 use super::signature::Authenticated;
 use crate::context::Context;
@@ -48,28 +50,33 @@ pub(crate) struct Refusal {
     pub(crate) reason: String,
 }
 
-pub(crate) async fn answer(context: &Context, message: &[u8], source: SocketAddr) -> Vec<u8> {
-    let UpdateOutcome { answer, revision } = process(context, message, source.ip()).await;
+pub(crate) async fn answer(zones: &Zones, message: &[u8], source: SocketAddr) -> Vec<u8> {
+    let UpdateOutcome { answer, revision } = process(zones, message, source.ip()).await;
     // Wait until the update is served. Clients such as Terraform query their records immediately, and treat missing
     // records as deleted.
     if let Some(revision) = revision {
-        let mut served = context.served.clone();
+        let mut served = zones.context.served.clone();
         let _ = timeout(SERVE_TIMEOUT, served.wait_for(|served| *served >= revision)).await;
     }
     answer
 }
 
-pub(crate) async fn process(context: &Context, message: &[u8], source: IpAddr) -> UpdateOutcome {
+pub(crate) async fn process(zones: &Zones, message: &[u8], source: IpAddr) -> UpdateOutcome {
+    let context = &*zones.context;
+    let request = Incoming { kind: RequestKind::Update, message, source: source.to_canonical() };
     let refused = |answer| UpdateOutcome { answer, revision: None };
-    let Ok(edns) = edns_of(message) else { return refused(format_error_response(message)) };
+    let Ok(edns) = edns_of(message) else {
+        zones.note_refusal(request, Cause::Malformed);
+        return refused(format_error_response(message));
+    };
     if Tsig::find(message).is_none() {
-        let reason = "an update needs the signature of a key (TSIG)";
-        return refused(reply_with(message, edns, rcode::REFUSED, reason));
+        zones.note_refusal(request, Cause::Unsigned);
+        return refused(reply_with(message, edns, rcode::REFUSED, Cause::Unsigned.description()));
     }
     if context.cluster.is_observer() {
-        return forward::to_member(context, message, source).await;
+        return forward::to_member(zones, request).await;
     }
-    let authenticated = match Authenticated::new(context, message) {
+    let authenticated = match zones.authenticate(request) {
         Ok(authenticated) => authenticated,
         Err(answer) => return refused(answer),
     };
@@ -80,7 +87,7 @@ pub(crate) async fn process(context: &Context, message: &[u8], source: IpAddr) -
     let mut answer = match &done {
         Ok(_) => reply_with(message, edns, rcode::NOERROR, ""),
         Err(Refusal { code, reason }) => {
-            tracing::info!(key = %authenticated.name, %source, reason, "DNS update refused");
+            zones.note_refusal_with(request, Cause::from_rcode(*code), reason);
             reply_with(message, edns, *code, reason)
         }
     };

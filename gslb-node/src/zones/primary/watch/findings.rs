@@ -1,0 +1,191 @@
+//! The warnings and the metric for secondary servers that do not follow.
+
+use super::Server;
+use super::progress::{Problem, ProblemKind};
+use super::requests::RefusedRequest;
+use crate::context::consistency::has_lost_quorum;
+use crate::context::text::format_span;
+use crate::zones::primary::remote::Response;
+use crate::zones::refusals::Cause;
+use crate::zones::{Zones, lock};
+use gslb_state::State;
+use std::collections::BTreeMap;
+use tokio::time::Instant;
+
+const INSTALL_KEY: &str =
+    "Install the current key on the secondary, or import its key with gslbctl key add --import";
+
+/// For each server with problems, the most specific problem and the number of other zones with a problem.
+#[derive(Default)]
+pub(in crate::zones) struct Findings(BTreeMap<Server, (Problem, usize)>);
+
+impl Findings {
+    /// Replaces the finding for a server, and logs when its kind changes.
+    pub(super) fn set(&mut self, server: &Server, worst: Option<(Problem, usize)>) {
+        let before = self.0.remove(server).map(|(problem, _)| problem.kind);
+        let Some((problem, others)) = worst else {
+            if before.is_some() {
+                tracing::info!(secondary = server.name, "the secondary follows again");
+            }
+            return;
+        };
+        if before != Some(problem.kind) {
+            let reason = describe(server, &problem, others, None);
+            tracing::warn!(secondary = server.name, reason, "the secondary does not follow");
+        }
+        self.0.insert(server.clone(), (problem, others));
+    }
+
+    pub(super) fn retain(&mut self, keep: impl Fn(&Server) -> bool) {
+        self.0.retain(|server, _| keep(server));
+    }
+}
+
+impl Zones {
+    /// Returns the kind and the warning for each server that does not follow. The warning is `None` if the warning
+    /// about unanswered NOTIFY messages covers the problem.
+    fn failing_secondaries(&self, state: &State) -> Vec<(ProblemKind, Option<String>)> {
+        let (now, is_stale) = (Instant::now(), has_lost_quorum(&self.context.cluster.status()));
+        let refused = |name: &str| lock(&self.secondary_requests).last_refused(name, now);
+        let (mut findings, silent) = (lock(&self.findings).0.clone(), self.silent().clone());
+        // A node without a quorum may itself be behind.
+        findings.retain(|_, (problem, _)| !(is_stale && problem.kind == ProblemKind::Ahead));
+        let mut failing = Vec::new();
+        // Only its own requests reveal the key of a secondary that gets no NOTIFY.
+        for (name, _) in state.secondaries.iter().filter(|(_, known)| known.notify.is_empty()) {
+            if let Some(request) = refused(name).filter(|request| request.has_wrong_key) {
+                findings.remove(&Server { name: name.clone(), address: None });
+                let warning = format!("secondary {name} gets no zones. {}", own_refusal(request));
+                failing.push((ProblemKind::Key, Some(warning)));
+            }
+        }
+        for (server, (problem, others)) in &findings {
+            let is_covered = problem.notify == Some(Response::Silent)
+                && server.address.is_some_and(|at| silent.contains(&(server.name.clone(), at)));
+            let warning = describe(server, problem, *others, refused(&server.name));
+            failing.push((problem.kind, (!is_covered).then_some(warning)));
+        }
+        failing
+    }
+
+    pub(in crate::zones) fn failing_secondary_warnings(&self, state: &State) -> Vec<String> {
+        self.failing_secondaries(state).into_iter().filter_map(|(_, warning)| warning).collect()
+    }
+
+    /// Returns the number of servers for each value of the metric label `problem`.
+    pub(in crate::zones) fn failing_secondary_counts(
+        &self,
+        state: &State,
+    ) -> [(&'static str, f64); 3] {
+        let failing = self.failing_secondaries(state);
+        let count = |kind| failing.iter().filter(|(found, _)| *found == kind).count() as f64;
+        [
+            ("key", count(ProblemKind::Key)),
+            ("ahead", count(ProblemKind::Ahead)),
+            ("behind", count(ProblemKind::Behind)),
+        ]
+    }
+}
+
+/// Formats the problem, its cause and its remedy. The text contains no strings from the secondary.
+fn describe(
+    server: &Server,
+    problem: &Problem,
+    others: usize,
+    refused: Option<RefusedRequest>,
+) -> String {
+    let Problem { zone, own, .. } = problem;
+    let at = server.address.map_or_else(String::new, |address| format!(" at {address}"));
+    let span = format_span(problem.since.elapsed().as_secs());
+    let more = match others {
+        0 => String::new(),
+        1 => " (1 more zone is affected)".to_owned(),
+        _ => format!(" ({others} more zones are affected)"),
+    };
+    let state = match (problem.kind, problem.theirs) {
+        (ProblemKind::Key, Some(theirs)) if theirs != *own => {
+            format!("rejects the TSIG key, and has serial {theirs} of {zone} instead of {own}")
+        }
+        (ProblemKind::Key, _) => format!("rejects the TSIG key, and gets no changes of {zone}"),
+        (ProblemKind::Ahead, Some(theirs)) => {
+            format!("ignores changes of {zone}, because its serial {theirs} is ahead of {own}")
+        }
+        (_, Some(theirs)) => {
+            format!("has been behind for {span}, with serial {theirs} of {zone} instead of {own}")
+        }
+        (_, None) => format!("has not been seen with serial {own} of {zone} for {span}"),
+    };
+    let advice = match (problem.kind, refused) {
+        (ProblemKind::Ahead, _) => {
+            "Check that it has no other primary, and force a full transfer there, such as with rndc retransfer"
+                .to_owned()
+        }
+        (ProblemKind::Behind, Some(request)) => own_refusal(request),
+        _ => notify_advice(problem.notify),
+    };
+    format!("secondary {}{at} {state}{more}. {advice}", server.name)
+}
+
+/// Explains a request of the secondary that this node refused.
+fn own_refusal(request: RefusedRequest) -> String {
+    let (source, reason) = (request.source, request.cause.description());
+    let remedy = if request.has_wrong_key && request.cause != Cause::BadTime {
+        INSTALL_KEY
+    } else {
+        "Compare its key, address and clock with gslbctl secondary list and this node's log"
+    };
+    format!("This node refused its request from {source}, because {reason}. {remedy}")
+}
+
+/// Explains the response to a NOTIFY. `None` stands for a secondary without a NOTIFY address.
+fn notify_advice(response: Option<Response>) -> String {
+    let advice = match response {
+        Some(Response::BadSignature) => {
+            return format!("It has another secret (BADSIG). {INSTALL_KEY}");
+        }
+        Some(Response::Error(code)) => {
+            return format!("It answers NOTIFY with RCODE {code}. Check its log");
+        }
+        Some(Response::BadKey) => {
+            "It lacks the key, has another algorithm, or does not accept the key from this node (BADKEY). \
+             Install the key on the secondary, and allow NOTIFY from all members"
+        }
+        Some(Response::BadTime) => "Its clock differs too much (BADTIME). Synchronize the clocks",
+        Some(Response::Refused) => {
+            "It answers NOTIFY with REFUSED. Configure the zone there, with the voters as its primaries"
+        }
+        Some(Response::NotAuth) => {
+            "It answers NOTIFY with NOTAUTH. Configure the zone there, or limit the zones with gslbctl \
+             secondary add --zone"
+        }
+        Some(Response::Silent) => "It does not respond. Check that it runs and is reachable",
+        Some(Response::Accepted) => {
+            "It acknowledges NOTIFY. Check its log, and that it can reach the voters over TCP"
+        }
+        None => "It gets no NOTIFY, and has missed its refresh. Check its log",
+    };
+    advice.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warning_has_the_serials_the_cause_and_the_remedy() {
+        let server = Server { name: "ns2".to_owned(), address: "192.0.2.1:53".parse().ok() };
+        for (kind, theirs, notify, expected) in [
+            (ProblemKind::Key, Some(7), Response::BadSignature, "(BADSIG). Install the current"),
+            (ProblemKind::Key, Some(5), Response::BadTime, "serial 5 of a.example. instead of 7"),
+            (ProblemKind::Ahead, Some(9), Response::Accepted, "serial 9 is ahead of 7"),
+            (ProblemKind::Behind, Some(5), Response::Refused, "REFUSED. Configure the zone"),
+            (ProblemKind::Behind, None, Response::NotAuth, "(2 more zones are affected). It"),
+        ] {
+            let (zone, since) = ("a.example.".parse().unwrap(), Instant::now());
+            let problem = Problem { kind, zone, own: 7, theirs, notify: Some(notify), since };
+            let warning = describe(&server, &problem, 2, None);
+            assert!(warning.starts_with("secondary ns2 at 192.0.2.1:53 "), "{warning}");
+            assert!(warning.contains(expected), "{warning}");
+        }
+    }
+}
