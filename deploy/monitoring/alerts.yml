@@ -201,6 +201,15 @@ groups:
           summary: "{{ $value }} secondary zones are {{ $labels.state }}"
           description: "The zones cannot be refreshed from their primaries. Once a zone expires, its queries get SERVFAIL. See `gslbctl zone list`."
           runbook: docs/zone-transfers.md
+      - alert: GslbSecondaryServerStale
+        expr: "max by (job, cluster) (sum by (job, cluster, instance) (gslb_secondaries_failing)) > 0"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} secondary servers do not follow the cluster"
+          description: "The servers reject the TSIG key or stay at another serial, so their clients miss drains and record changes. `gslbctl status` shows the cause and the remedy."
+          runbook: docs/zone-transfers.md
       - alert: GslbClockWrong
         expr: "max by (job, cluster, node) (abs(gslb_clock_apart_seconds)) > 2"
         for: 5m

@@ -9,5 +9,6 @@ mod listeners;
 mod many_updates;
 mod query_logs;
 pub(crate) mod resolver;
+mod secondary_servers;
 pub(crate) mod secondary_zones;
 mod syscalls;

@@ -243,8 +243,9 @@ fn mistakes() -> Vec<Situation> {
     let file = traffic::file(&[]) + &secondary_zone_toml(apex, &primary);
     cluster.apply(&file);
     wait_for_serial(&cluster, apex, 1);
-    primary.write_zone(apex, &zone(2, ""));
     let mut recording = Recording::default();
+    notify_with_unknown_key(&cluster, &primary, &mut recording);
+    primary.write_zone(apex, &zone(2, ""));
     recording.record("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
         scrape.is_set("gslb_transfers_held")
     });
@@ -279,4 +280,16 @@ fn mistakes() -> Vec<Situation> {
         |scrape| scrape.is_set("gslb_dns_failed_queries"),
     );
     recording.situations
+}
+
+/// Adds `server` as a secondary with a key that the server lacks, and removes it again.
+fn notify_with_unknown_key(cluster: &Cluster, server: &NameServer, recording: &mut Recording) {
+    let is_failing = |scrape: &Scrape| scrape.is_set("gslb_secondaries_failing");
+    cluster.operator.run("key add other", &[]);
+    cluster
+        .operator
+        .run(&format!("secondary add ns2 --key other --notify {}", server.address), &[]);
+    recording.record("rejected key", &["GslbSecondaryServerStale"], &cluster.nodes, is_failing);
+    cluster.operator.run("secondary remove ns2", &[]);
+    recording.record("removed secondary", &[], &cluster.nodes, |scrape| !is_failing(scrape));
 }
