@@ -1,5 +1,6 @@
 //! The table of formats that can be imported.
 
+use crate::lookup::Recorder;
 use crate::{Draft, Imported, Input};
 use gslb_model::{Fault, Faults};
 
@@ -68,7 +69,10 @@ pub const FORMATS: &[Format] = &[
 impl Format {
     pub fn import(&self, input: &Input<'_>) -> Result<Imported, Faults> {
         let mut draft = Draft::new(input.options.clone());
-        (self.read)(input, &mut draft).map_err(|error| Faults(vec![error]))?;
+        let files = Recorder::new(input.files);
+        let recorded = Input { paths: input.paths, files: &files, options: input.options.clone() };
+        (self.read)(&recorded, &mut draft).map_err(|error| Faults(vec![error]))?;
+        files.note_outside(input.paths, &mut draft);
         if draft.zones.is_empty() && draft.names.is_empty() {
             let nothing = Fault::new("", format!("nothing to import; expected: {}", self.files));
             let notes =

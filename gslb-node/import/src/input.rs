@@ -4,6 +4,7 @@ use crate::draft::Endpoint;
 use gslb_model::document::input::decode_text;
 use gslb_model::{DnsName, Fault, Target};
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::str::FromStr;
 
 /// Maximum depth of the directory search. A symbolic link may point back to its own directory.
@@ -15,6 +16,10 @@ pub trait Files {
     /// Returns the sorted paths of the entries of a directory, without hidden files. Returns `None` if the path is not
     /// a directory.
     fn list(&self, directory: &str) -> Option<Vec<String>>;
+    /// Returns whether there is a file or directory at `path`.
+    fn exists(&self, path: &str) -> bool;
+    /// Returns the absolute form of `path`, with symbolic links resolved.
+    fn canonical(&self, path: &str) -> PathBuf;
 }
 
 #[derive(Clone, Debug, Default)]

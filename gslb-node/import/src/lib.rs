@@ -23,6 +23,7 @@ mod formats;
 mod gdnsd;
 mod k8gb;
 mod knot;
+mod lookup;
 mod octodns;
 mod powerdns;
 mod ranks;

@@ -8,6 +8,7 @@ use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, Faults};
 use gslb_state::{Health, State};
 use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// An in-memory file system: a list of paths with their contents.
@@ -27,6 +28,14 @@ impl Files for MemoryFiles<'_> {
         entries.sort();
         entries.dedup();
         Some(entries).filter(|listed| !listed.is_empty())
+    }
+
+    fn exists(&self, path: &str) -> bool {
+        self.0.iter().any(|(known, _)| *known == path) || self.list(path).is_some()
+    }
+
+    fn canonical(&self, path: &str) -> PathBuf {
+        Path::new("/home").join(path).components().collect()
     }
 }
 

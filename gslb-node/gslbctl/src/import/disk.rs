@@ -50,6 +50,14 @@ impl Files for Disk {
         paths.sort();
         Some(paths)
     }
+
+    fn exists(&self, path: &str) -> bool {
+        Path::new(path).exists()
+    }
+
+    fn canonical(&self, path: &str) -> PathBuf {
+        fs::canonicalize(path).unwrap_or_else(|_| path.into())
+    }
 }
 
 /// Writes `files` into `dir` and returns their paths. Writes nothing if any of them exists, unless `force` is set.

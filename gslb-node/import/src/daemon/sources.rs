@@ -1,11 +1,13 @@
 //! Reads source files that include each other, and tracks positions in those files.
 
 use crate::input::{error_in, sibling_path};
-use crate::{Input, Origin};
+use crate::lookup::{candidates, directory_of};
+use crate::{Draft, Input, Origin};
 use gslb_model::Fault;
 use gslb_model::document::input::decode_text;
 use gslb_model::limits::INCLUDES_MAX;
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::rc::Rc;
 
@@ -46,11 +48,19 @@ pub(crate) struct Sources<'s> {
     main: &'s str,
     open: RefCell<Vec<String>>,
     bytes: Cell<usize>,
+    /// Directories that the configuration refers to, and whose files also exist in the imported copy.
+    ignored: RefCell<BTreeSet<String>>,
 }
 
 impl<'s> Sources<'s> {
     pub(crate) fn new(input: &'s Input<'s>, main: &'s str) -> Self {
-        Self { input, main, open: RefCell::default(), bytes: Cell::new(0) }
+        Self {
+            input,
+            main,
+            open: RefCell::default(),
+            bytes: Cell::new(0),
+            ignored: RefCell::default(),
+        }
     }
 
     /// Reads the file at `path` and passes its text to `read`, which may include other files. `from` is the position of
@@ -86,23 +96,45 @@ impl<'s> Sources<'s> {
     }
 
     pub(crate) fn exists(&self, path: &str) -> bool {
-        self.input.files.list(path).is_some() || self.input.files.read(path).is_ok()
+        self.input.files.exists(path)
     }
 
-    /// Resolves the path `named`, which appears in `file`. An absolute path may not exist if the configuration was
-    /// copied from its server. In that case, removes the leading directories one by one, and looks for the remaining
-    /// path next to the main file.
+    /// Resolves the path or pattern `named`, which appears in `file`. The files of a copied configuration take
+    /// precedence over the files at its absolute paths.
     pub(crate) fn locate(&self, file: &str, named: &str) -> String {
-        let path = sibling_path(file, named);
-        let is_present = |path: &String| match is_pattern(path) {
-            true => !self.matching(path).is_empty(),
-            false => self.exists(path),
-        };
-        if !path.starts_with('/') || is_present(&path) {
+        let (files, path) = (self.input.files, sibling_path(file, named));
+        let mut all = candidates(files, self.main, file, named).into_iter();
+        let Some(found) = all.find(|candidate| self.is_present(candidate, file)) else {
             return path;
+        };
+        let [used, ignored] = [&found, &path].map(|path| files.canonical(directory_of(path)));
+        if used != ignored && self.is_present(&path, file) {
+            self.ignored.borrow_mut().insert(directory_of(&path).to_owned());
         }
-        let suffixes = path.match_indices('/').filter_map(|(at, _)| path.get(at + 1..));
-        suffixes.map(|suffix| sibling_path(self.main, suffix)).find(is_present).unwrap_or(path)
+        found
+    }
+
+    /// Returns whether `path` exists. A pattern needs an existing directory, and must not match `file`, in which the
+    /// pattern appears. The directory of the main file always exists, so a pattern there must also match some file.
+    fn is_present(&self, path: &str, file: &str) -> bool {
+        if !is_pattern(path) {
+            return self.exists(path);
+        }
+        let (found, directory) = (self.matching(path), directory_of(path));
+        let own = self.input.files.canonical(file);
+        match found.is_empty() {
+            true => directory != directory_of(self.main) && self.exists(directory),
+            false => found.iter().all(|other| self.input.files.canonical(other) != own),
+        }
+    }
+
+    /// Adds a note for each directory whose files were ignored in favour of their copies.
+    pub(crate) fn note_ignored(&self, draft: &mut Draft) {
+        let message = "this machine also has files at the configured paths: the files in the imported directory \
+             were read instead";
+        for directory in self.ignored.take() {
+            draft.harmless_guess(&Origin::without_file(directory), message);
+        }
     }
 
     /// Expands `path` to a list of files: the file itself, the files in a directory, or the files that match `*` and

@@ -61,6 +61,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         let (apex, lines) = read_zone(&path, &name, &dialect, &sources, draft)?;
         lines.iter().for_each(|line| plugins.add(&apex, line, draft));
     }
+    sources.note_ignored(draft);
     Ok(())
 }
 

@@ -48,6 +48,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             return Err(error_in(&main, None, message));
         }
         read_zones(&sections, &sources, draft)?;
+        sources.note_ignored(draft);
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 //! file name or the directory name.
 
 use crate::input::{error_in, sibling_path};
+use crate::lookup::candidates;
 use crate::yaml::{self, Node};
 use crate::{Draft, Input, Origin};
 use gslb_model::limits::INCLUDES_MAX;
@@ -31,7 +32,9 @@ fn load_at(
     let file = input.text(path)?;
     let mut inner = None;
     let documents = yaml::parse(&file.text, &mut |named| {
-        let path = sibling_path(path, named);
+        let mut paths = candidates(input.files, path, path, named).into_iter();
+        let found = paths.find(|candidate| input.files.exists(candidate));
+        let path = found.unwrap_or_else(|| sibling_path(path, named));
         if depth >= INCLUDES_MAX {
             return Err(format!(
                 "includes are nested more than {INCLUDES_MAX} deep, or form a loop"
@@ -199,8 +202,8 @@ impl<'p> Provider<'p> {
         let class = class.ok_or("it is not a directory of YAML files; use octodns-dump")?;
         let named = settings.text("directory").ok_or("it has no `directory`")?;
         let named = named.trim_end_matches('/').trim_start_matches("./");
-        let directories =
-            [named.to_owned(), sibling_path(main, named), sibling_path(parts(main).0, named)];
+        let mut directories = candidates(input.files, main, main, named);
+        directories.extend([sibling_path(parts(main).0, named), named.to_owned()]);
         let old =
             class.ends_with("SplitYamlProvider").then(|| settings.text("extension").unwrap_or("."));
         let split =

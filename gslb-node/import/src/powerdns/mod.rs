@@ -66,7 +66,9 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             names.add(&apex, steered, Vec::new(), &|client| scripts.run(owner, client), draft);
         }
     }
-    settings.geoip_files.iter().try_for_each(|path| geoip::read(path, &sources, &names, draft))
+    settings.geoip_files.iter().try_for_each(|path| geoip::read(path, &sources, &names, draft))?;
+    sources.note_ignored(draft);
+    Ok(())
 }
 
 #[cfg(test)]
