@@ -4,21 +4,27 @@
 //! each client group are converted to regions, and the region order of each client group is converted to filters.
 //!
 //! ```text
-//! sources: files and includes -> zone_lines: static records into the draft, dynamic ones to the reader
+//! sources: files and includes -> zone_lines, dialect -> zone_records: static records into the draft
+//!                                                    -> dynamic records to the reader
 //! reader -> views: one answer per client group -> rules: one region order per client group -> filters
 //! ```
 
+mod dialect;
 mod rules;
 mod sources;
 mod views;
 mod zone_lines;
+mod zone_records;
 mod zone_tokens;
 
+pub(crate) use dialect::{Dialect, TtlOptions};
 pub(crate) use rules::{Rules, Tiers, add_filters, rule_for};
 pub(crate) use sources::{Position, Sources};
 pub(crate) use views::{Answer, Pick, Views, steer_by_weight, steer_views};
-pub(crate) use zone_lines::{Dialect, DynamicLine, read_zone};
-pub(crate) use zone_tokens::{absolute, parse_seconds, take_tokens, txt_strings, unescaped};
+pub(crate) use zone_lines::{DynamicLine, read_zone};
+pub(crate) use zone_tokens::{
+    absolute, parse_seconds, take_tokens, txt_strings, unescaped, unquoted,
+};
 
 use crate::{Draft, Origin};
 
@@ -34,3 +40,6 @@ pub(crate) fn note_client_subnets(draft: &mut Draft, origin: &Origin) {
     let message = "the source ignores EDNS Client Subnet; the nodes use it if a query has it";
     draft.guess(origin, message);
 }
+
+#[cfg(test)]
+mod zone_tests;

@@ -95,6 +95,10 @@ impl<'s> Sources<'s> {
         result
     }
 
+    pub(crate) fn main(&self) -> &'s str {
+        self.main
+    }
+
     pub(crate) fn exists(&self, path: &str) -> bool {
         self.input.files.exists(path)
     }

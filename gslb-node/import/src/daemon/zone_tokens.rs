@@ -1,6 +1,7 @@
 //! A zone file tokenizer (RFC 1035 5.1) that covers only what the server-specific extensions need.
 
 use gslb_model::DnsName;
+use gslb_model::document::input::invalid_byte;
 use gslb_model::zone::read::take_entry;
 
 /// Maximum length of one string in a TXT record, in bytes.
@@ -15,9 +16,27 @@ pub(crate) fn take_tokens<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, &'stat
     })
 }
 
+/// Returns a token without its surrounding quotes, if it has any.
+pub(crate) fn unquoted(word: &str) -> &str {
+    word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word)
+}
+
+/// Returns the bytes that `text` had in its file, which need not be valid UTF-8.
+fn original_bytes(text: &str) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(text.len());
+    for c in text.chars() {
+        match invalid_byte(c) {
+            Some(byte) => bytes.push(byte),
+            None => bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
+        }
+    }
+    bytes
+}
+
 /// Returns the bytes of `text` with the `\X` and `\DDD` escapes decoded.
 fn unescape_bytes(text: &str) -> Vec<u8> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    let original = original_bytes(text);
+    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), original.as_slice());
     loop {
         let number = |digits: &[u8]| str::from_utf8(digits).ok()?.parse::<u8>().ok();
         let (byte, length) = match rest {
@@ -36,24 +55,25 @@ pub(crate) fn unescaped(text: &str) -> String {
     String::from_utf8_lossy(&unescape_bytes(text)).into_owned()
 }
 
-/// Formats a TXT token as quoted strings. A token that is too long for one string is split, as gdnsd and PowerDNS do
+/// Formats a TXT token as quoted strings. A token that is too long for one string is split, as all three servers do
 /// automatically.
 pub(crate) fn txt_strings(word: &str) -> String {
-    let bare = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word);
     let escaped = |byte: &u8| match byte {
         b' '..=b'~' if !b"\"\\".contains(byte) => char::from(*byte).to_string(),
         _ => format!("\\{byte:03}"),
     };
-    let bytes = unescape_bytes(bare);
+    let bytes = unescape_bytes(unquoted(word));
     let parts: Vec<String> =
         bytes.chunks(STRING_MAX).map(|part| part.iter().map(escaped).collect()).collect();
     format!("\"{}\"", parts.join("\" \""))
 }
 
 pub(crate) fn absolute(word: &str, origin: &DnsName) -> Result<DnsName, String> {
+    let is_escaped = |start: &str| (start.len() - start.trim_end_matches('\\').len()) % 2 == 1;
+    let is_absolute = word.strip_suffix('.').is_some_and(|start| !is_escaped(start));
     let name = match word {
         "@" => return Ok(origin.clone()),
-        _ if word.ends_with('.') || origin.depth() == 0 => word.parse(),
+        _ if is_absolute || origin.depth() == 0 => word.parse(),
         _ => format!("{word}.{origin}").parse(),
     };
     name.map_err(|error| format!("{word:?}: {error}"))

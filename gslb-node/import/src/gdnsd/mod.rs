@@ -15,7 +15,7 @@ mod resources;
 mod services;
 mod syntax;
 
-use crate::daemon::{Dialect, Position, Sources, note_client_subnets, read_zone};
+use crate::daemon::{Dialect, Position, Sources, TtlOptions, note_client_subnets, read_zone};
 use crate::input::{error_in, sibling_path};
 use crate::{Draft, Input, Origin};
 use gslb_model::{DnsName, Fault};
@@ -23,7 +23,17 @@ use resources::Plugins;
 use syntax::{Node, Value};
 
 /// The gdnsd options that the import reads. All other options only control how the gdnsd process runs.
-const READ_OPTIONS: [&str; 4] = ["zones_default_ttl", "edns_client_subnet", "state_dir", "run_dir"];
+const READ_OPTIONS: [&str; 9] = [
+    "zones_default_ttl",
+    "min_ttl",
+    "max_ttl",
+    "max_ncache_ttl",
+    "acme_challenge_dns_ttl",
+    "disable_text_autosplit",
+    "edns_client_subnet",
+    "state_dir",
+    "run_dir",
+];
 
 /// Imports a gdnsd configuration. The first path is the configuration directory or its `config` file. Further paths are
 /// zone files or zone directories to use instead of `zones/`.
@@ -43,8 +53,16 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let option = |key| config.get("options").and_then(|options| options.get(key));
     note_options(&config, &sources, draft);
     let plugins = Plugins::read(&config, &sources, draft)?;
-    let ttl = option("zones_default_ttl").and_then(|ttl| ttl.number().ok()).unwrap_or(86_400);
-    let dialect = Dialect { dynamic_types: &["DYNA", "DYNC"], ttl, keeps_last_ttl: false };
+    let seconds = |key, default: u32| {
+        option(key).and_then(|setting| setting.number().ok()).unwrap_or(default)
+    };
+    let dialect = Dialect::Gdnsd(TtlOptions {
+        default: seconds("zones_default_ttl", 86_400),
+        min: seconds("min_ttl", 5),
+        max: seconds("max_ttl", 3_600_000),
+        negative_max: seconds("max_ncache_ttl", 10_800),
+        acme_challenge: seconds("acme_challenge_dns_ttl", 0),
+    });
     let default_zones = [sibling_path(&main, "zones")];
     if zones.is_empty() && !default_zones.iter().all(|directory| sources.exists(directory)) {
         let message = "there is no zones/ directory next to this file: add the zone files as further arguments";
@@ -73,7 +91,7 @@ fn note_options(config: &Node, sources: &Sources<'_>, draft: &mut Draft) {
     if let Some(options) = options.filter(|_| !keys.is_empty()) {
         let message =
             format!("{}: server settings belong in the node.toml of each node", keys.join(", "));
-        draft.left_out(&options.at.origin("options"), message);
+        draft.harmless_left_out(&options.at.origin("options"), message);
     }
     if let Some(off) = option("edns_client_subnet").filter(|setting| !setting.is_true()) {
         note_client_subnets(draft, &off.at.origin("edns_client_subnet"));

@@ -95,12 +95,11 @@ impl<'c> Plugins<'c> {
             }
             return;
         }
-        let ttl_min = line.ttl_min.unwrap_or(line.ttl / 2).min(line.ttl);
         let steered = Steered {
             pool_name: Some(resource.to_owned()),
             policy_name: walk.map.map(str::to_owned),
-            ttl: walk.resolved.seconds_to_fail.unwrap_or(line.ttl).clamp(ttl_min, line.ttl),
-            ttl_min: Some(ttl_min),
+            ttl: walk.resolved.seconds_to_fail.unwrap_or(line.ttl).clamp(line.ttl_min, line.ttl),
+            ttl_min: Some(line.ttl_min),
             ..Steered::new(line.owner.clone(), origin)
         };
         walk.resolved.finish(steered, rules, draft);

@@ -104,13 +104,7 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
             continue;
         }
         let ttl = setting("default-ttl").and_then(parse_seconds).unwrap_or(3600);
-        read_zone(
-            &path,
-            &apex,
-            &Dialect { dynamic_types: &[], ttl, keeps_last_ttl: false },
-            sources,
-            draft,
-        )?;
+        read_zone(&path, &apex, &Dialect::Knot { ttl }, sources, draft)?;
         let mut used = Vec::new();
         for id in defining_item("module").all("module") {
             match modules.get(id) {

@@ -12,6 +12,7 @@
 mod branches;
 mod geoip;
 mod lua;
+mod named_conf;
 mod names;
 mod services;
 mod settings;
@@ -22,13 +23,10 @@ use crate::input::error_in;
 use crate::{Draft, Input};
 use gslb_model::{DnsName, Fault};
 use lua::Scripts;
+use named_conf::ZoneFile;
 use names::Names;
-use settings::{Settings, ZoneFile};
+use settings::Settings;
 use std::collections::BTreeMap;
-
-/// The PowerDNS zone file dialect. Servers that do not support the LUA type write it as `TYPE65402`.
-const DIALECT: Dialect =
-    Dialect { dynamic_types: &["LUA", "TYPE65402"], ttl: 3600, keeps_last_ttl: true };
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let Some(first) = input.paths.first() else { return Ok(()) };
@@ -40,8 +38,9 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         return Err(error_in(first, None, message));
     }
     let names = Names::new(&settings, input.files);
-    for ZoneFile { path, origin } in &settings.zones {
-        let (apex, lines) = read_zone(path, origin, &DIALECT, &sources, draft)?;
+    for ZoneFile { path, origin, directory } in &settings.zones {
+        let dialect = Dialect::PowerDns { directory: directory.clone() };
+        let (apex, lines) = read_zone(path, origin, &dialect, &sources, draft)?;
         let mut scripts = Scripts::new(&apex);
         let mut by_owner: BTreeMap<&DnsName, &DynamicLine> = BTreeMap::new();
         for line in &lines {

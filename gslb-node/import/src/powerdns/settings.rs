@@ -1,16 +1,10 @@
-//! Finds the files of a PowerDNS server: pdns.conf, the named.conf of its bind backend, and the files that those two
-//! refer to.
+//! Finds the files of a PowerDNS server, and reads the settings in pdns.conf that affect answers.
 
+use super::named_conf::{self, ZoneFile};
 use crate::daemon::{Position, Sources, note_database};
 use crate::{Draft, Input, Origin};
 use gslb_model::{DnsName, Fault};
 use std::collections::BTreeMap;
-
-pub(super) struct ZoneFile {
-    pub(super) path: String,
-    /// Origin for the relative names in the zone file.
-    pub(super) origin: DnsName,
-}
 
 pub(super) struct Settings {
     pub(super) zones: Vec<ZoneFile>,
@@ -48,12 +42,17 @@ impl Settings {
                     "yaml" | "yml" => settings.geoip_files.push(path.clone()),
                     "mmdb" => settings.databases.push(path.clone()),
                     _ if name.starts_with("named.conf") => {
-                        settings.named_conf(path, None, sources, draft)?
+                        settings.zones.extend(named_conf::read(path, None, sources, draft)?);
                     }
                     "conf" => settings.pdns_conf(path, sources, draft)?,
-                    _ => settings
-                        .zones
-                        .push(ZoneFile { path: path.clone(), origin: origin_of(&name, input) }),
+                    _ => {
+                        let origin = origin_of(&name, input);
+                        settings.zones.push(ZoneFile {
+                            path: path.clone(),
+                            origin,
+                            directory: None,
+                        });
+                    }
                 }
             }
         }
@@ -98,7 +97,8 @@ impl Settings {
                 && !key.contains("master")
                 && !key.contains("primary")
             {
-                self.named_conf(&sources.locate(path, value), Some(at), sources, draft)?;
+                let file = sources.locate(path, value);
+                self.zones.extend(named_conf::read(&file, Some(at), sources, draft)?);
             } else if is_setting("geoip", "-zones-file") {
                 self.geoip_files.push(sources.locate(path, value));
             } else if is_setting("geoip", "-database-files") {
@@ -110,46 +110,6 @@ impl Settings {
             }
         }
         Ok(())
-    }
-
-    fn named_conf(
-        &mut self,
-        path: &str,
-        from: Option<&Position>,
-        sources: &Sources<'_>,
-        draft: &mut Draft,
-    ) -> Result<(), Fault> {
-        sources.with_file(path, from, |text| {
-            let (mut zone, mut directory) = (None::<DnsName>, String::new());
-            for pair in bind_words(text).windows(2) {
-                let &[(_, key), (line, value)] = pair else { continue };
-                let at = Position { line, ..Position::start_of(path) };
-                let Some(value) = value.strip_prefix('"') else {
-                    if let (Some(zone), "type", "slave" | "secondary") = (&zone, key, value) {
-                        let message = "its primaries: to keep transferring the zone, set `primaries` instead of `file`";
-                        draft.left_out(&at.origin(format!("zone {zone}")), message);
-                    }
-                    continue;
-                };
-                let file = || {
-                    let directory = if value.starts_with('/') { "" } else { &directory };
-                    sources.locate(path, &format!("{directory}{value}"))
-                };
-                match (key, &zone) {
-                    ("include", _) if sources.exists(&file()) => self.named_conf(&file(), Some(&at), sources, draft)?,
-                    ("file", Some(origin)) if sources.exists(&file()) => {
-                        self.zones.push(ZoneFile { path: file(), origin: origin.clone() });
-                    }
-                    ("include" | "file", _) => {
-                        draft.left_out(&at.origin(value), "the file is missing: copy it next to pdns.conf or named.conf");
-                    }
-                    ("directory", _) => directory = format!("{}/", value.trim_end_matches('/')),
-                    ("zone", _) => zone = Some(value.parse().map_err(|reason| at.error(format!("{value}: {reason}")))?),
-                    _ => {}
-                }
-            }
-            Ok(())
-        })
     }
 }
 
@@ -185,28 +145,4 @@ fn read_values(path: &str, sources: &Sources<'_>, values: &mut Values) -> Result
         }
         Ok(())
     })
-}
-
-/// Splits a named.conf into tokens with their line numbers. A quoted token keeps its opening quote.
-fn bind_words(mut rest: &str) -> Vec<(usize, &str)> {
-    let (mut words, mut line) = (Vec::new(), 1);
-    while let Some(first) = rest.chars().next() {
-        let until =
-            |start: usize, end: &str| rest.get(start..)?.find(end).map(|at| start + at + end.len());
-        let length = match first {
-            '"' => until(1, "\""),
-            '#' => until(1, "\n"),
-            '/' if rest.starts_with("//") => until(2, "\n"),
-            '/' if rest.starts_with("/*") => until(2, "*/"),
-            c if c.is_alphanumeric() => rest.find(|c: char| !(c.is_alphanumeric() || c == '-')),
-            c => Some(c.len_utf8()),
-        };
-        let (word, after) = rest.split_at(length.unwrap_or(rest.len()));
-        if first == '"' || first.is_alphanumeric() {
-            words.push((line, word.strip_suffix('"').unwrap_or(word)));
-        }
-        line += word.matches('\n').count();
-        rest = after;
-    }
-    words
 }

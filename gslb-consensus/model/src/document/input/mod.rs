@@ -16,7 +16,7 @@ mod reading;
 mod suggest;
 mod values;
 
-pub use encoding::decode_text;
+pub use encoding::{decode_text, invalid_byte};
 pub(super) use encoding::invalid_byte;
 pub use fields::Fields;
 pub use lines::Lines;
