@@ -12,6 +12,7 @@ mod gtm;
 mod monitor;
 mod pool;
 mod rankings;
+mod records;
 mod scores;
 mod states;
 mod tmsh;

@@ -1,6 +1,7 @@
-use crate::Imported;
 use crate::NoteKind::LeftOut;
-use crate::testing::{assert_has, damaged, import, seeded, try_import};
+use crate::draft::{Filter, Steered};
+use crate::testing::{MemoryFiles, assert_has, damaged, import, seeded, try_import};
+use crate::{Draft, Imported, Input, Options};
 use proptest::prelude::*;
 
 const SERVERS: &str = r#"#TMSH-VERSION: 16.1.4
@@ -232,6 +233,54 @@ fn disabled_and_unsupported_objects_are_reported() {
         "wide IP off.example.com A",
         "wide IP sip.example.com NAPTR",
     ]);
+    imported.assert_changes_answers(&["iRule block", "member gone:one"]);
+    imported.assert_harmless(&["member iad:one", "pool parked"]);
+}
+
+#[test]
+fn mx_and_srv_wide_ips_become_static_records() {
+    let imported = with_servers(
+        "gtm wideip a mail.example.com { pools { fra { } } }
+         gtm pool mx mail { ttl 60 members { mail.example.com { } mx2.example.com { priority 20 } old.example.com { disabled } } }
+         gtm wideip mx example.com { pools { mail { } } }
+         gtm wideip mx example.org { pools { mail { } } }
+         gtm pool srv sip { members { mail.example.com { port 5060 priority 1 weight 5 } } }
+         gtm wideip srv _sip._udp.example.com { pools { sip { } } }",
+    );
+    let mx = imported.records("example.com").join("\n");
+    assert_has(&mx, &["60 MX 10 mail.example.com.", "60 MX 20 mx2.example.com."]);
+    assert_eq!(imported.records("_sip._udp.example.com"), ["30 SRV 1 5 5060 mail.example.com."]);
+    imported.assert_changes_answers(&["it is now static", "example.org.: it is in no zone"]);
+    imported.assert_harmless(&["member old.example.com"]);
+}
+
+#[test]
+fn wide_ips_with_equal_topology_share_their_rules() {
+    let mut text = String::new();
+    for (number, site) in ["Frankfurt", "Ashburn", "Frankfurt", "Ashburn"].iter().enumerate() {
+        text += &format!(
+            "gtm topology ldns: subnet 10.{number}.0.0/16 server: datacenter {site} {{ order {number} }}
+             gtm pool a p{number} {{ load-balancing-mode topology members {{ fra:one {{ }} iad:one {{ }} }} }}
+             gtm wideip a w{number}.example.com {{ pools {{ p{number} {{ }} }} }}\n"
+        );
+    }
+    let files = MemoryFiles(&[("a", SERVERS), ("b", &text)]);
+    let input = Input {
+        paths: &["a".to_owned(), "b".to_owned()],
+        files: &files,
+        options: Options::default(),
+    };
+    let mut draft = Draft::default();
+    super::read(&input, &mut draft).unwrap();
+    let lists = |name: &Steered| -> Vec<usize> {
+        name.filters.iter().flat_map(Filter::list_identities).collect()
+    };
+    let lists: Vec<Vec<usize>> = draft.names.values().map(lists).collect();
+    assert_eq!(lists[0].len(), 2);
+    assert_eq!(lists, vec![lists[0].clone(); 4]);
+    let imported = draft.finish("").unwrap();
+    assert_eq!(imported.preference("w3.example.com", "10.1.0.1", 2), [IAD, FRA]);
+    assert_eq!(imported.preference("w3.example.com", "10.2.0.1", 2), [FRA, IAD]);
 }
 
 #[test]

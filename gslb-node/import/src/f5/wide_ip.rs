@@ -31,7 +31,7 @@ impl<'r> Reader<'r> {
         let by_type: HashMap<_, _> = enabled
             .map(|declared| ((declared.kind, base_name(declared.name)), declared.body))
             .collect();
-        let mut aliases = Vec::new();
+        let (mut aliases, mut static_names) = (Vec::new(), Vec::new());
         for wide_ip in &self.gtm.wide_ips {
             let (name, kind) = (base_name(wide_ip.name), wide_ip.kind);
             let label = format!("wide IP {name} {}", kind.to_uppercase());
@@ -50,8 +50,12 @@ impl<'r> Reader<'r> {
                     Err("the name also has addresses, and a CNAME cannot coexist with them")
                 }
                 "" | "a" | "aaaa" | "cname" => Ok(self.steered(wide_ip, has_hosts)),
+                "mx" | "srv" => {
+                    static_names.push((self.origin.clone(), wide_ip));
+                    continue;
+                }
                 _ => Err(
-                    "only addresses and CNAMEs are imported: add it to the zone, or to `records` of a name",
+                    "only A, AAAA, CNAME, MX and SRV are imported: add it to the zone, or to `records` of a name",
                 ),
             };
             let Ok(Some(steered)) = steered.map_err(|reason| self.left_out(reason)) else {
@@ -66,9 +70,16 @@ impl<'r> Reader<'r> {
         }
         // Add aliases last, so that the name of a wide IP takes precedence over an alias of another wide IP.
         aliases.into_iter().for_each(|alias| self.draft.add_name(alias));
+        if !static_names.is_empty() {
+            self.draft.assign_zones();
+        }
+        for (origin, wide_ip) in static_names {
+            self.origin = origin;
+            self.static_records(wide_ip);
+        }
     }
 
-    fn owner(&mut self, name: &str) -> Option<DnsName> {
+    pub(super) fn owner(&mut self, name: &str) -> Option<DnsName> {
         let owner = match name.strip_prefix("*.").unwrap_or(name).contains(['*', '?']) {
             true => {
                 Err("a DNS wildcard must be the entire first label, as in *.example.com".to_owned())
