@@ -25,6 +25,12 @@ pub(super) struct Host<'o> {
     pub(super) own_addresses: BTreeSet<&'o str>,
     /// The addresses that k8gb was answering with when the objects were exported.
     pub(super) answered: BTreeSet<&'o str>,
+    /// Whether the name of a cluster was guessed from a file name.
+    pub(super) has_guessed_cluster: bool,
+    /// The clusters that k8gb had left out of its answers when the objects were exported.
+    pub(super) unhealthy: BTreeSet<&'o str>,
+    /// Whether an Ingress rule was found. Other routes do not show whether the host uses TLS.
+    pub(super) has_ingress: bool,
     pub(super) has_tls: bool,
     pub(super) path: Option<&'o str>,
     /// Port of the service, if the service does not use HTTP.
@@ -178,6 +184,7 @@ fn add<'o>(
         host.clusters.entry(&object.cluster).or_default().extend(targets());
         host.own_addresses.extend(sources.iter().flatten());
         if object.is_cluster_guessed && !host.own_addresses.is_empty() {
+            host.has_guessed_cluster = true;
             draft.guess(
                 &host.origin,
                 "a cluster is named after its file, because no Gslb in the file has status.geoTag: export each \
@@ -186,6 +193,12 @@ fn add<'o>(
         }
         let records = object.node.get("status.healthyRecords").and_then(|all| all.entry(name));
         host.answered.extend(records.into_iter().flat_map(Node::list).filter_map(Node::as_text));
+        let health =
+            object.node.get("status.serviceHealth").and_then(|all| all.entry(name)?.as_text());
+        if health.is_some_and(|health| health != "Healthy") {
+            host.unhealthy.insert(&object.cluster);
+        }
+        host.has_ingress |= rules().any(|rule| rule.text("host") == Some(name));
         host.has_tls |= specs().any(|spec| spec.get("tls").is_some());
         let paths = rules()
             .filter(|rule| rule.text("host") == Some(name))

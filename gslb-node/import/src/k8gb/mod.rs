@@ -13,7 +13,7 @@ use crate::{Draft, Input};
 use gslb_model::limits::TTL_DEFAULT;
 use gslb_model::{DnsName, Fault};
 use hosts::Host;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Region name for addresses whose cluster is not in any input file.
 const OTHER_CLUSTERS_REGION: &str = "other-clusters";
@@ -81,9 +81,33 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
             draft.left_out(origin, format!("cluster {tag}: no file has its addresses"));
         }
     }
+    if let Err(reason) = steer(&mut steered, host, &clusters, draft) {
+        return draft.left_out(origin, reason);
+    }
+    report_health(host, draft);
+    steered.ttl = strategy.ttl.filter(|ttl| *ttl > 0).unwrap_or(TTL_DEFAULT);
+    draft.add_name(steered);
+}
+
+/// Sets the weights or filters for the strategy of a host.
+fn steer(
+    steered: &mut Steered,
+    host: &Host<'_>,
+    clusters: &BTreeMap<&str, BTreeSet<&str>>,
+    draft: &mut Draft,
+) -> Result<(), &'static str> {
+    let (origin, strategy) = (&host.origin, &host.strategy);
     let tags = || clusters.keys().map(|tag| (*tag).to_owned());
     match strategy.kind {
+        // k8gb ignores all weights if a healthy cluster has none.
+        "roundrobin" if !strategy.weights.is_empty() && has_unweighted_cluster(host) => {
+            draft.guess(origin, "a cluster has no weight, so the weights are ignored, as k8gb does while that cluster is up");
+            steered.filters = vec![Filter::All];
+        }
         "roundrobin" if !strategy.weights.is_empty() => {
+            if clusters.len() > 1 {
+                draft.guess(origin, "each answer has the addresses of one cluster; k8gb returned all addresses in a weighted order");
+            }
             let weight =
                 |tag: String| (tag.clone(), strategy.weights.get(&*tag).copied().unwrap_or(0));
             steered.weights = tags().map(weight).collect();
@@ -103,11 +127,31 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
             draft.guess(origin, reason);
             steered.filters = vec![Filter::Proximity, Filter::All];
         }
-        _ => return draft.left_out(origin, "its strategy is not roundRobin, failover or geoip"),
+        _ => return Err("its strategy is not roundRobin, failover or geoip"),
     }
-    draft.guess(origin, "k8gb uses pod readiness, which the nodes cannot see: check the port and path of the monitor");
-    steered.ttl = strategy.ttl.filter(|ttl| *ttl > 0).unwrap_or(TTL_DEFAULT);
-    draft.add_name(steered);
+    Ok(())
+}
+
+fn has_unweighted_cluster(host: &Host<'_>) -> bool {
+    let clusters = host.clusters.iter().filter(|(_, addresses)| !addresses.is_empty());
+    !host.has_guessed_cluster
+        && clusters.map(|(tag, _)| tag).any(|tag| !host.strategy.weights.contains_key(tag))
+}
+
+/// Adds the notes about replacing pod readiness with a probe.
+fn report_health(host: &Host<'_>, draft: &mut Draft) {
+    let origin = &host.origin;
+    if host.has_ingress {
+        draft.harmless_guess(
+            origin,
+            "k8gb uses pod readiness; the nodes probe the Ingress, which fails without a ready pod",
+        );
+    } else {
+        draft.guess(origin, "k8gb uses pod readiness, which the nodes cannot see: check the port and path of the monitor");
+    }
+    for tag in &host.unhealthy {
+        draft.guess(origin, format!("cluster {tag}: k8gb reports no healthy service there, but the nodes answer with its addresses if their probes pass or if all clusters are down"));
+    }
 }
 
 /// Builds the monitor for a host. An ingress controller answers 502 or 503 for a service without a ready pod, so any

@@ -52,6 +52,24 @@ fn weights_are_shares_of_clusters() {
 }
 
 #[test]
+fn cluster_without_weight_disables_the_weights() {
+    let imported = three_clusters("{type: roundRobin, weight: {eu-central-1: 1, us-east-1: 3}}");
+    assert_eq!(imported.answer(APP, "DE", &[]), "192.0.2.1 192.0.2.2 198.51.100.1 203.0.113.1");
+    imported.assert_changes_answers(&["the weights are ignored"]);
+}
+
+#[test]
+fn doubtful_health_checks_change_answers() {
+    let text = export("eu", "192.0.2.1", "{type: roundRobin}");
+    import("k8gb", &[("a.yaml", &text)]).assert_harmless(&["probe the Ingress"]);
+    let text = text
+        .replace("kind: Ingress,", "kind: HTTPRoute,")
+        .replace("    servers:", &format!("    serviceHealth: {{{APP}: NotFound}}\n    servers:"));
+    import("k8gb", &[("a.yaml", &text)])
+        .assert_changes_answers(&["check the port", "cluster eu: k8gb reports"]);
+}
+
+#[test]
 fn failover_uses_all_standby_clusters() {
     let imported = three_clusters("{type: failover, primaryGeoTag: us-east-1}");
     assert_eq!(
