@@ -126,12 +126,12 @@ fn steered(rows: &[Row], columns: &Columns, draft: &mut Draft) -> Option<Steered
     if rows.iter().filter_map(|row| row.policy).collect::<BTreeSet<_>>().len() > 1 {
         draft.guess(&first.origin, "its rows have different policies: the first is used");
     }
-    // Use the name's first health check for table rows that have none. Users often write the settings of a whole name
+    // Use the name's first health check for table rows with an empty cell. Users often write the settings of a whole name
     // only in its first row.
     let monitor = rows.iter().find_map(|row| row.monitor.clone());
     for row in rows {
         for mut endpoint in row.endpoints.clone() {
-            endpoint.monitor = row.monitor.clone().or(monitor.clone());
+            endpoint.monitor = if row.has_check { row.monitor.clone() } else { monitor.clone() };
             steered.endpoints.push(endpoint);
         }
     }

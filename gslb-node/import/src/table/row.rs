@@ -37,6 +37,8 @@ pub(super) struct Row {
     /// The cell as it is written. It is parsed by [`locations`] only if the column steers.
     pub(super) clients: String,
     pub(super) monitor: Option<Monitor>,
+    /// Whether the row has a cell for its check, which may be `none`.
+    pub(super) has_check: bool,
 }
 
 impl Row {
@@ -80,6 +82,7 @@ impl Row {
             policy: given(Column::Policy).map(parse_policy).transpose()?,
             clients: cell(Column::Clients).to_owned(),
             monitor: parse_monitor(cell(Column::Check), &name)?,
+            has_check: given(Column::Check).is_some(),
             origin: origin.clone(),
             name,
             region,

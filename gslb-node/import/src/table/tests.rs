@@ -232,6 +232,13 @@ fn shares_of_single_servers_add_up() {
 }
 
 #[test]
+fn empty_check_is_inherited_and_none_is_not() {
+    let text = "name,region,address,check\nwww.example.com,fra,192.0.2.1,ping\n,,192.0.2.2,\n,,192.0.2.3,none\n";
+    let imported = import("table", &[("t.csv", text)]);
+    assert_eq!(imported.answer(WWW, "DE", &["192.0.2.2", "192.0.2.3"]), "192.0.2.1 192.0.2.3");
+}
+
+#[test]
 fn every_ignored_or_renamed_column_is_reported() {
     let imported = with_columns("Notes,,Latitude,Type,Prio", &["new,x,50,web,1", "old,y,39,web,2"]);
     imported.assert_harmless(&[
