@@ -15,9 +15,10 @@ fn for_each_name(count: usize, piece: impl Fn(usize, [String; 2]) -> String) -> 
 /// Imports a file, and checks that all `count` names were converted.
 fn import(lab: &mut Lab, format: &str, file: &str, text: String, count: usize) {
     let (file, out) = (lab.cluster.write(file, text), lab.cluster.directory().join("imported"));
-    let line = format!("import {format} --strict --name-server ns.example.net --zone {ZONE}");
+    let line = format!("import {format} --name-server ns.example.net --zone {ZONE}");
     lab.gslbctl(&line, &[&file, "--out", &out.display().to_string()]);
     let traffic = fs::read_to_string(out.join("traffic.toml")).unwrap();
+    assert!(!traffic.contains("LEFT OUT"), "a setting of the {format} file was left out");
     assert_eq!(traffic.lines().filter(|line| line.starts_with("[[names]]")).count(), count);
 }
 
@@ -30,6 +31,21 @@ pub(super) fn table(lab: &mut Lab, count: usize) {
 }
 
 pub(super) fn f5(lab: &mut Lab, count: usize) {
+    import(lab, "f5", "bigip_gtm.conf", f5_config(count, "round-robin"), count);
+}
+
+/// Imports `count` wide IPs that are all steered by the same `count` topology records, each for one subnet.
+pub(super) fn f5_subnets(lab: &mut Lab, count: usize) {
+    let records = repeat(count, |n| {
+        let (subnet, site) = (format!("10.{}.{}.0/24", n / 256, n % 256), ["fra", "iad"][n % 2]);
+        format!(
+            "gtm topology ldns: subnet {subnet} server: datacenter /Common/{site} {{ order {n} }}\n"
+        )
+    });
+    import(lab, "f5", "bigip_gtm.conf", f5_config(count, "topology") + &records, count);
+}
+
+fn f5_config(count: usize, mode: &str) -> String {
     let server = |name: &str, side: usize| {
         let virtual_servers = for_each_name(count, |n, addresses| {
             format!("v{n} {{ destination {}:443 }}\n", addresses[side])
@@ -41,11 +57,11 @@ pub(super) fn f5(lab: &mut Lab, count: usize) {
     };
     let wide_ips = repeat(count, |n| {
         format!(
-            "gtm pool a /Common/p{n} {{ members {{ /Common/fra:v{n} {{ }} /Common/iad:v{n} {{ }} }} }}\n\
+            "gtm pool a /Common/p{n} {{ load-balancing-mode {mode} members {{ /Common/fra:v{n} {{ }} /Common/iad:v{n} {{ }} }} }}\n\
              gtm wideip a /Common/w{n}.{ZONE} {{ pools {{ /Common/p{n} {{ }} }} }}\n"
         )
     });
-    import(lab, "f5", "bigip_gtm.conf", server("fra", 0) + &server("iad", 1) + &wide_ips, count);
+    server("fra", 0) + &server("iad", 1) + &wide_ips
 }
 
 pub(super) fn octodns(lab: &mut Lab, count: usize) {
@@ -64,7 +80,7 @@ pub(super) fn k8gb(lab: &mut Lab, count: usize) {
         for_each_name(count, |n, addresses| {
             format!(
                 "---\nkind: Gslb\nmetadata: {{name: w{n}, namespace: shop}}\n\
-                 spec: {{strategy: {{type: failover, primaryGeoTag: eu-central-1}}}}\n\
+                 spec:\n  strategy: {{type: failover, primaryGeoTag: eu-central-1}}\n  ingress: {{rules: [{{host: w{n}.{ZONE}}}]}}\n\
                  status:\n  geoTag: {tag}\n  loadBalancer: {{exposedIps: [{}]}}\n  servers: [{{host: w{n}.{ZONE}}}]\n",
                 addresses[side]
             )

@@ -44,7 +44,7 @@ const fn limit(name: &'static str, size: usize, workload: fn(&mut Lab, usize)) -
     Limit { name, size, workload }
 }
 
-const LIMITS: [Limit; 34] = [
+const LIMITS: [Limit; 35] = [
     limit("regions", REGIONS_MAX, files::regions),
     limit("regions-of-one-pool", REGIONS_MAX, files::regions_of_one_pool),
     limit("endpoints", ENDPOINTS_MAX, files::endpoints),
@@ -59,6 +59,7 @@ const LIMITS: [Limit; 34] = [
     limit("import-zones", ZONES_MAX, files::import_zones),
     limit("import-table", ENDPOINTS_MAX / 2, imports::table),
     limit("import-f5", ENDPOINTS_MAX / 2, imports::f5),
+    limit("import-f5-subnets", 30_000, imports::f5_subnets),
     // Divide the endpoint limit by three, because the default value of an octoDNS dynamic record becomes a third
     // endpoint.
     limit("import-octodns", ENDPOINTS_MAX / 3, imports::octodns),
