@@ -48,7 +48,20 @@ const NODE: &[Row] = &[
     ("drills", &["capacity", "context", "serving", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
-    ("zones", &["capacity", "context", "geoip", "probe", "serving", "telemetry", "trial", "tsig"]),
+    (
+        "zones",
+        &[
+            "capacity",
+            "config",
+            "context",
+            "geoip",
+            "probe",
+            "serving",
+            "telemetry",
+            "trial",
+            "tsig",
+        ],
+    ),
     // These modules combine all features.
     (
         "features",

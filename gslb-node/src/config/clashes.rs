@@ -51,7 +51,17 @@ pub(super) fn clashes(config: &NodeConfig) -> Vec<(&'static str, String)> {
         found.push((listener.path, message));
     }
     found.extend(checked_through_proxy(config).map(|message| ("dns.proxy_from", message)));
+    found.extend(anycast_source(config).map(|message| ("dns.transfer_source", message)));
     found
+}
+
+/// Returns an error if `transfer_source` contains an anycast address.
+fn anycast_source(config: &NodeConfig) -> Option<String> {
+    let anycast = config.anycast_addresses();
+    let source = config.dns.transfer_source.iter().find(|source| anycast.contains(source))?;
+    Some(format!(
+        "{source} is an anycast address, so responses could reach another node: use an address of this node alone"
+    ))
 }
 
 /// Returns an error if `proxy_from` contains an anycast address. The node's self-checks come from that address and have
@@ -112,6 +122,14 @@ mod tests {
             let (found, expected) = (errors(dns, api, raft), format!("node.toml:{at}: {expected}"));
             assert!(found.len() == 1 && found[0].starts_with(&expected), "{expected}\n{found:#?}");
         }
+    }
+
+    #[test]
+    fn anycast_address_is_no_transfer_source() {
+        let text = "[dns]\ntransfer_source = \"192.0.2.53\"\n[anycast]\naddresses = [\"192.0.2.53\"]\nas = 65010\n\
+                    [[anycast.routers]]\naddress = \"10.0.0.1\"\nas = 65011\n";
+        let error = read(text, Path::new("node.toml")).unwrap_err().to_string();
+        assert!(error.contains(":2: dns.transfer_source: 192.0.2.53 is an anycast"), "{error}");
     }
 
     #[test]

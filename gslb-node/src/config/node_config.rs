@@ -53,14 +53,13 @@ pub struct NodeConfig {
 impl NodeConfig {
     /// Returns the DNS listen addresses that are specific to this node, which excludes anycast and wildcard addresses.
     pub fn own_dns_addresses(&self) -> Vec<IpAddr> {
-        let anycast = self
-            .anycast
-            .iter()
-            .flat_map(|anycast| &anycast.addresses)
-            .map(SocketAddr::ip)
-            .collect::<Vec<_>>();
+        let anycast = self.anycast_addresses();
         let listen = self.dns.listen.iter().map(SocketAddr::ip);
         listen.filter(|ip| !ip.is_unspecified() && !anycast.contains(ip)).collect()
+    }
+
+    pub fn anycast_addresses(&self) -> Vec<IpAddr> {
+        self.anycast.iter().flat_map(|anycast| &anycast.addresses).map(SocketAddr::ip).collect()
     }
 
     /// Returns the summary of the settings that the node includes in its report.
@@ -121,6 +120,8 @@ pub struct DnsConfig {
     pub parents: Vec<DnsServer>,
     /// The resolvers for the host names of endpoints, in order of preference. If empty, the system's resolvers are used.
     pub resolvers: Vec<DnsServer>,
+    /// The source addresses of SOA queries and transfer requests to primaries, at most one per address family.
+    pub transfer_source: Vec<IpAddr>,
     /// Whether a sample of client networks (/24 or /56) is kept in memory, to preview the effect of a change.
     pub sample_clients: bool,
 }

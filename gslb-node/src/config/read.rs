@@ -1,7 +1,7 @@
 //! Reads `node.toml`.
 
 use gslb_consensus::raft::{SpaceLimits, Timers};
-use gslb_model::document::input::{DocumentParser, Fields, decode_text};
+use gslb_model::document::input::{Address, DocumentParser, Fields, decode_text};
 use gslb_model::limits::SITE_LEN_MAX;
 use gslb_model::{Fault, Faults};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -171,6 +171,7 @@ fn read_dns(fields: &Fields<'_, '_>, is_observer: bool, dir: &Path) -> DnsConfig
         cookie_secret: fields.parsed("cookie_secret"),
         parents: fields.list("parents"),
         resolvers: fields.list("resolvers"),
+        transfer_source: read_transfer_source(fields),
         sample_clients: fields.flag("sample_clients", true),
     };
     if config.steer_by_cpu && config.workers != 0 {
@@ -178,6 +179,16 @@ fn read_dns(fields: &Fields<'_, '_>, is_observer: bool, dir: &Path) -> DnsConfig
     }
     fields.finish();
     config
+}
+
+fn read_transfer_source(fields: &Fields<'_, '_>) -> Vec<IpAddr> {
+    let sources = fields.list("transfer_source").into_iter().map(|Address(ip)| ip);
+    let sources: Vec<IpAddr> = sources.collect();
+    let ipv4 = sources.iter().filter(|source| source.is_ipv4()).count();
+    if ipv4 > 1 || sources.len() - ipv4 > 1 {
+        fields.error("transfer_source", "expected at most one IPv4 and one IPv6 address");
+    }
+    sources
 }
 
 /// Reads the `listen` list. Returns `None` if the table has no such key.
@@ -512,6 +523,19 @@ filter = \"a=b=c\"
         let config = read(&starter_file(&upstreams), Path::new("node.toml")).unwrap();
         assert_eq!(config.observe_from, upstreams);
         assert!(config.geoip_from_feed && config.backup.is_none());
+    }
+
+    #[test]
+    fn transfer_source_has_one_address_per_family() {
+        let with = |list: &str| errors(&format!("[dns]\ntransfer_source = [{list}]"));
+        assert_eq!(with("\"192.0.2.1\", \"2001:db8::1\""), [""; 0]);
+        for list in ["\"192.0.2.1\", \"192.0.2.2\"", "\"::1\", \"::2\"", "\"192.0.2.1:53\""] {
+            let messages = with(list);
+            assert!(
+                messages.len() == 1 && messages[0].contains(":2: dns.transfer_source"),
+                "{list}"
+            );
+        }
     }
 
     #[test]

@@ -162,10 +162,7 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
                 .post(hosts::peers::look_up_for_peer),
         )
         .route(&format!("{}{{sha256}}", geoip::routes::PEER_PATH), get(geoip::routes::piece))
-        .route(
-            NOTIFIED_PATH,
-            post(async |zones: Arc<Zones>, zone: String| zones.note_notify(&zone)),
-        )
+        .route(NOTIFIED_PATH, post(zones::secondary::notify::from_peer))
         .route(SENT_PATH, get(async |zones: Arc<Zones>| Json(zones.transfers_sent())))
         .route(
             probe_first::round::PEER_PATH,

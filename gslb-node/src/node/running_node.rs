@@ -39,6 +39,7 @@ use crate::probe::{
 use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
+use crate::zones::TransferSources;
 use crate::zones::primary::notify::notify_secondaries;
 use crate::zones::primary::watch::watch_secondaries;
 use crate::{backups, certificates, control, dns, dnssec, geoip, health, hosts, leader, serving};
@@ -106,6 +107,7 @@ impl RunningNode {
             trials,
             certificates: certificates.reports.subscribe(),
             makes_backups: config.backup.is_some(),
+            transfer_sources: Arc::new(TransferSources::new(&config)),
         };
         let (publication, tls) = (&lanes.outputs.publication, certificates.tls());
         let features = wiring.into_features(|requests| {

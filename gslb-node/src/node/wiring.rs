@@ -17,8 +17,8 @@ use crate::serving::Lanes;
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
 use crate::trial::admission::Admission;
-use crate::zones::Zones;
 use crate::zones::requests::DnsRequests;
+use crate::zones::{TransferSources, Zones};
 use gslb_api::CertificateReport;
 use gslb_consensus::trail::Trail;
 use std::io;
@@ -39,6 +39,7 @@ pub(crate) struct Wiring<'a> {
     pub(crate) trials: Arc<Trials>,
     pub(crate) certificates: watch::Receiver<CertificateReport>,
     pub(crate) makes_backups: bool,
+    pub(crate) transfer_sources: Arc<TransferSources>,
 }
 
 impl Wiring<'_> {
@@ -55,8 +56,13 @@ impl Wiring<'_> {
         let locations = self.lanes.outputs.locations.subscribe();
         let geoip = Arc::new(Geoip::new(context(), self.sampler.clone(), self.rollout, locations));
         let admission = Arc::new(Admission::new(context(), geoip.clone(), self.trials));
-        let zones =
-            Arc::new(Zones::new(context(), serving.clone(), geoip.clone(), admission.clone()));
+        let zones = Arc::new(Zones::new(
+            context(),
+            serving.clone(),
+            geoip.clone(),
+            admission.clone(),
+            self.transfer_sources,
+        ));
         let capacity =
             Capacity::new(context(), self.sampler, geoip.clone(), probes.clone(), self.data);
         Ok(Arc::new(Features {

@@ -97,7 +97,9 @@ fn refusal(message: &[u8], tsig: Option<&Tsig>) -> Option<String> {
         (_, error::BADKEY) => "it does not know the key, or has it with another algorithm (BADKEY)",
         (_, error::BADSIG) => "it has the key with another secret (BADSIG)",
         (_, error::BADTIME) => CLOCK_SKEW_ERROR,
-        (rcode::REFUSED, _) => "it answers REFUSED: allow transfers to the key, or to all voters",
+        (rcode::REFUSED, _) => {
+            "it answers REFUSED: allow transfers for the key, or for the source addresses of all voters"
+        }
         (rcode::NOTAUTH, _) => {
             "it answers NOTAUTH: it does not have the zone, or does not allow this"
         }

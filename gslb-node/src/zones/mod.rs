@@ -23,6 +23,7 @@ pub(crate) mod warnings;
 pub(crate) use primary::prepared::{Prepared, transfers_may_differ};
 pub(crate) use primary::sent::{PEER_PATH as SENT_PATH, Recipient};
 pub(crate) use secondary::notify::PEER_PATH as NOTIFIED_PATH;
+pub(crate) use secondary::sources::TransferSources;
 
 use crate::context::Context;
 use crate::geoip::Geoip;
@@ -41,6 +42,7 @@ pub(crate) struct Zones {
     serving: Arc<Serving>,
     geoip: Arc<Geoip>,
     admission: Arc<Admission>,
+    sources: Arc<TransferSources>,
     prepared: Mutex<Option<Arc<Prepared>>>,
     sent: Mutex<primary::sent::SentCopies>,
     pub(crate) notified: secondary::notify::Notified,
@@ -60,6 +62,7 @@ impl Zones {
         serving: Arc<Serving>,
         geoip: Arc<Geoip>,
         admission: Arc<Admission>,
+        sources: Arc<TransferSources>,
     ) -> Self {
         let (prepared, sent, notified, silent) = Default::default();
         let (findings, secondary_requests, transferred_serials, refusals) = Default::default();
@@ -68,6 +71,7 @@ impl Zones {
             serving,
             geoip,
             admission,
+            sources,
             prepared,
             sent,
             notified,

@@ -274,6 +274,7 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
         trials,
         certificates: watch::Sender::default().subscribe(),
         makes_backups: false,
+        transfer_sources: Arc::default(),
     };
     let config = ServeConfig::new(vec!["127.0.0.1:0".parse().unwrap()]);
     let dns = Dns::with_config(config, QueryLogs::default(), &lanes.outputs.publication);

@@ -49,9 +49,9 @@ pub(crate) async fn notify_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
     }
 }
 
-/// Returns the source address for a NOTIFY to `target`. A secondary recognizes this node by the address at which it
+/// Returns the source address for a request to `target`. Other servers recognize this node by the address at which it
 /// answers DNS.
-pub(super) fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
+pub(in crate::zones) fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
     let reaches = |own: &&IpAddr| {
         own.is_ipv4() == target.is_ipv4() && (target.is_loopback() || !own.is_loopback())
     };

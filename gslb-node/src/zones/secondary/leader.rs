@@ -2,7 +2,8 @@
 //! records.
 
 use super::commit::{Committer, holds_transfers};
-use super::refresh::{Failure, refresh};
+use super::refresh::{Refreshed, refresh};
+use super::survey::{Hints, Survey};
 use crate::capacity::Capacity;
 use crate::probe::TlsSettings;
 use crate::trial::admission::Subject;
@@ -16,11 +17,14 @@ use gslb_model::zone::Soa;
 use gslb_state::secondary_zones::{NoteRefresh, SecondaryZone};
 use gslb_state::{Command, Differing, State};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 const CONCURRENT_REFRESHES: usize = 16;
+/// Number of finished refreshes with running queries above which the queries to unresponsive primaries are dropped.
+const UNANSWERED_MAX: usize = 64;
 /// Minimum interval between two refreshes of a zone, however many NOTIFY messages arrive.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Allowed range of the SOA refresh and retry timers, in seconds: one second to four weeks.
@@ -37,6 +41,7 @@ struct Timer {
     running: Option<Instant>,
     confirmed_ms: u64,
     failures: u32,
+    hints: Hints,
 }
 
 /// The refresh timers of all zones. A zone is in the queue `urgent` or `regular`, except while its refresh is running.
@@ -49,8 +54,9 @@ struct Timers {
 
 pub(crate) async fn run(zones: &Zones, capacity: &Capacity) {
     let committer = Committer::new(zones, capacity);
-    let (mut states, tls) = (zones.context.cluster.watch(), TlsSettings::default());
+    let (mut states, tls) = (zones.context.cluster.watch(), Arc::new(TlsSettings::default()));
     let (mut timers, mut running) = (Timers::default(), FuturesUnordered::new());
+    let mut unanswered = FuturesUnordered::new();
     let mut previous = Arc::<State>::default();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
@@ -61,16 +67,32 @@ pub(crate) async fn run(zones: &Zones, capacity: &Capacity) {
             && let Some((apex, timer)) = timers.start_due(now)
         {
             let is_urgent = std::mem::take(&mut timer.is_urgent);
-            running.push(refresh_and_commit(&committer, apex, timer.confirmed_ms, is_urgent, &tls));
+            let hints = std::mem::take(&mut timer.hints);
+            let job = Job { apex, last_ms: timer.confirmed_ms, is_urgent, hints };
+            running.push(refresh_and_commit(&committer, job, &tls));
         }
         let next = timers.next_due().filter(|_| running.len() < CONCURRENT_REFRESHES);
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
             () = sleep_until(next.unwrap_or(now)), if next.is_some() => {}
-            notified = zones.notified.take() => for apex in notified {
-                timers.update(&apex, Timer::expedite);
+            notified = zones.notified.take() => for (apex, senders) in notified {
+                timers.update(&apex, |timer| {
+                    timer.hints.senders.extend(senders);
+                    timer.expedite();
+                });
             },
-            Some((apex, confirmed_ms)) = running.next() => {
+            Some((apex, late)) = unanswered.next() => if let Some(late) = late {
+                timers.update(&apex, |timer| {
+                    timer.hints.late = Some(late);
+                    timer.expedite();
+                });
+            },
+            Some(Finished { apex, confirmed_ms, queries }) = running.next() => {
+                if let Some((survey, serial)) = queries
+                    && (survey.awaits_answers() || unanswered.len() < UNANSWERED_MAX)
+                {
+                    unanswered.push(late_answer(apex.clone(), survey, serial));
+                }
                 // The zone may have been removed during the refresh. Its timer is then removed when the next state is
                 // processed.
                 let zone = zones.context.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
@@ -147,7 +169,14 @@ impl Timers {
 impl Timer {
     fn new() -> Self {
         let due = Instant::now();
-        Self { due, is_urgent: false, running: None, confirmed_ms: 0, failures: 0 }
+        Self {
+            due,
+            is_urgent: false,
+            running: None,
+            confirmed_ms: 0,
+            failures: 0,
+            hints: Hints::default(),
+        }
     }
 
     /// Schedules a refresh immediately, or right after the running refresh.
@@ -185,41 +214,62 @@ fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
     }
 }
 
-/// Refreshes a zone from its primaries, and commits any change of its data or status. `last_ms` is the time at which a
-/// primary last confirmed the zone as current. Returns the zone's name and the time of the new confirmation, which is
-/// `None` on failure. A zone with a held transfer is confirmed by any answer of a primary, so that it does not expire.
-async fn refresh_and_commit(
-    committer: &Committer<'_>,
+/// A refresh that is due.
+struct Job {
     apex: DnsName,
+    /// The time at which a primary last confirmed the zone as current.
     last_ms: u64,
     is_urgent: bool,
-    tls: &TlsSettings,
-) -> (DnsName, Option<u64>) {
+    hints: Hints,
+}
+
+struct Finished {
+    apex: DnsName,
+    /// The time of the new confirmation. `None` if the refresh failed.
+    confirmed_ms: Option<u64>,
+    /// See [`Refreshed::unanswered`].
+    queries: Option<(Survey, u32)>,
+}
+
+/// Waits for the primaries that were too slow for a refresh. Returns the zone, and a primary with a newer serial.
+async fn late_answer(
+    apex: DnsName,
+    survey: Survey,
+    serial: u32,
+) -> (DnsName, Option<(SocketAddr, u32)>) {
+    (apex, survey.find_newer(serial).await)
+}
+
+/// Refreshes a zone from its primaries, and commits any change of its data or status. A zone with a held transfer is
+/// confirmed by any answer of a primary, so that it does not expire.
+async fn refresh_and_commit(
+    committer: &Committer<'_>,
+    Job { apex, last_ms, is_urgent, hints }: Job,
+    tls: &Arc<TlsSettings>,
+) -> Finished {
     let zones = committer.zones;
     let state = zones.context.cluster.state();
-    let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
+    let removed = |apex| Finished { apex, confirmed_ms: None, queries: None };
+    let Some(known) = state.secondary_zones.get(&apex) else { return removed(apex) };
     // Do not fetch a zone that was recently refused as too large, because it would be refused again. A NOTIFY or an
     // operator's request still triggers the fetch.
     let is_too_large =
         !is_urgent && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
-    let refreshed = match known.failure.clone().filter(|_| is_too_large) {
-        Some(reason) => Err(Failure { reason, has_answered: true }),
-        None => refresh(&zones.context, &state, &apex, is_urgent, tls).await,
-    };
+    let Refreshed { zone, mut failure, has_answered, unanswered } =
+        match known.failure.clone().filter(|_| is_too_large) {
+            Some(reason) => Refreshed::failed(reason, true),
+            None => refresh(zones, &state, &apex, hints, tls).await,
+        };
     // A held version is released once its safety rule has been removed.
-    let released = known.held.as_ref().filter(|_| !holds_transfers(&state));
-    let next =
-        refreshed.map(|zone| zone.map(Arc::new).or_else(|| Some(Arc::clone(&released?.zone))));
-    let (failure, has_answered) = match next {
-        Ok(Some(zone)) => (committer.commit(known.clone(), zone).await.err(), true),
-        Ok(None) => (None, true),
-        Err(Failure { reason, has_answered }) => (Some(reason), has_answered),
-    };
+    let released = known.held.as_ref().filter(|_| failure.is_none() && !holds_transfers(&state));
+    if let Some(zone) = zone.map(Arc::new).or_else(|| Some(Arc::clone(&released?.zone))) {
+        failure = committer.commit(known.clone(), zone).await.err().or(failure);
+    }
     let failure = failure.map(|reason| reason.chars().take(REASON_LEN_MAX).collect::<String>());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
     let confirmed_ms =
         (failure.is_none() || (has_answered && known.held.is_some())).then_some(now_ms);
-    let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
+    let Some(known) = state.secondary_zones.get(&apex) else { return removed(apex) };
     let is_due = known.expires_ms().is_some_and(|expires_ms| match confirmed_ms {
         None => expires_ms <= now_ms,
         Some(_) => {
@@ -237,7 +287,7 @@ async fn refresh_and_commit(
         };
         zones.context.propose_as_leader(Command::NoteRefresh(note)).await;
     }
-    (apex, confirmed_ms)
+    Finished { apex, confirmed_ms, queries: unanswered }
 }
 
 #[cfg(test)]

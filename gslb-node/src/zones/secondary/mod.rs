@@ -2,10 +2,13 @@
 //!
 //! ```text
 //! notify, at any member --+
-//! timers of the SOA ------+-> leader -> refresh: SOA, then IXFR or AXFR over a connection -> received
+//! timers of the SOA ------+-> leader -> refresh: survey of all serials, then IXFR or AXFR of the highest -> received
 //!                             `-> commit: judge the harm -> Raft: served or held
 //! ```
+//!
+//! `client` sends each request over a `connection` from one of the node's `sources`.
 
+mod client;
 mod commit;
 mod connection;
 mod harm;
@@ -13,6 +16,10 @@ pub(crate) mod leader;
 pub(crate) mod notify;
 mod received;
 mod refresh;
+pub(crate) mod sources;
+mod survey;
 
 #[cfg(test)]
 mod harm_tests;
+#[cfg(test)]
+mod refresh_tests;

@@ -1,6 +1,6 @@
 //! Handles a NOTIFY from the primary of a secondary zone (RFC 1996). Any member accepts it and informs the leader.
 
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::zones::refusals::{Incoming, RequestKind};
 use crate::zones::requests::reply;
 use crate::zones::{Zones, lock};
@@ -9,9 +9,10 @@ use gslb_data_path::wire::header::{AA, LENGTH, write_answer};
 use gslb_data_path::wire::records::Reader;
 use gslb_data_path::wire::tsig::Tsig;
 use gslb_model::DnsName;
-use std::collections::BTreeSet;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
 
 /// Returns the response to a NOTIFY. Returns `None` if the leader is unreachable, so that the primary gets no response
@@ -30,7 +31,9 @@ pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Opt
         signed.as_ref().map(|auth| &auth.name),
         source,
     ) {
-        Ok(apex) => zones.forward_notify_to_leader(&apex).await.then_some((AA, rcode::NOERROR))?,
+        Ok(apex) => {
+            zones.forward_notify_to_leader(&apex, source).await.then_some((AA, rcode::NOERROR))?
+        }
         Err(code) => (0, code),
     };
     let mut answer = reply(message, code);
@@ -67,15 +70,31 @@ fn notified_zone(
 
 pub(crate) const PEER_PATH: &str = "/v1/notified";
 
+/// The query parameters of `PEER_PATH`. Older nodes neither send nor read them.
+#[derive(Deserialize)]
+pub(crate) struct Forwarded {
+    sender: Option<IpAddr>,
+}
+
+/// Receives a NOTIFY that another member has forwarded.
+pub(crate) async fn from_peer(zones: Arc<Zones>, Params(params): Params<Forwarded>, zone: String) {
+    if let Ok(apex) = zone.parse() {
+        zones.note_notify(&apex, params.sender);
+    }
+}
+
+/// The notified zones, each with the primaries that sent a NOTIFY for it.
+type Senders = BTreeMap<DnsName, BTreeSet<IpAddr>>;
+
 #[derive(Default)]
 pub(crate) struct Notified {
-    zones: Mutex<BTreeSet<DnsName>>,
+    zones: Mutex<Senders>,
     wake: Notify,
 }
 
 impl Notified {
-    /// Waits until a NOTIFY has arrived, then takes the set of notified zones.
-    pub(crate) async fn take(&self) -> BTreeSet<DnsName> {
+    /// Waits until a NOTIFY has arrived, then takes the notified zones.
+    pub(crate) async fn take(&self) -> Senders {
         self.wake.notified().await;
         std::mem::take(&mut lock(&self.zones))
     }
@@ -83,27 +102,26 @@ impl Notified {
 
 impl Zones {
     /// Forwards a NOTIFY to the leader. Returns false if the leader is unreachable.
-    pub(crate) async fn forward_notify_to_leader(&self, apex: &DnsName) -> bool {
+    pub(crate) async fn forward_notify_to_leader(&self, apex: &DnsName, sender: IpAddr) -> bool {
         let cluster = &self.context.cluster;
         match cluster.status().leader {
             Some(leader) if leader == self.context.node_id() => {
-                self.note_notify(&apex.to_string());
+                self.note_notify(apex, Some(sender));
                 true
             }
             Some(leader) => {
-                matches!(cluster.peer(leader).post(PEER_PATH, apex.to_string()).await, Ok((200, _)))
+                let path = format!("{PEER_PATH}?sender={sender}");
+                matches!(cluster.peer(leader).post(&path, apex.to_string()).await, Ok((200, _)))
             }
             None => false,
         }
     }
 
-    pub(crate) fn note_notify(&self, apex: &str) {
-        let state = self.context.cluster.state();
-        if let Some(apex) =
-            apex.parse().ok().filter(|zone| state.secondary_zones.contains_key(zone))
-        {
-            lock(&self.notified.zones).insert(apex);
-            self.notified.wake.notify_one();
-        }
+    fn note_notify(&self, apex: &DnsName, sender: Option<IpAddr>) {
+        let Some(primaries) = self.context.cluster.state().primaries(apex) else { return };
+        // A signed NOTIFY may come from any address.
+        let sender = sender.filter(|ip| primaries.addresses.iter().any(|at| at.ip() == *ip));
+        lock(&self.notified.zones).entry(apex.clone()).or_default().extend(sender);
+        self.notified.wake.notify_one();
     }
 }
