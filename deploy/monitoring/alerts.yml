@@ -192,6 +192,15 @@ groups:
           summary: "{{ $value }} zone transfers are held"
           description: "A primary sent a version that would remove most zones or answers in use. Clients get the previous version, without any updates. Repair the zone at its primary, or run the `gslbctl zone accept` command that `gslbctl status` prints."
           runbook: docs/zone-transfers.md
+      - alert: GslbSteeredNamesHidden
+        expr: 'max by (job, cluster) (gslb_hidden_names{kind="steered"}) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} steered names are hidden in secondary zones"
+          description: "A delegation or DNAME record from the primary answers for these names, so no drain or failover reaches their clients. `gslbctl status` lists the names."
+          runbook: docs/zone-transfers.md
       - alert: GslbSecondaryZoneStale
         expr: 'max by (job, cluster, state) (gslb_secondary_zones{state!="current"}) > 0'
         for: 10m

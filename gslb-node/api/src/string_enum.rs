@@ -113,7 +113,8 @@ mod tests {
         assert_released(
             WarningCode::KNOWN,
             "node, unconfirmed_loss, all_down, fence_down, servfail, \
-             build_failed, secondary_zone, transfer_held, transfer_loss, host_names, parent_ds, \
+             build_failed, secondary_zone, transfer_held, transfer_loss, steered_hidden, records_hidden, \
+             host_names, parent_ds, \
              verdicts_frozen, suspect_change, region_out, names_stay, family_out, address_down, \
              partial_weight, probe, region_left, tier_short, \
              capacity, rate_limited, forced_up, name_server, anycast, freeze, rollback_overdue, drill, \

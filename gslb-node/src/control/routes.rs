@@ -83,6 +83,7 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/records", get(zones::routes::records))
         .route("/v1/keys", get(tsig::routes::keys))
         .route("/v1/zones", get(zones::routes::zones))
+        .route("/v1/zones/export", get(zones::secondary::export::export_zone))
         .route("/v1/secondaries", get(zones::routes::secondaries))
         .route("/v1/nodes", get(nodes::list).post(nodes::add))
         .route("/v1/nodes/{node}", delete(nodes::remove))

@@ -22,6 +22,7 @@ pub(crate) mod warnings;
 
 pub(crate) use primary::prepared::{Prepared, transfers_may_differ};
 pub(crate) use primary::sent::{PEER_PATH as SENT_PATH, Recipient};
+pub(crate) use secondary::hidden::HiddenReport;
 pub(crate) use secondary::notify::PEER_PATH as NOTIFIED_PATH;
 pub(crate) use secondary::sources::TransferSources;
 
@@ -45,6 +46,7 @@ pub(crate) struct Zones {
     sources: Arc<TransferSources>,
     prepared: Mutex<Option<Arc<Prepared>>>,
     sent: Mutex<primary::sent::SentCopies>,
+    hidden: Mutex<HiddenReport>,
     pub(crate) notified: secondary::notify::Notified,
     /// The names and addresses of the secondaries that do not answer this node's NOTIFY messages.
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
@@ -72,6 +74,7 @@ impl Zones {
             geoip,
             admission,
             sources,
+            hidden: Mutex::default(),
             prepared,
             sent,
             notified,
@@ -99,6 +102,10 @@ impl Zones {
         let help =
             "Zone transfers that are held because they would remove most zones or answers in use";
         out.gauge("transfers_held", help, state.held_transfers().count() as f64)?;
+        let (steered, others) = self.hidden(&state).counts();
+        let hidden = by("kind", [("steered", steered as f64), ("static", others as f64)]);
+        let help = "Names in secondary zones that a delegation or DNAME record hides";
+        out.gauges("hidden_names", help, hidden)?;
         let help =
             "Updates, transfers and signed requests that this node refused, by request and cause";
         let refused = lock(&self.refusals).samples();

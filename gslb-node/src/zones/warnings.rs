@@ -8,10 +8,11 @@ use gslb_model::DnsName;
 use gslb_model::limits::LOSS_REPORTED_MS;
 use gslb_state::State;
 use gslb_state::safety::Rule;
-use gslb_state::secondary_zones::{SecondaryZone, accept_command};
+use gslb_state::secondary_zones::{SecondaryZone, accept_command, zone_command};
 
 /// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
 const ZONES_LISTED_MAX: usize = 5;
+const MORE_ZONES: &str = "more zones have similar problems: gslbctl zone list";
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
@@ -29,26 +30,26 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let is_failing = zone.zone.is_none() && !state.is_catalog(apex);
         let effect = if is_failing { ", and is answered with SERVFAIL" } else { "" };
         let reason = zone.failure.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
-        format!("secondary zone {apex} {problem}{effect}{reason}")
+        let export = zone.expired.as_ref().map_or_else(String::new, |_| {
+            format!(". To take it over, save its last copy: {}", zone_command("export", apex, ""))
+        });
+        format!("secondary zone {apex} {problem}{effect}{reason}{export}")
     };
-    listed(&all, warning)
+    listed(&all, MORE_ZONES, warning)
 }
 
-/// Formats a warning for each of the first zones, and one for all others.
-fn listed<T>(all: &[T], warning: impl Fn(&T) -> String) -> Vec<String> {
+/// Formats a warning for each of the first items. A last warning has the number of other items, followed by `more`.
+pub(super) fn listed<T>(all: &[T], more: &str, warning: impl Fn(&T) -> String) -> Vec<String> {
     let mut warnings: Vec<String> = all.iter().take(ZONES_LISTED_MAX).map(warning).collect();
     if all.len() > ZONES_LISTED_MAX {
-        warnings.push(format!(
-            "{} more zones have similar problems: gslbctl zone list",
-            all.len() - ZONES_LISTED_MAX
-        ));
+        warnings.push(format!("{} {more}", all.len() - ZONES_LISTED_MAX));
     }
     warnings
 }
 
 pub(crate) fn held_warnings(state: &State) -> Vec<String> {
     let all: Vec<_> = state.held_transfers().collect();
-    listed(&all, |(apex, held)| {
+    listed(&all, MORE_ZONES, |(apex, held)| {
         let (serial, loss) = (held.serial(), &held.loss.description);
         format!(
             "serial {serial} of {apex} is held, because it would remove {loss}. Repair the zone at its primary, or \
@@ -77,7 +78,7 @@ pub(crate) fn loss_warnings(state: &State, now_ms: u64) -> Vec<String> {
         Some(_) => "",
         None => ". To hold such transfers: gslbctl rule add-defaults",
     };
-    listed(&all, |(apex, loss)| {
+    listed(&all, MORE_ZONES, |(apex, loss)| {
         format!("serial {} of {apex} has removed {}{advice}", loss.serial, loss.description)
     })
 }

@@ -101,7 +101,7 @@ impl State {
     }
 
     /// Returns a zone without the records that steered names replace.
-    fn under_steered_names(&self, zone: &Arc<Zone>) -> Arc<Zone> {
+    pub fn under_steered_names(&self, zone: &Arc<Zone>) -> Arc<Zone> {
         let mut replaced = RecordsBuilder::default();
         for name in self.config.steered_names_in(&zone.name) {
             let is_replaced =

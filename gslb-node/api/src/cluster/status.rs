@@ -197,6 +197,8 @@ string_enum! {
         SecondaryZone = "secondary_zone",
         TransferHeld = "transfer_held",
         TransferLoss = "transfer_loss",
+        SteeredHidden = "steered_hidden",
+        RecordsHidden = "records_hidden",
         HostNames = "host_names",
         ParentDs = "parent_ds",
         VerdictsFrozen = "verdicts_frozen",

@@ -1,6 +1,6 @@
-//! The list of zones that the nodes serve.
+//! The list of zones that the nodes serve, and the export of a secondary zone.
 
-use crate::{ReadLabel, revision};
+use crate::{Consistency, ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -58,4 +58,34 @@ pub struct HeldLine {
     pub since_ms: u64,
     /// A description of the zones or answers that the held version would remove.
     pub removes: String,
+}
+
+/// The parameters of `GET /v1/zones/export`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ZoneExportParams {
+    /// The secondary zone or catalog.
+    pub zone: String,
+    /// The consistency level of the read.
+    #[serde(default)]
+    pub consistency: Consistency,
+}
+
+/// The response to `GET /v1/zones/export`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ZoneExport {
+    /// The revision of the replicated state that was read.
+    #[serde(with = "revision")]
+    pub revision: Revision,
+    #[serde(flatten)]
+    pub read: ReadLabel,
+    pub zone: String,
+    /// The primary's serial of this copy.
+    pub serial: u32,
+    /// Whether the zone has expired, so that the nodes no longer serve this copy.
+    pub is_expired: bool,
+    /// The zone file. Records below a DNAME record, and records that steered names replace, are comments.
+    pub text: String,
+    /// The records that steered names replace, in zone file syntax.
+    pub replaced: String,
 }

@@ -1,6 +1,7 @@
 //! The `gslbctl zone` commands.
 
 mod accept;
+pub(crate) mod export;
 mod list;
 mod retransfer;
 
@@ -13,5 +14,6 @@ commands! {
         CheckDelegation(CheckDelegation),
         Retransfer(retransfer::Retransfer),
         Accept(accept::Accept),
+        Export(export::Export),
     }
 }

@@ -8,7 +8,8 @@ use gslb_api::{ChangeRequest, RetransferRequest};
 /// Transfer a secondary zone again, regardless of its primary's serial.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Use this command if the primary's serial has decreased, or if the zone has changed without a new serial.
+Use this command if the primary's serial has decreased, or if the zone has changed without a new serial. With several \
+primaries, the zone comes from the primary with the highest serial.
 
 Examples:
   gslbctl zone retransfer shop.example")]

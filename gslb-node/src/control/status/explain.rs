@@ -1,5 +1,6 @@
 //! Explains why a client gets a particular DNS answer.
 
+use super::explain_hidden::replace_if_hidden;
 use super::explain_reasons;
 use super::explain_response::add_rcode;
 use super::explain_summary::{has_type, summary};
@@ -56,8 +57,11 @@ pub(crate) async fn explain(
     let is_in_fallback = !features.context.pending.borrow().failed.is_empty();
     let demand = timeout(DEMAND_TIMEOUT, features.capacity.demand()).await.ok();
     let work = move || {
+        let explained = explained_state(&features, without.as_ref());
+        let asked = (client, subnet);
         let mut reply =
-            build_reply(&features, name.clone(), (client, subnet), resolver, rtype, without);
+            build_reply(&features, &explained, name.clone(), asked, resolver, rtype, without);
+        replace_if_hidden(&mut reply, &explained, &name);
         let is_address = ["A", "AAAA"].contains(&reply.rtype.as_str());
         let state = served_state(&features);
         let has_answer = |decision| is_address && has_type(&state, decision, &reply.rtype);
@@ -160,13 +164,14 @@ fn chain_summary(
 
 fn build_reply(
     features: &Features,
+    state: &State,
     mut name: DnsName,
     (client, subnet): (IpAddr, Asker),
     resolver: Option<IpAddr>,
     rtype: String,
     assumed_down: Option<RegionId>,
 ) -> ExplainReply {
-    let (state, table) = (explained_state(features, assumed_down.as_ref()), features.geoip.table());
+    let table = features.geoip.table();
     // A CNAME that points to a steered name is explained as that steered name.
     let end = steered_target(&state.config, &name);
     let alias = std::mem::replace(&mut name, end);
@@ -175,14 +180,14 @@ fn build_reply(
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
     let published = features.serving.publication.current();
     let decide =
-        |name: &DnsName, asker| decide(&state, &table, name, asker, kind, published.lookup(name));
+        |name: &DnsName, asker| decide(state, &table, name, asker, kind, published.lookup(name));
     let decision = decide(&name, asker);
     let describe = |decision: &Explanation, asker| {
-        chain_summary(&state, decision, &rtype, |name| decide(name, asker))
+        chain_summary(state, decision, &rtype, |name| decide(name, asker))
     };
     let decided_by = match (&decision, resolver) {
-        (Some(decision), Some(_)) if uses_address(&state, decision) => DecidedBy::Resolver,
-        (Some(decision), None) if uses_address(&state, decision) => DecidedBy::Client,
+        (Some(decision), Some(_)) if uses_address(state, decision) => DecidedBy::Resolver,
+        (Some(decision), None) if uses_address(state, decision) => DecidedBy::Client,
         _ => DecidedBy::Nobody,
     };
     let with_subnet =
@@ -193,7 +198,9 @@ fn build_reply(
     let from_own_address = is_by_client.then(|| would_be(Asker::Source(client))).flatten();
     let (kind, records) = match (&decision, &zone) {
         (Some(_), _) => (AnswerKind::Steered, Vec::new()),
-        (None, Some(zone)) => (AnswerKind::Static, records(zone, &name)),
+        (None, Some(zone)) => {
+            (AnswerKind::Static, zone.records_of(&name).map(record_line).collect())
+        }
         (None, None) => (AnswerKind::Outside, Vec::new()),
     };
     let mut summary = match (&decision, &zone) {
@@ -225,7 +232,7 @@ fn build_reply(
         places: features.geoip.edition(),
         reasons: decision
             .as_ref()
-            .map(|d| explain_reasons::step_reasons(&state, d))
+            .map(|d| explain_reasons::step_reasons(state, d))
             .unwrap_or_default(),
         decision,
         records,
@@ -245,22 +252,24 @@ fn uses_address(state: &State, decision: &Explanation) -> bool {
 /// Follows the CNAME chain of a name. Returns the steered name at its end, or the original name if the chain ends
 /// elsewhere.
 fn steered_target(config: &Config, name: &DnsName) -> DnsName {
-    let next = |owner: &DnsName| {
+    let end = alias_chain(config, name).last();
+    end.filter(|end| config.names.contains_key(end)).unwrap_or_else(|| name.clone())
+}
+
+/// Returns a name, followed by the targets of its CNAME chain within its zone.
+pub(super) fn alias_chain(config: &Config, name: &DnsName) -> impl Iterator<Item = DnsName> {
+    let next = move |owner: &DnsName| {
         let zone = config.zone_of(owner).filter(|_| !config.names.contains_key(owner))?;
         let alias = zone.rrset(owner, rtype::CNAME).next()?;
         DnsName::from_wire(alias.rdata).ok().filter(|next| next.is_in(&zone.name))
     };
     // Follow as many CNAMEs as the query path does.
-    let chain = std::iter::successors(Some(name.clone()), next).take(10);
-    chain.last().filter(|end| config.names.contains_key(end)).unwrap_or_else(|| name.clone())
+    std::iter::successors(Some(name.clone()), next).take(10)
 }
 
-fn records(zone: &Zone, name: &DnsName) -> Vec<String> {
-    let line = |record: RecordRef<'_>| {
-        let (rtype, data) = presentation(record);
-        format!("{name} {} {rtype} {data}", record.ttl)
-    };
-    zone.records_of(name).map(line).collect()
+pub(super) fn record_line(record: RecordRef<'_>) -> String {
+    let (rtype, data) = presentation(record);
+    format!("{} {} {rtype} {data}", record.owner_name(), record.ttl)
 }
 
 fn static_summary(zone: &Zone, name: &DnsName, records: &[String]) -> String {

@@ -11,6 +11,7 @@ pub(crate) mod affected_names;
 pub(crate) mod clients;
 pub(crate) mod endpoints;
 pub(crate) mod explain;
+mod explain_hidden;
 mod explain_reasons;
 mod explain_response;
 mod explain_summary;

@@ -25,7 +25,7 @@ use std::collections::BTreeSet;
 /// Maximum number of regions that the summary lists by name.
 const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 7] = [
+const CLIENT_AFFECTING: [WarningCode; 8] = [
     WarningCode::PartialWeight,
     WarningCode::FamilyOut,
     WarningCode::Capacity,
@@ -33,6 +33,7 @@ const CLIENT_AFFECTING: [WarningCode; 7] = [
     WarningCode::ParentDs,
     WarningCode::RateLimited,
     WarningCode::TransferLoss,
+    WarningCode::SteeredHidden,
 ];
 
 pub(crate) struct SummaryInputs<'a> {

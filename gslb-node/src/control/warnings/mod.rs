@@ -69,6 +69,7 @@ impl ClusterView<'_> {
         let frozen = health::warnings::frozen_alarms(state, |pool| self.suspects.of_pool(pool));
         let name_servers =
             members::name_servers::warnings(state, nodes, &features.context.heartbeats, now_ms);
+        let hidden = features.zones.hidden(state);
         let groups = [
             (WarningCode::Node, first),
             (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
@@ -80,6 +81,7 @@ impl ClusterView<'_> {
             (WarningCode::TransferHeld, zones::warnings::held_warnings(state)),
             (WarningCode::TransferLoss, zones::warnings::loss_warnings(state, now_ms)),
             (WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
+            (WarningCode::SteeredHidden, hidden.steered_warnings()),
             (WarningCode::HostNames, hosts::lookup_warnings(self.lookups, state)),
             (
                 WarningCode::ParentDs,
@@ -117,6 +119,7 @@ impl ClusterView<'_> {
             (WarningCode::OverBudget, trial::admission::refusal_warnings(nodes)),
             (WarningCode::Observer, members::observers::warnings(self.observers, at)),
             (WarningCode::Secondary, zones::warnings::secondary_warnings(&features.zones, state)),
+            (WarningCode::RecordsHidden, hidden.record_warnings()),
             (WarningCode::ZoneKeys, dnssec::steps::key_warnings(&features.dnssec, state, nodes)),
             (
                 WarningCode::Certificate,

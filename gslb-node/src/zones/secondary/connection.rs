@@ -2,10 +2,12 @@
 
 use crate::probe::TlsSettings;
 use gslb_model::monitor::TlsOptions;
+use gslb_serve::set_option;
 use rustls::ProtocolVersion;
 use rustls_pki_types::ServerName;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
@@ -80,6 +82,9 @@ impl Connection {
 
 async fn connect(source: IpAddr, address: SocketAddr) -> io::Result<TcpStream> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    // Choose the port in `connect`, which can reuse it for other primaries and after TIME_WAIT. Thousands of zones would
+    // otherwise exhaust the ports. The request works without this option.
+    let _ = set_option(socket.as_fd(), libc::IPPROTO_IP, libc::IP_BIND_ADDRESS_NO_PORT, &1_i32);
     socket.bind((source, 0).into())?;
     socket.connect(address).await
 }

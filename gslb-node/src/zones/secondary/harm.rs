@@ -78,7 +78,7 @@ impl Losses {
         }
         let served = without_acme_challenges(state.zone(apex)?);
         let alone = state.with_only_zone(apex);
-        let old = alone.with_transferred(&served);
+        let old = alone.with_transferred(&with_occluders(state, served, zone));
         let new = alone.with_transferred(&without_acme_challenges(zone));
         Self::of_answers(old, &new, vec![apex.clone()])
     }
@@ -205,6 +205,21 @@ fn remembered(changes: &AnswerChanges) -> Vec<(DnsName, u16)> {
     };
     let losses = changes.worst.iter().filter(|change| change.is_loss_in_use());
     losses.filter_map(answer).take(REMEMBERED_MAX).collect()
+}
+
+/// Adds to the `served` version the delegations and DNAME records that hide names in the `next` version. The hiding then
+/// counts as no loss: the primary still has the data, and `status` reports the names.
+fn with_occluders(state: &State, served: Arc<Zone>, next: &Zone) -> Arc<Zone> {
+    let mut occluders = RecordsBuilder::default();
+    for record in state.hidden_names(next).iter().flat_map(|hidden| hidden.by.records(next)) {
+        // This cannot fail, because the records were packed before.
+        let _ = occluders.push(record);
+    }
+    let occluders = Some(occluders.finish()).filter(|records| !records.is_empty());
+    match occluders.and_then(|records| served.records.with(&records).ok()) {
+        Some(records) => Arc::new(Zone { name: served.name.clone(), records }),
+        None => served,
+    }
 }
 
 /// Returns a zone without its ACME challenges. They are queried and then removed on purpose, and may be the only

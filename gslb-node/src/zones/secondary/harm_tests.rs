@@ -17,7 +17,7 @@ fn name(text: &str) -> DnsName {
     text.parse().unwrap()
 }
 
-fn zone(apex: &str, lines: &str) -> Arc<Zone> {
+pub(super) fn zone(apex: &str, lines: &str) -> Arc<Zone> {
     let text = format!("$TTL 60\n@ SOA ns.invalid. host 1 10 5 100 5\n@ NS ns.invalid.\n{lines}\n");
     Arc::new(read(&name(apex), &text).unwrap())
 }
@@ -29,7 +29,7 @@ fn with_hosts(hosts: &str) -> Arc<Zone> {
     zone("a.example.", &lines.join("\n"))
 }
 
-fn serving(zones: &[Arc<Zone>]) -> State {
+pub(super) fn serving(zones: &[Arc<Zone>]) -> State {
     let empty = State { generation: Generation::NEWEST, ..State::default() };
     let put = PutConfig::new(crate::probe::parse_config(FILE));
     let declared = empty.dry_run(Command::PutConfig(put)).unwrap();
@@ -101,6 +101,18 @@ fn steered_names_are_targets_and_do_not_mask_an_emptied_zone() {
     let queries = queries(&[("lb.a.example.", 6_000), ("www.a.example.", 60)]);
     let loss = harm(&state, &with_hosts(""), &queries).unwrap();
     assert!(loss.description.starts_with("3 of 4 names"), "{loss:?}");
+}
+
+#[test]
+fn hiding_names_is_no_loss_and_masks_none() {
+    let hosts = "www CNAME lb\na.sub A 192.0.2.1\nb A 192.0.2.1";
+    let state = serving(&[zone("a.example.", hosts)]);
+    for hiding in ["lb NS gtm.invalid.", "sub NS gtm.invalid.", "sub DNAME b", "@ DNAME b.example."]
+    {
+        assert!(Losses::find(&state, &zone("a.example.", &format!("{hosts}\n{hiding}"))).is_none());
+    }
+    let emptied = zone("a.example.", "lb NS gtm.invalid.");
+    assert!(harm(&state, &emptied, &queries(&[("b.a.example.", 60)])).is_some());
 }
 
 #[test]

@@ -6,12 +6,15 @@
 //!                             `-> commit: judge the harm -> Raft: served or held
 //! ```
 //!
-//! `client` sends each request over a `connection` from one of the node's `sources`.
+//! `client` sends each request over a `connection` from one of the node's `sources`. `hidden` reports the names that a
+//! transferred zone hides, and `export` returns the zone as a file.
 
 mod client;
 mod commit;
 mod connection;
+pub(crate) mod export;
 mod harm;
+pub(crate) mod hidden;
 pub(crate) mod leader;
 pub(crate) mod notify;
 mod received;

@@ -9,7 +9,9 @@ use crate::control::config::dynamic_records::record_notes;
 use crate::control::config::notes::runtime_notes;
 use crate::control::config::old_meaning::meaning_notes;
 use crate::control::config::taken_back::reverted_changes;
+use crate::zones::HiddenReport;
 use gslb_api::{ConfigApplied, ConfigParams, ObjectChange, StayingNames, TakenBack};
+use gslb_model::Config;
 use gslb_model::check::risks;
 use gslb_model::error::lines;
 use gslb_state::command::PutConfig;
@@ -64,8 +66,8 @@ pub(super) async fn diff_reply(
     let work = move || {
         let risks = lines(&risks(&state.config, &next));
         let meanings = meaning_notes(&state, &next, past);
-        let notes =
-            [risks, meanings, runtime_notes(&state, &next), record_notes(&state, &next)].concat();
+        let (runtime, records) = (runtime_notes(&state, &next), record_notes(&state, &next));
+        let notes = [hidden_notes(&state, &next), risks, meanings, runtime, records].concat();
         (diff(&state.config, &next), notes)
     };
     let failed = "cannot compare the configurations";
@@ -73,6 +75,15 @@ pub(super) async fn diff_reply(
     notes.extend(runtime);
     let reply = base_reply(before, params, Description { changes, notes, stays: Vec::new() });
     Ok(ConfigApplied { compared: Some(config_revision(before).to_string()), ..reply })
+}
+
+/// Returns notes on the names that transferred zones would hide under the configuration `next`.
+fn hidden_notes(state: &State, next: &Arc<Config>) -> Vec<String> {
+    if state.secondary_zones.is_empty() {
+        return Vec::new();
+    }
+    let hidden = HiddenReport::new(&state.with_config(Arc::clone(next)));
+    [hidden.steered_warnings(), hidden.record_warnings()].concat()
 }
 
 /// The parts of a reply that describe a change.

@@ -1,0 +1,128 @@
+//! Reports the names that the delegations and DNAME records of transferred zones hide.
+
+use crate::zones::warnings::listed;
+use crate::zones::{Zones, lock};
+use gslb_model::{Config, DnsName};
+use gslb_state::secondary_zones::{HiddenNames, SecondaryZones};
+use gslb_state::{Differing, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Maximum number of hidden names that one warning lists.
+const NAMES_LISTED_MAX: usize = 5;
+
+/// The hidden names of all secondary zones in one state.
+#[derive(Clone, Default)]
+pub(crate) struct HiddenReport {
+    config: Arc<Config>,
+    zones: Arc<SecondaryZones>,
+    by_zone: BTreeMap<DnsName, Arc<[HiddenNames]>>,
+}
+
+impl Zones {
+    /// Returns the hidden names in `state`. Reads only the zones that have changed since the last call, unless the
+    /// configuration has changed.
+    pub(crate) fn hidden(&self, state: &State) -> HiddenReport {
+        let mut last = lock(&self.hidden);
+        last.update(state);
+        last.clone()
+    }
+}
+
+impl HiddenReport {
+    pub(crate) fn new(state: &State) -> Self {
+        let mut report = Self::default();
+        report.update(state);
+        report
+    }
+
+    fn update(&mut self, state: &State) {
+        if !Arc::ptr_eq(&self.config, &state.config) {
+            *self = Self { config: Arc::clone(&state.config), ..Self::default() };
+        }
+        let previous = std::mem::replace(&mut self.zones, Arc::clone(&state.secondary_zones));
+        for Differing { key, old, new } in previous.differing(&state.secondary_zones) {
+            if old.zip(new).is_some_and(|(old, new)| old.zone == new.zone) {
+                continue;
+            }
+            let hidden = new.and(state.zone(key)).map(|zone| state.hidden_names(zone));
+            match hidden.filter(|hidden| !hidden.is_empty()) {
+                Some(hidden) => self.by_zone.insert(key.clone(), hidden.into()),
+                None => self.by_zone.remove(key),
+            };
+        }
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&DnsName, &HiddenNames)> {
+        self.by_zone.iter().flat_map(|(apex, all)| all.iter().map(move |hidden| (apex, hidden)))
+    }
+
+    /// Returns the number of hidden steered names, and the number of other hidden names.
+    pub(crate) fn counts(&self) -> (usize, usize) {
+        self.all().fold((0, 0), |(steered, others), (_, hidden)| {
+            (steered + hidden.steered.len(), others + hidden.others.len())
+        })
+    }
+
+    pub(crate) fn steered_warnings(&self) -> Vec<String> {
+        let all: Vec<_> = self.all().filter(|(_, hidden)| !hidden.steered.is_empty()).collect();
+        listed(&all, &more_hidden("steered names"), |(apex, HiddenNames { by, steered, .. })| {
+            let noun = if steered.len() == 1 { "name" } else { "names" };
+            format!(
+                "{by} in secondary zone {apex} hides the steered {noun} {}, so no drain or failover reaches these \
+                 clients. Remove it at the primary",
+                list(steered)
+            )
+        })
+    }
+
+    pub(crate) fn record_warnings(&self) -> Vec<String> {
+        let all: Vec<_> = self.all().filter(|(_, hidden)| !hidden.others.is_empty()).collect();
+        listed(&all, &more_hidden("records"), |(apex, HiddenNames { by, others, .. })| {
+            format!(
+                "{by} in secondary zone {apex} hides records of {}, which are not served. Correct the zone at the \
+                 primary",
+                list(others)
+            )
+        })
+    }
+}
+
+fn more_hidden(names: &str) -> String {
+    format!("more delegations or DNAME records hide {names}: gslbctl zone export marks them")
+}
+
+fn list(names: &[DnsName]) -> String {
+    let first: Vec<String> = names.iter().take(NAMES_LISTED_MAX).map(DnsName::to_string).collect();
+    match names.len() - first.len() {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::zones::secondary::harm_tests::{serving, zone};
+
+    #[test]
+    fn report_follows_transfers_and_the_configuration() {
+        let hosts = |count| format!("lb NS gtm.invalid.\n$GENERATE 1-{count} h$.lb TXT x");
+        let state = serving(&[zone("a.example.", &hosts(5))]);
+        let mut report = HiddenReport::new(&state);
+        let expected = "the delegation of lb.a.example. in secondary zone a.example. hides the steered name \
+                        lb.a.example., so no drain or failover reaches these clients. Remove it at the primary";
+        assert_eq!(report.steered_warnings(), [expected]);
+        assert!(report.record_warnings()[0].contains("h5.lb.a.example., which"));
+
+        let state = state.with_transferred(&zone("a.example.", &hosts(6)));
+        report.update(&state);
+        assert!(report.record_warnings()[0].contains("h5.lb.a.example. and 1 more"));
+        let unsteered = Config { names: Default::default(), ..(*state.config).clone() };
+        let state = state.with_config(Arc::new(unsteered));
+        report.update(&state);
+        assert_eq!(report.counts(), (0, 6));
+        report.update(&state.with_transferred(&zone("a.example.", "")));
+        assert_eq!(report.counts(), (0, 0));
+    }
+}
