@@ -7,6 +7,7 @@ mod floods;
 mod held_transfers;
 mod listeners;
 mod many_updates;
+mod primaries;
 mod query_logs;
 pub(crate) mod resolver;
 mod secondary_servers;

@@ -238,12 +238,19 @@ fn mistakes() -> Vec<Situation> {
     let mut primary = NameServer::new(Vendor::Knot, &[apex]);
     primary.notify = vec![cluster.nodes[0].dns()];
     let hosts: Vec<String> = (0..20).map(|n| format!("host{n} A 192.0.2.7")).collect();
-    primary.write_zone(apex, &zone(1, &hosts.join("\n")));
+    primary.write_zone(apex, &zone(1, &(hosts.join("\n") + "\nlb NS gtm.example.net.")));
     primary.start();
     let file = traffic::file(&[]) + &secondary_zone_toml(apex, &primary);
     cluster.apply(&file);
     wait_for_serial(&cluster, apex, 1);
     let mut recording = Recording::default();
+    let mut hidden = TrafficFile::extending(file.clone());
+    hidden.name("lb.held.example", "web");
+    cluster.apply(&hidden.finish());
+    recording.record("delegated name", &["GslbSteeredNamesHidden"], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_hidden_names")
+    });
+    cluster.apply(&file);
     notify_with_unknown_key(&cluster, &primary, &mut recording);
     primary.write_zone(apex, &zone(2, ""));
     recording.record("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
