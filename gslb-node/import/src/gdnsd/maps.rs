@@ -14,7 +14,7 @@ const MAP_KEYS: [&str; 7] =
 /// The gdnsd default for `auto_dc_limit`.
 const AUTO_DC_LIMIT: usize = 3;
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Order {
     Listed(Vec<String>),
     /// The data centres that have coordinates, ordered by distance from the client.

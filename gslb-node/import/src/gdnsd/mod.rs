@@ -10,6 +10,7 @@
 
 mod addresses;
 mod maps;
+mod networks;
 mod resolved;
 mod resources;
 mod services;

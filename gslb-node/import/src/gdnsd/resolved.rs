@@ -1,5 +1,6 @@
 //! A gdnsd resource with its references resolved, and its conversion to a steered name.
 
+use super::networks::Networks;
 use super::services::Service;
 use crate::Draft;
 use crate::clients::Clients;
@@ -62,7 +63,13 @@ impl Resolved {
         self.guesses.insert(message.to_owned());
     }
 
-    pub(super) fn finish(mut self, mut steered: Steered, mut rules: Rules, draft: &mut Draft) {
+    pub(super) fn finish(
+        mut self,
+        mut steered: Steered,
+        mut rules: Rules,
+        networks: &Networks,
+        draft: &mut Draft,
+    ) {
         for tiers in rules.values_mut() {
             tiers.sort_by_key(|tier| tier.iter().all(|region| self.always_down.contains(region)));
         }
@@ -90,6 +97,7 @@ impl Resolved {
         (steered.endpoints, steered.weights) = (self.endpoints, self.weights);
         extract_last_resort(&mut steered, &mut rules);
         add_filters(&mut steered, &rules, draft);
+        networks.complete(&mut steered.filters);
         if !self.locations.is_empty() {
             let order = self.locations.iter().map(|(region, _)| region.clone());
             steered.filters.extend([Filter::Proximity, Filter::order(order)]);

@@ -2,6 +2,7 @@
 
 use super::addresses::{Addresses, target};
 use super::maps::{Map, Order};
+use super::networks::Networks;
 use super::resolved::Resolved;
 use super::services::{Service, Services};
 use super::syntax::Node;
@@ -51,6 +52,7 @@ struct Plugin<'c> {
 pub(super) struct Plugins<'c> {
     plugins: HashMap<&'c str, Plugin<'c>>,
     maps: HashMap<&'c str, Map>,
+    networks: Networks,
     services: Services<'c>,
 }
 
@@ -75,7 +77,8 @@ impl<'c> Plugins<'c> {
                 maps.insert(name, Map::read(name, map, &config.at.file, sources, draft)?);
             }
         }
-        Ok(Self { plugins, maps, services: Services::read(config, draft) })
+        let networks = Networks::take_from(&mut maps);
+        Ok(Self { plugins, maps, networks, services: Services::read(config, draft) })
     }
 
     pub(super) fn add(&self, apex: &DnsName, line: &DynamicLine, draft: &mut Draft) {
@@ -102,7 +105,7 @@ impl<'c> Plugins<'c> {
             ttl_min: Some(line.ttl_min),
             ..Steered::new(line.owner.clone(), origin)
         };
-        walk.resolved.finish(steered, rules, draft);
+        walk.resolved.finish(steered, rules, &self.networks, draft);
     }
 }
 

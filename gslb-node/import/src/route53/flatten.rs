@@ -352,11 +352,8 @@ impl Level {
                 }
             }
         }
-        if !branch.blocks.is_empty() {
-            self.subnets.push(Rule {
-                clients: branch.blocks.clone().into(),
-                regions: vec![regions.to_vec()],
-            });
+        for blocks in &branch.blocks {
+            self.subnets.push(Rule { clients: blocks.clone(), regions: vec![regions.to_vec()] });
         }
     }
 

@@ -12,12 +12,14 @@ mod json;
 mod record_set;
 mod tree;
 
+use crate::draft::ClientList;
 use crate::input::error_in;
 use crate::{Draft, Input, Origin};
 use geo::Prefix;
 use gslb_model::{DnsName, Fault};
 use health::HealthCheck;
 use record_set::{Data, RecordSet, Routing};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The combined contents of all input files.
@@ -27,6 +29,8 @@ struct Account {
     sets: BTreeMap<(DnsName, String), Vec<RecordSet>>,
     checks: HashMap<String, HealthCheck>,
     locations: HashMap<String, CidrLocation>,
+    /// The blocks of the default CIDR location.
+    all_blocks: OnceCell<ClientList<Prefix>>,
 }
 
 /// All Route 53 CIDR locations (named lists of address blocks) that have the same name. They are merged, because an
@@ -34,6 +38,8 @@ struct Account {
 #[derive(Default)]
 struct CidrLocation {
     blocks: Vec<Prefix>,
+    /// The blocks as one list that the rules of all names share.
+    shared: OnceCell<ClientList<Prefix>>,
     /// The files that list blocks for this location.
     files: BTreeSet<String>,
     /// The CIDR collections in which record sets refer to a location of this name.

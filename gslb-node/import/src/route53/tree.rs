@@ -3,7 +3,7 @@
 use super::Account;
 use super::health::{Probe, probe};
 use super::record_set::{ALIAS_TTL, Data, RecordSet, Routing};
-use crate::draft::{Endpoint, Monitor};
+use crate::draft::{ClientList, Endpoint, Monitor};
 use crate::{Draft, Origin};
 use geo::Prefix;
 use gslb_model::Target;
@@ -28,7 +28,8 @@ pub(super) struct Branch {
     /// The routing settings of the branch. A branch has several settings if record sets for different clients point to
     /// the same target.
     pub(super) routings: Vec<Routing>,
-    pub(super) blocks: Vec<Prefix>,
+    /// The blocks of each CIDR location of the branch.
+    pub(super) blocks: Vec<ClientList<Prefix>>,
     pub(super) tree: Tree,
 }
 
@@ -82,7 +83,7 @@ impl Builder<'_> {
             let tree = self.tree(set, parent_check, depth)?;
             let blocks = match &set.routing {
                 Routing::Simple => return Ok(tree),
-                Routing::Cidr(location) => self.blocks(location),
+                Routing::Cidr(location) => Vec::from_iter(self.blocks(location)),
                 _ => Vec::new(),
             };
             let is_by_client = matches!(set.routing, Routing::Geolocation(_) | Routing::Cidr(_));
@@ -110,9 +111,16 @@ impl Builder<'_> {
         })
     }
 
-    fn blocks(&mut self, location: &str) -> Vec<Prefix> {
+    fn blocks(&mut self, location: &str) -> Option<ClientList<Prefix>> {
         if location == "*" {
-            return ["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse().ok()).collect();
+            return Some(
+                self.account
+                    .all_blocks
+                    .get_or_init(|| {
+                        ["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse().ok()).collect()
+                    })
+                    .clone(),
+            );
         }
         let Some(known) =
             self.account.locations.get(location).filter(|entry| !entry.blocks.is_empty())
@@ -121,7 +129,7 @@ impl Builder<'_> {
                 "the CIDR location {location:?}: add the output of aws route53 list-cidr-blocks"
             );
             self.draft.left_out(self.origin, reason);
-            return Vec::new();
+            return None;
         };
         if known.files.len() > 1 || known.collections.len() > 1 {
             let reason = format!(
@@ -129,7 +137,7 @@ impl Builder<'_> {
             );
             self.draft.guess(self.origin, reason);
         }
-        known.blocks.clone()
+        Some(known.shared.get_or_init(|| known.blocks.clone().into()).clone())
     }
 
     fn tree(
