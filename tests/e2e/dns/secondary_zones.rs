@@ -35,6 +35,30 @@ pub(crate) fn zone(serial: u32, lines: &str) -> String {
     )
 }
 
+/// Replays a steered name and a static name of a secondary zone with the cluster's copy, with a zone file, and without
+/// any copy.
+fn replay_uses_the_copies(cluster: &Cluster, traffic: &str) {
+    let query = |label| {
+        format!("{{\"client\":\"192.0.2.7\",\"name\":\"{label}.shop.example\",\"type\":\"A\"}}\n")
+    };
+    let log = cluster.write("queries.jsonl", query("www") + &query("ns1"));
+    let line = format!("replay {log} -f {} --json", cluster.write("candidate.toml", traffic));
+    let copy = cluster.write("copy.zone", zone(1, ""));
+    for (options, answered) in [
+        (String::new(), 2),
+        (format!("--alone --zone-file shop.example={copy}"), 2),
+        ("--alone".to_owned(), 1),
+    ] {
+        let report = cluster.operator.run(&format!("{line} {options}"), &[]).json();
+        assert_eq!(report["rcodes"], serde_json::json!({ "NOERROR": answered }), "{report:#}");
+        assert_eq!(
+            report["warnings"].to_string().contains("--zone-file"),
+            answered == 1,
+            "{report:#}"
+        );
+    }
+}
+
 /// Waits until all nodes serve the given serial of a zone.
 pub(crate) fn wait_for_serial(cluster: &Cluster, zone: &str, serial: u32) {
     let text = Query::new(&format!("serial.{zone}."), "TXT");
@@ -71,6 +95,7 @@ fn zones_transfer_from_bind_knot_nsd_and_powerdns() {
     assert!(explained.contains("127.0.0.53"), "{explained}");
     let refused = cluster.operator.attempt("record set x.shop.example TXT x", &[]);
     assert!(refused.err.contains("change it at its primary"), "{refused:?}");
+    replay_uses_the_copies(&cluster, &traffic::with_zone(&file, &[]));
 
     for (primary, apex) in primaries.iter().zip(zones) {
         primary.write_zone(apex, &zone(2, lines));

@@ -13,7 +13,7 @@ pub mod traffic_parts;
 pub(crate) mod undo;
 pub(crate) mod validate;
 
-pub(crate) use traffic_file::read_config;
+pub(crate) use traffic_file::{read_config, read_text};
 
 commands! {
     /// Create a first traffic file.

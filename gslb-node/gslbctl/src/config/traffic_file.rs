@@ -135,7 +135,7 @@ pub(super) fn shown_name(file: &Path) -> String {
 }
 
 /// Reads and decodes a traffic file, or standard input for `-`. The error is the reason for the failure.
-pub(super) fn read_text(file: &Path) -> Result<String, String> {
+pub(crate) fn read_text(file: &Path) -> Result<String, String> {
     let bytes = match file == Path::new("-") {
         true => read_stream(std::io::stdin(), ENCODED_BYTES_MAX),
         false => read_file(file, ENCODED_BYTES_MAX),

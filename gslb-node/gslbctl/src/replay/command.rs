@@ -1,5 +1,6 @@
 //! The arguments of `gslbctl replay`, and the loop over the query logs.
 
+use super::copies::{Copies, Unanswerable, ZoneFile};
 use super::engine::Engine;
 use super::log::{self, LoggedQuery, Skipped};
 use super::report::{Line, Tally};
@@ -25,7 +26,8 @@ const QUERIES_PER_PROGRESS_LINE: u64 = 1_000_000;
 The command reads JSON lines, Route 53 and BIND query logs, dnstap, pcap and pcapng. The files may be gzipped.
 
 The answers are computed on this machine, with the same code as on the nodes. All endpoints are assumed to be up, \
-and the declared weights are used. No query is sent, and nothing is changed.
+and the declared weights are used. No query is sent, and nothing is changed. The records of secondary zones \
+come from the cluster, or from --zone-file.
 
 Examples:
   gslbctl replay queries.jsonl -f new.toml --places GeoLite2-City.mmdb
@@ -47,6 +49,10 @@ pub struct Replay {
     /// A GeoIP database that the nodes use; repeatable [default: the built-in countries].
     #[arg(long, value_name = "FILE")]
     places: Vec<PathBuf>,
+    /// The records of a secondary zone, as a zone file or the output of `dig axfr`; repeatable [default: the cluster's
+    /// copy].
+    #[arg(long = "zone-file", value_name = "ZONE=FILE")]
+    zone_files: Vec<ZoneFile>,
     /// Print each query with its answers instead of the summary.
     #[arg(long)]
     each: bool,
@@ -68,10 +74,16 @@ impl Replay {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let candidate = read_config(&self.file)?;
         let places = Arc::new(place_table(&self.places)?);
-        let Baseline { config, history, mut warnings } = self.baseline(session, &places).await?;
-        warnings.extend(offline_warnings(&candidate));
-        let mut after = Engine::new(candidate, history, &places)?;
-        let mut now = config.map(|config| Engine::new(config, history, &places)).transpose()?;
+        let mut copies = Copies::read(&self.zone_files)?;
+        let Baseline { config, history, mut warnings } =
+            self.baseline(session, &places, &mut copies).await?;
+        let configs: Vec<&Config> = config.iter().chain([&candidate]).collect();
+        warnings.extend(Copies::unused_warning(&self.zone_files, &configs));
+        warnings.extend(host_name_warning(&candidate));
+        let mut unanswerable = Unanswerable::default();
+        let mut after = Engine::new(candidate, &copies, history, &places)?;
+        let mut now =
+            config.map(|config| Engine::new(config, &copies, history, &places)).transpose()?;
         let (output, mut tally, mut skipped) =
             (session.output, Tally::default(), Skipped::default());
         let (is_listing, mut replayed) = (self.each || self.changed, 0);
@@ -83,6 +95,12 @@ impl Replay {
                 let now_s = logged.time_s.unwrap_or(replayed);
                 let now = now.as_mut().map(|now| now.answer(&packet, logged.client, now_s));
                 let after = after.answer(&packet, logged.client, now_s);
+                let mut responses = now.iter().chain([&after]);
+                if let Some(apex) =
+                    responses.find_map(|one| one.missing_zone(&logged.name, logged.qtype))
+                {
+                    return unanswerable.add(apex);
+                }
                 let is_changed = now.as_ref().is_some_and(|now| now.differs_from(&after));
                 if !is_listing {
                     tally.add(&logged, now.as_ref(), &after, is_changed);
@@ -107,7 +125,7 @@ impl Replay {
                  Route 53 or BIND, dnstap, pcap or pcapng"
             )));
         }
-        warnings.extend(skipped.warnings());
+        warnings.extend(unanswerable.warning().into_iter().chain(skipped.warnings()));
         if is_listing {
             warnings.iter().for_each(|warning| eprintln!("! {warning}"));
             return Ok(());
@@ -116,7 +134,12 @@ impl Replay {
         output.show(&report, |o| report.print(o))
     }
 
-    async fn baseline(&self, session: &Session, places: &PlaceTable) -> Result<Baseline> {
+    async fn baseline(
+        &self,
+        session: &Session,
+        places: &PlaceTable,
+        copies: &mut Copies,
+    ) -> Result<Baseline> {
         if self.alone || self.against.is_some() {
             let config = self.against.as_deref().map(read_config).transpose()?;
             return Ok(Baseline { config, ..Baseline::default() });
@@ -136,24 +159,20 @@ impl Replay {
                 node.places.label
             )
         });
-        Ok(Baseline {
-            config: Some(config),
-            history: revision.history,
-            warnings: Vec::from_iter(warnings),
-        })
+        let mut warnings = Vec::from_iter(warnings);
+        if config.zones.values().any(|zone| zone.is_secondary()) {
+            warnings.extend(copies.fetch(&client).await?);
+        }
+        Ok(Baseline { config: Some(config), history: revision.history, warnings })
     }
 }
 
-/// Returns warnings about data that only running nodes have: resolved host names and secondary zones.
-fn offline_warnings(config: &Config) -> impl Iterator<Item = String> {
-    let flattened = config.resolved_names().first().map(|resolved| {
+/// Returns a warning if some answers need resolved host names, which only running nodes have.
+fn host_name_warning(config: &Config) -> Option<String> {
+    config.resolved_names().first().map(|resolved| {
         format!(
             "host names are not looked up: {} and names like it lack their addresses",
             resolved.name
         )
-    });
-    let secondary = config.zones.values().find(|zone| zone.is_secondary());
-    let secondary =
-        secondary.map(|zone| format!("secondary zones such as {} have no records here", zone.name));
-    flattened.into_iter().chain(secondary)
+    })
 }

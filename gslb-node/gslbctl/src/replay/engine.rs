@@ -1,5 +1,6 @@
 //! An offline node: compiles a configuration and answers queries with the real data path, without sockets.
 
+use super::copies::Copies;
 use crate::message::{Answer, describe_empty_answer};
 use crate::{CtlError, Result};
 use geo::PlaceTable;
@@ -7,13 +8,17 @@ use gslb_data_path::answer::{Disposition, Identity, Meta, Staleness, Worker, ans
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::{header, name::encoded_length};
-use gslb_model::Config;
+use gslb_model::{Config, DnsName};
 use gslb_state::State;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 pub(super) struct Engine {
     published: Published,
+    served: Arc<Config>,
+    /// The secondary zones without a copy.
+    missing: BTreeSet<DnsName>,
     worker: Worker,
     buffer: Vec<u8>,
     /// The name of each region and the last value of its answer counter. After a query, the region whose counter has
@@ -26,17 +31,26 @@ pub(super) struct Response<'e> {
     message: &'e [u8],
     /// The chosen region. `None` if the answer is not steered or has no records.
     pub(super) region: Option<&'e Arc<str>>,
+    served: &'e Config,
+    missing: &'e BTreeSet<DnsName>,
 }
 
 impl Engine {
-    pub(super) fn new(config: Config, history: u32, places: &Arc<PlaceTable>) -> Result<Self> {
-        let state = State { config: Arc::new(config), history, ..State::default() };
-        let state = State { config: state.served_config(), ..state };
+    pub(super) fn new(
+        config: Config,
+        copies: &Copies,
+        history: u32,
+        places: &Arc<PlaceTable>,
+    ) -> Result<Self> {
+        let (served, missing) = copies.served(config);
+        let state = State { config: Arc::clone(&served), history, ..State::default() };
         let published = Compiler::new(0).compile(&state, places);
         let published = published.map_err(|error| CtlError::Usage(error.to_string()))?;
         Ok(Self {
             regions: published.regions.iter().map(|id| (Arc::from(&**id), 0)).collect(),
             published,
+            served,
+            missing,
             worker: Worker::new(Arc::new(Identity::new(None, None))),
             buffer: vec![0; usize::from(u16::MAX)],
         })
@@ -59,11 +73,26 @@ impl Engine {
             (std::mem::replace(last, counted) != counted).then_some(&*id)
         });
         let has_records = message.get(6..8).is_some_and(|count| count != [0, 0]);
-        Response { message, region: region.filter(|_| has_records) }
+        Response {
+            message,
+            region: region.filter(|_| has_records),
+            served: &self.served,
+            missing: &self.missing,
+        }
     }
 }
 
 impl Response<'_> {
+    /// Returns the zone of the question if this response depends on the records of a secondary zone without a copy.
+    pub(super) fn missing_zone(&self, name: &DnsName, qtype: u16) -> Option<&DnsName> {
+        if self.missing.is_empty() || self.region.is_some() {
+            return None;
+        }
+        let is_steered =
+            [rtype::A, rtype::AAAA].contains(&qtype) && self.served.names.contains_key(name);
+        self.missing.get(&self.served.zone_of(name)?.name).filter(|_| !is_steered)
+    }
+
     pub(super) fn code(&self) -> u16 {
         self.message.get(3).map_or(rcode::NOTIMP, |flags| u16::from(flags & 0x0f))
     }
@@ -122,7 +151,7 @@ mod tests {
         let zone = "@ 60 SOA ns h 1 9 9 9 9\\n@ 60 NS ns\\nns 60 A 192.0.2.53";
         let text = format!("[[zones]]\nname = \"a.example\"\nrecords = \"{zone}\\n{records}\"");
         let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
-        Engine::new(config, 0, &Arc::new(PlaceTable::empty())).unwrap()
+        Engine::new(config, &Copies::default(), 0, &Arc::new(PlaceTable::empty())).unwrap()
     }
 
     #[test]

@@ -9,6 +9,7 @@
 //! ```
 
 mod command;
+mod copies;
 mod engine;
 mod log;
 mod report;

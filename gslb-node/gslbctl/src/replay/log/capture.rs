@@ -1,7 +1,7 @@
 //! Reads tcpdump and Wireshark captures: pcap and pcapng (per the IETF OPSAWG drafts), in either byte order.
 
 use super::packet::datagram;
-use super::{Sink, is_response, next_head, parse_message, read_entry};
+use super::{Direction, Sink, is_response, next_head, parse_message, read_entry};
 use std::io::{self, BufRead};
 
 const SECTION: u32 = 0x0a0d_0d0a;
@@ -108,9 +108,12 @@ fn process_frame(sink: &mut Sink<'_>, number: u64, link: u32, frame: &[u8], time
             .skip(number, &format!("not a complete UDP or TCP packet, on link type {link}"));
     };
     for message in datagram.messages() {
-        let client = if is_response(message) { datagram.destination } else { datagram.source };
+        let (client, direction) = match is_response(message) {
+            true => (datagram.destination, Direction::Response),
+            false => (datagram.source, Direction::Query),
+        };
         match parse_message(message, client, time_s) {
-            Some(logged) => sink.take(logged, is_response(message)),
+            Some(logged) => sink.take(logged, direction),
             None => sink.skip(number, "not a DNS query"),
         }
     }

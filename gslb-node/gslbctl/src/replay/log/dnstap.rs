@@ -1,6 +1,6 @@
 //! Reads dnstap files: protocol buffers in Frame Streams. The field numbers are from `dnstap.proto`.
 
-use super::{LoggedQuery, Sink, next_head, parse_message, read_entry};
+use super::{Direction, LoggedQuery, Sink, next_head, parse_message, read_entry};
 use gslb_data_path::protobuf::{Field, fields};
 use std::io::{self, BufRead};
 use std::net::IpAddr;
@@ -26,15 +26,15 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
         }
         read_entry(source, length, &mut frame)?;
         match parse_frame(&frame) {
-            Some((logged, is_response)) => sink.take(logged, is_response),
+            Some((logged, direction)) => sink.take(logged, direction),
             None => sink.skip(number, "not a client query, or the client address is missing"),
         }
     }
     Ok(())
 }
 
-/// Parses a dnstap data frame. Returns the logged query, and whether the frame holds a response.
-fn parse_frame(frame: &[u8]) -> Option<(LoggedQuery, bool)> {
+/// Parses a dnstap data frame. Returns the logged query, and whether the frame holds the query or its response.
+fn parse_frame(frame: &[u8]) -> Option<(LoggedQuery, Direction)> {
     let message = fields(frame).find(|field| field.number == MESSAGE)?.bytes;
     let (mut kind, mut client, mut time_s, mut query, mut response) = (0, None, None, None, None);
     for Field { number, varint, bytes } in fields(message) {
@@ -54,8 +54,8 @@ fn parse_frame(frame: &[u8]) -> Option<(LoggedQuery, bool)> {
     // Types 1 and 5 are AUTH_QUERY and CLIENT_QUERY, and 2 and 6 are their responses. The other types are the server's
     // own outgoing traffic.
     match kind {
-        1 | 5 => Some((parse_message(query?, client?, time_s)?, false)),
-        2 | 6 => Some((parse_message(response?, client?, time_s)?, true)),
+        1 | 5 => Some((parse_message(query?, client?, time_s)?, Direction::Query)),
+        2 | 6 => Some((parse_message(response?, client?, time_s)?, Direction::Response)),
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! Reads logs that have one line per query: JSON, or the text formats of Route 53 and BIND.
 
-use super::{ENTRY_BYTES_MAX, LoggedQuery, Sink, json};
+use super::{Direction, ENTRY_BYTES_MAX, LoggedQuery, Sink, json};
 use geo::Prefix;
 use gslb_model::DnsName;
 use gslb_model::zone::type_number;
@@ -51,9 +51,9 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
             sink.skip(number, &format!("not a JSON object on one line ({:?})", error.classify()));
             continue;
         }
-        let (is_response, dropped) = (entry.is_response, entry.dropped);
+        let (direction, dropped) = (entry.direction(), entry.dropped);
         match (entry.logged(), dropped) {
-            (Ok(logged), _) => sink.take(logged, is_response),
+            (Ok(logged), _) => sink.take(logged, direction),
             (_, Some(more)) => sink.skipped.dropped = sink.skipped.dropped.saturating_add(more),
             (Err(reason), None) => sink.skip(number, reason),
         }
@@ -62,6 +62,14 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
 }
 
 impl Entry {
+    fn direction(&self) -> Direction {
+        match (self.is_query, self.is_response) {
+            (true, false) => Direction::Query,
+            (false, true) => Direction::Response,
+            _ => Direction::Both,
+        }
+    }
+
     fn logged(self) -> Result<LoggedQuery, &'static str> {
         let subnet = self.subnet.and_then(|address| {
             let default_length = if address.is_ipv4() { 24 } else { 56 };
@@ -69,6 +77,7 @@ impl Entry {
         });
         Ok(LoggedQuery {
             time_s: self.time_s,
+            id: None,
             name: self.name.ok_or("no name")?,
             qtype: self.qtype.ok_or("no type")?,
             client: self.client.ok_or("no address of a client")?,

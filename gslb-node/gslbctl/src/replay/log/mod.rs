@@ -5,12 +5,13 @@
 //!
 //! ```text
 //! file -> gunzip? -+-> lines: json, text ------------------------.
-//!                  +-> dnstap -----------------+-> DNS message --+-> Logged
+//!                  +-> dnstap -----------------+-> DNS message --+-> exchanges -> LoggedQuery
 //!                  `-> capture -> packet ------'
 //! ```
 
 mod capture;
 mod dnstap;
+mod exchanges;
 mod json;
 mod lines;
 mod packet;
@@ -20,6 +21,7 @@ mod tests;
 use crate::message::subnet_option;
 use crate::print::{Output, count};
 use crate::{CtlError, Result};
+use exchanges::{Direction, Exchanges};
 use flate2::bufread::MultiGzDecoder;
 use geo::Prefix;
 use gslb_data_path::wire::code::class;
@@ -40,6 +42,8 @@ const BUFFER_BYTES: usize = 1 << 16;
 pub(super) struct LoggedQuery {
     pub(super) time_s: Option<u64>,
     pub(super) client: IpAddr,
+    /// The message ID, if the log has it.
+    pub(super) id: Option<u16>,
     pub(super) subnet: Option<Prefix>,
     pub(super) name: DnsName,
     pub(super) qtype: u16,
@@ -76,17 +80,13 @@ struct Sink<'a> {
     file: &'a str,
     skipped: &'a mut Skipped,
     each: &'a mut dyn FnMut(LoggedQuery),
-    has_queries: bool,
+    exchanges: Exchanges,
 }
 
 impl Sink<'_> {
-    /// Passes a logged query to the callback. A log may contain only responses, so a response also counts as a query.
-    /// Once the log has shown a real query, all further responses are ignored.
-    fn take(&mut self, logged: LoggedQuery, is_response: bool) {
-        self.has_queries |= !is_response;
-        if !(is_response && self.has_queries) {
-            (self.each)(LoggedQuery { client: logged.client.to_canonical(), ..logged });
-        }
+    fn take(&mut self, logged: LoggedQuery, direction: Direction) {
+        let logged = LoggedQuery { client: logged.client.to_canonical(), ..logged };
+        self.exchanges.add(logged, direction, self.each);
     }
 
     /// Records a skipped entry. `at` is the number of its line, frame or packet.
@@ -109,7 +109,7 @@ pub(super) fn read(
     };
     read_from(
         Box::new(UntilOutputCloses(source)),
-        &mut Sink { file: &shown, skipped, each, has_queries: false },
+        &mut Sink { file: &shown, skipped, each, exchanges: Exchanges::default() },
     )
     .map_err(failed)
 }
@@ -145,6 +145,7 @@ fn read_from(source: Box<dyn Read>, sink: &mut Sink<'_>) -> io::Result<()> {
         }
         _ => lines::read(&mut source, sink),
     };
+    sink.exchanges.finish(sink.each);
     // A log that is still being written, or whose writer was killed, is usable up to the truncated entry.
     if read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::UnexpectedEof) {
         sink.skipped.broken_files.push(format!("{} ends in the middle of an entry", sink.file));
@@ -185,7 +186,7 @@ fn is_response(message: &[u8]) -> bool {
 
 /// Extracts the question from a DNS query or response. Returns `None` for any other message.
 fn parse_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<LoggedQuery> {
-    let [_, _, flags, code] = *message.first_chunk()?;
+    let [id_high, id_low, flags, code] = *message.first_chunk()?;
     let mut reader = Reader::new(message).filter(|reader| matches!(reader.counts, [1, ..]))?;
     let question = reader.question().filter(|question| question.class == class::IN)?;
     let subnet = subnet_option(message).and_then(|data| {
@@ -197,6 +198,7 @@ fn parse_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<
     });
     let (name, qtype) = (question.name, question.rtype);
     let was_answered = is_response(message) && code & 0x0f == 0;
-    let logged = LoggedQuery { time_s, client, subnet, name, qtype, weight: 1, was_answered };
+    let id = Some(u16::from_be_bytes([id_high, id_low]));
+    let logged = LoggedQuery { time_s, client, id, subnet, name, qtype, weight: 1, was_answered };
     (flags & header::OPCODE == 0).then_some(logged)
 }

@@ -18,7 +18,8 @@ fn read_log(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
         let answered = if logged.was_answered { " answered" } else { "" };
         lines.push(format!("{time} {} {subnet} {} {qtype}{answered}", logged.client, logged.name));
     };
-    let mut sink = Sink { file: "log", skipped: &mut skipped, each, has_queries: false };
+    let mut sink =
+        Sink { file: "log", skipped: &mut skipped, each, exchanges: Exchanges::default() };
     read_from(Box::new(Cursor::new(bytes.to_vec())), &mut sink)?;
     Ok((lines, skipped.warnings().collect()))
 }
@@ -127,6 +128,16 @@ fn ip(protocol: u8, payload: &[u8]) -> Vec<u8> {
     [&ip[..], &head, payload].concat()
 }
 
+/// Builds the packet of the response to `message`.
+fn response(rcode: u8) -> Vec<u8> {
+    let mut message = message();
+    message[2] |= header::QR;
+    message[3] |= rcode;
+    let mut packet = ip(17, &message);
+    packet[12..20].rotate_left(4);
+    packet
+}
+
 fn words(numbers: &[u32]) -> Vec<u8> {
     numbers.iter().flat_map(|number| number.to_be_bytes()).collect()
 }
@@ -169,8 +180,6 @@ fn dnstap() -> Vec<u8> {
 
 fn binary_logs() -> Vec<Vec<u8>> {
     let (udp, message) = (ip(17, &message()), message());
-    let mut response = message.clone();
-    response[2] |= header::QR;
     let tagged = [&[0; 12][..], &[0x81, 0, 0, 5, 8, 0], &udp, &[0; 4]].concat();
     let framed = [&[0, message.len() as u8][..], &message].concat();
     let mut zipped = GzEncoder::new(Vec::new(), Compression::fast());
@@ -178,7 +187,7 @@ fn binary_logs() -> Vec<Vec<u8>> {
     vec![
         pcap(1, &[tagged]),
         pcap(113, &[[&[0; 16][..], &udp].concat()]),
-        pcap(101, &[udp.clone(), ip(17, &response)]),
+        pcap(101, &[udp.clone(), response(3)]),
         pcap(101, &[ip(6, &[]), ip(6, &framed)]),
         pcap(101, &[ip(6, &framed[..2]), ip(6, &message)]),
         pcapng(&udp),
@@ -192,6 +201,15 @@ fn captures_and_dnstap_give_the_same_query_once() {
     for (number, log) in binary_logs().iter().enumerate() {
         assert_eq!(read_log(log).unwrap(), (vec![EXPECTED_QUERY.to_owned()], vec![]), "{number}");
     }
+}
+
+#[test]
+fn response_marks_its_query_as_answered() {
+    let answered = (vec![format!("{EXPECTED_QUERY} answered")], vec![]);
+    assert_eq!(read_log(&pcap(101, &[ip(17, &message()), response(0)])).unwrap(), answered);
+    assert_eq!(read_log(&pcap(101, &[response(0)])).unwrap(), answered);
+    let lines = format!("{}\n{}\n", LINES[5].0, LINES[6].0);
+    assert_eq!(read_log(lines.as_bytes()).unwrap(), answered);
 }
 
 proptest! {
