@@ -37,7 +37,18 @@ pub(super) struct Host<'o> {
     pub(super) port: Option<u16>,
 }
 
-impl Host<'_> {
+impl<'o> Host<'o> {
+    /// Reads the current answer and the health of the host `name` from the status of a Gslb object.
+    fn add_status(&mut self, name: &str, object: &'o Object) {
+        let records = object.node.get("status.healthyRecords").and_then(|all| all.entry(name));
+        self.answered.extend(records.into_iter().flat_map(Node::list).filter_map(Node::as_text));
+        let health =
+            object.node.get("status.serviceHealth").and_then(|all| all.entry(name)?.as_text());
+        if health.is_some_and(|health| health != "Healthy") {
+            self.unhealthy.insert(&object.cluster);
+        }
+    }
+
     /// Returns whether the cluster of `object` was already added to this host. If the cluster name was guessed from the
     /// file name, compares addresses instead of names. A guessed name is unreliable, because one cluster may have
     /// several files and two clusters may have files with the same name.
@@ -191,13 +202,7 @@ fn add<'o>(
                  cluster into one file, GEOTAG.yaml",
             );
         }
-        let records = object.node.get("status.healthyRecords").and_then(|all| all.entry(name));
-        host.answered.extend(records.into_iter().flat_map(Node::list).filter_map(Node::as_text));
-        let health =
-            object.node.get("status.serviceHealth").and_then(|all| all.entry(name)?.as_text());
-        if health.is_some_and(|health| health != "Healthy") {
-            host.unhealthy.insert(&object.cluster);
-        }
+        host.add_status(name, object);
         host.has_ingress |= rules().any(|rule| rule.text("host") == Some(name));
         host.has_tls |= specs().any(|spec| spec.get("tls").is_some());
         let paths = rules()
