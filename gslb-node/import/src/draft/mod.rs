@@ -4,6 +4,7 @@
 //! identifiers, adds missing zones and scales the weights. It also lets names share identical pools, policies and
 //! monitors.
 
+mod aliases;
 mod filter;
 mod label;
 mod monitor;
@@ -17,12 +18,13 @@ pub use steered::{AllDown, Endpoint, Steered};
 pub(crate) use steered::{V4_SUFFIX, V6_SUFFIX};
 
 use crate::{Effect, Note, NoteKind, Options, Origin};
+use aliases::Alias;
 use geo::Point;
 use gslb_model::DnsName;
 use gslb_model::zone::read::GenerateBudget;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashSet};
-use zones::{Alias, Zone};
+use zones::Zone;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Site {

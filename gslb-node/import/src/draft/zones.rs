@@ -1,11 +1,11 @@
 //! Zones and their static records.
 
-use super::{Draft, Endpoint, Steered};
+use super::Draft;
 use crate::{NameServer, Origin};
 use gslb_model::record::rtype;
 use gslb_model::zone::read::{ReadZone, ZoneText, read_all};
 use gslb_model::zone::{parse_rdata, type_mnemonic, type_number};
-use gslb_model::{DnsName, Fault, Record, Target};
+use gslb_model::{DnsName, Fault, Record};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -15,16 +15,6 @@ pub(crate) type Zone = BTreeMap<DnsName, Vec<Record>>;
 /// Placeholder for a zone without a name server. The reserved `.invalid` TLD ensures that it is never a real server
 /// (RFC 2606).
 const PLACEHOLDER_SERVER: &str = "ns1.invalid";
-
-/// Maximum length of an alias chain. A longer chain is treated as a loop.
-const ALIAS_CHAIN_MAX: usize = 16;
-
-#[derive(Debug)]
-pub(super) struct Alias {
-    origin: Origin,
-    ttl: u32,
-    target: DnsName,
-}
 
 impl Draft {
     /// Declares a zone. Missing SOA and NS records are added when the draft is finished.
@@ -95,11 +85,6 @@ impl Draft {
         }
     }
 
-    /// Adds an ALIAS or ANAME record: queries for `owner` get the same answers as queries for `target`.
-    pub fn add_alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
-        self.aliases.insert(owner.clone(), Alias { origin: origin.clone(), ttl, target });
-    }
-
     /// Removes the static records of a name and type from their zone, and returns them.
     pub fn take_records(&mut self, owner: &DnsName, rtype: u16) -> Vec<Record> {
         match self.zone_of(owner) {
@@ -113,23 +98,6 @@ impl Draft {
         records
             .map(|all| all.extract_if(.., |record| record.rtype == rtype).collect())
             .unwrap_or_default()
-    }
-
-    pub(crate) fn resolve_aliases(&mut self) {
-        let aliases = std::mem::take(&mut self.aliases);
-        for (owner, alias) in &aliases {
-            let chain = std::iter::successors(Some(alias), |link| aliases.get(&link.target));
-            let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |link| &link.target);
-            let (name, origin, ttl) = (owner.clone(), alias.origin.clone(), alias.ttl);
-            if aliases.contains_key(end) {
-                self.left_out(&origin, "its aliases form a loop");
-            } else if let Some(other) = self.names.get(end) {
-                self.add_name(Steered { name, origin, ttl, ..other.clone() });
-            } else {
-                let endpoints = vec![Endpoint::new("aliases", Target::Alias(end.clone()))];
-                self.add_name(Steered { ttl, endpoints, ..Steered::new(name, origin) });
-            }
-        }
     }
 
     /// Ensures that every steered name has a zone, and removes the static records that the steered name replaces.

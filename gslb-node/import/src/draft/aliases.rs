@@ -1,0 +1,148 @@
+//! Aliases: the ALIAS records of a source, and CNAME records that share their name with other records.
+//!
+//! An alias of a steered name becomes a copy of that name. Any other alias becomes a steered name with one host name.
+
+use super::{Draft, Endpoint, Filter, Steered};
+use crate::Origin;
+use gslb_model::record::rtype;
+use gslb_model::{DnsName, Record, Target};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// Maximum length of an alias chain. A longer chain is treated as a loop.
+const ALIAS_CHAIN_MAX: usize = 16;
+
+/// The group of the plain addresses that share a name with an alias.
+const PLAIN_GROUP: &str = "plain-addresses";
+
+#[derive(Debug)]
+pub(super) struct Alias {
+    origin: Origin,
+    ttl: u32,
+    target: DnsName,
+}
+
+impl Draft {
+    /// Adds an ALIAS or ANAME record: queries for `owner` get the same answers as queries for `target`.
+    pub fn add_alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
+        self.aliases.insert(owner.clone(), Alias { origin: origin.clone(), ttl, target });
+    }
+
+    pub(crate) fn resolve_aliases(&mut self) {
+        self.convert_cnames();
+        let aliases = std::mem::take(&mut self.aliases);
+        for (owner, alias) in &aliases {
+            let chain = std::iter::successors(Some(alias), |link| aliases.get(&link.target));
+            let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |link| &link.target);
+            let (name, origin, ttl) = (owner.clone(), alias.origin.clone(), alias.ttl);
+            let end = self.past_cnames(end, &aliases);
+            if aliases.contains_key(&end) {
+                self.left_out(&origin, "its aliases form a loop");
+            } else if let Some(other) = self.names.get(&end) {
+                self.add_name(Steered { name, origin, ttl, ..other.clone() });
+            } else {
+                let endpoints = vec![Endpoint::new("aliases", Target::Alias(end))];
+                self.add_name(Steered { ttl, endpoints, ..Steered::new(name, origin) });
+            }
+        }
+        aliases.keys().for_each(|owner| self.merge_plain_addresses(owner));
+    }
+
+    /// Follows static CNAME records and aliases from `start`. Returns the end of the chain if the chain reaches a
+    /// steered name or an alias, whose addresses a node cannot look up in its own zones. Otherwise returns `start`.
+    fn past_cnames(&self, start: &DnsName, aliases: &BTreeMap<DnsName, Alias>) -> DnsName {
+        let next = |name: &DnsName| match aliases.get(name) {
+            Some(alias) => Some(alias.target.clone()),
+            None if self.names.contains_key(name) => None,
+            None => cname_target(self.zones.get(&self.zone_of(name)?)?.get(name)?.first()?),
+        };
+        let chain: Vec<DnsName> =
+            std::iter::successors(Some(start.clone()), next).take(ALIAS_CHAIN_MAX).collect();
+        let is_steered =
+            |name: &DnsName| aliases.contains_key(name) || self.names.contains_key(name);
+        chain.last().filter(|_| chain.iter().any(is_steered)).unwrap_or(start).clone()
+    }
+
+    /// Replaces each CNAME record that cannot stay in its zone file with an alias (RFC 1034 3.6.2).
+    fn convert_cnames(&mut self) {
+        let mut shared = Vec::new();
+        for (apex, zone) in &self.zones {
+            for (owner, records) in zone {
+                let has_cname = records.iter().any(|record| record.rtype == rtype::CNAME);
+                if has_cname && (records.len() > 1 || owner == apex) {
+                    let types: BTreeSet<u16> = records.iter().map(|record| record.rtype).collect();
+                    shared.push((apex.clone(), owner.clone(), types));
+                }
+            }
+        }
+        for (apex, owner, types) in shared {
+            // Address records and delegations take precedence over a CNAME. A name such as `_dmarc` is no host, so its
+            // target has no addresses.
+            let is_apex = owner == apex;
+            let is_answered = [rtype::A, rtype::AAAA].iter().any(|it| types.contains(it))
+                || (types.contains(&rtype::NS) && !is_apex)
+                || self.names.contains_key(&owner)
+                || self.aliases.contains_key(&owner);
+            let is_service = owner.labels().any(|label| label.starts_with(b"_"));
+            let is_alone = types.len() == 1 && !is_apex;
+            if is_alone || !(is_answered || is_service) {
+                self.keep_first_cname(&apex, &owner, is_alone);
+            }
+        }
+    }
+
+    /// Keeps the first CNAME record of a name: as a record if the name has no other type, or else as an alias.
+    fn keep_first_cname(&mut self, apex: &DnsName, owner: &DnsName, is_alone: bool) {
+        let origin = Origin::without_file(format!("{owner} CNAME"));
+        let mut all = self.take_from(apex, owner, rtype::CNAME).into_iter();
+        let Some(first) = all.next() else { return };
+        let Some(target) = cname_target(&first) else { return };
+        if all.any(|other| cname_target(&other).as_ref() != Some(&target)) {
+            self.left_out(&origin, "all but its first target: a name can have only one CNAME");
+        }
+        if is_alone {
+            return self.add_record(apex, first);
+        }
+        if owner == apex {
+            self.harmless_guess(&origin, "a CNAME at the apex became an alias (CNAME flattening)");
+        } else {
+            let reason = "a CNAME beside other records became an alias: clients get the addresses of its target, but \
+                 no other records of the target";
+            self.guess(&origin, reason);
+        }
+        self.add_alias(&origin, owner, first.ttl, target);
+    }
+
+    /// Moves the static addresses of one family into the pool of a name that has only aliases and no filters. Those
+    /// addresses are preferred, so the aliases answer only for the other family.
+    pub(crate) fn merge_plain_addresses(&mut self, name: &DnsName) {
+        let is_alias = |endpoint: &Endpoint| matches!(endpoint.target, Target::Alias(_));
+        let can_merge = self.names.get(name).is_some_and(|steered| {
+            steered.filters.is_empty()
+                && steered.fallback().is_empty()
+                && steered.endpoints.iter().all(is_alias)
+        });
+        let records = self.zone_of(name).and_then(|apex| self.zones.get(&apex)?.get(name));
+        let has =
+            |family: &u16| records.is_some_and(|all| all.iter().any(|it| it.rtype == *family));
+        let families: Vec<u16> = [rtype::A, rtype::AAAA].into_iter().filter(has).collect();
+        let (true, &[family]) = (can_merge, families.as_slice()) else { return };
+        let records = self.take_records(name, family);
+        let Some(steered) = self.names.get_mut(name) else { return };
+        let others = steered.regions().into_iter().map(str::to_owned).collect();
+        steered.filters.push(Filter::tiers([vec![PLAIN_GROUP.to_owned()], others]));
+        for record in records {
+            let v4 = <[u8; 4]>::try_from(record.rdata.as_slice()).map(IpAddr::from);
+            let address =
+                v4.or_else(|_| <[u8; 16]>::try_from(record.rdata.as_slice()).map(IpAddr::from));
+            steered
+                .endpoints
+                .extend(address.ok().map(|it| Endpoint::new(PLAIN_GROUP, Target::Address(it))));
+            steered.ttl = steered.ttl.min(record.ttl);
+        }
+    }
+}
+
+fn cname_target(record: &Record) -> Option<DnsName> {
+    DnsName::from_wire(&record.rdata).ok().filter(|_| record.rtype == rtype::CNAME)
+}
