@@ -19,7 +19,7 @@ pub const FORMATS: &[Format] = &[
     Format {
         name: "route53",
         product: "Route 53",
-        files: "list-resource-record-sets and list-health-checks as JSON, or cli53 exports",
+        files: "JSON of the AWS CLI, cli53 exports, or a Terraform state or plan with records",
         read: crate::route53::read,
     },
     Format {

@@ -275,7 +275,6 @@ impl Flattener<'_> {
 
     fn finish(self) {
         let Self { draft, mut steered, levels, paths, weighted_choices, .. } = self;
-        drop_own_hosts(&mut steered, draft);
         for level in levels {
             level.write(&mut steered.filters);
         }
@@ -375,22 +374,6 @@ impl Level {
             filters.push(Filter::Subnet(self.subnets));
         }
         filters.extend(self.by_distance);
-    }
-}
-
-/// Removes the Host header from the health checks if the endpoints use different values. A pool has one monitor, and
-/// the Host header of one endpoint would make the other endpoints fail.
-fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
-    let hosts = steered
-        .endpoints
-        .iter()
-        .filter_map(|endpoint| endpoint.monitor.as_ref()?.fields.get("host"));
-    if hosts.collect::<BTreeSet<_>>().len() > 1 {
-        let monitors =
-            steered.endpoints.iter_mut().filter_map(|endpoint| endpoint.monitor.as_mut());
-        monitors.for_each(|monitor| drop(monitor.fields.remove("host")));
-        let reason = "its health checks each sent their own host name, and now send none: set `host` of the monitor to one that all endpoints serve";
-        draft.guess(&steered.origin, reason);
     }
 }
 

@@ -20,6 +20,8 @@ pub(super) enum HealthCheck {
         need: Option<usize>,
         is_inverted: bool,
     },
+    /// Route 53 treats a disabled health check as passing.
+    Disabled,
     /// A health check that cannot be imported, with the reason.
     Unusable(String),
 }
@@ -32,11 +34,8 @@ impl HealthCheck {
     fn parse(config: Object<'_>) -> Result<Self, String> {
         let is_inverted = config.flag("Inverted");
         if config.flag("Disabled") {
-            return Err(match is_inverted {
-                true => "it is disabled and inverted, so the record is out of service now: drain its region",
-                false => "it is disabled",
-            }
-            .to_owned());
+            let reason = "it is disabled and inverted, so the record is out of service now: drain its region";
+            return if is_inverted { Err(reason.to_owned()) } else { Ok(Self::Disabled) };
         }
         let kind = config.text("Type").unwrap_or_default().to_uppercase();
         // Route 53 allows 4 seconds to connect and 2 seconds for an HTTP response, and 10 seconds for a TCP check. It
@@ -60,7 +59,9 @@ impl HealthCheck {
             let path = config
                 .text("ResourcePath")
                 .map(|path| format!("/{}", path.trim_start_matches('/')));
-            monitor = monitor.with_some("path", path).with_some("host", name.clone()).with_some(
+            // A probe of a host name sends that name by default, so checks of different hosts can share a monitor.
+            let host = name.clone().filter(|_| address.is_some());
+            monitor = monitor.with_some("path", path).with_some("host", host).with_some(
                 "body",
                 config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
             );
@@ -131,8 +132,14 @@ pub(super) fn probe(
                 .with_some("invert", is_inverted.then_some(true));
             return Some(Probe { monitor, host });
         }
+        Some(HealthCheck::Disabled) => {
+            draft.harmless_left_out(origin, "a health check: it is disabled");
+            return None;
+        }
         Some(HealthCheck::Unusable(reason)) => reason,
-        None => "it is not in the files: add the output of aws route53 list-health-checks",
+        None => {
+            "it is not in the files: add the output of aws route53 list-health-checks, or the state that has it"
+        }
     };
     draft.left_out(origin, format!("a health check: {reason}"));
     None

@@ -20,6 +20,16 @@ impl<'v> Object<'v> {
         found.map(|(_, value)| Self(value)).filter(|field| !field.0.is_null())
     }
 
+    /// Returns the value that the keys select in nested objects.
+    pub(super) fn at(self, keys: &[&str]) -> Option<Self> {
+        keys.iter().try_fold(self, |object, key| object.get(key))
+    }
+
+    /// Returns the items of the list under `key`.
+    pub(super) fn items(self, key: &str) -> impl Iterator<Item = Self> + use<'v> {
+        self.get(key).and_then(|list| list.0.as_array()).into_iter().flatten().map(Self)
+    }
+
     fn as_text(self) -> Option<String> {
         match self.0 {
             Value::String(text) => Some(text.clone()).filter(|text| !text.is_empty()),
@@ -45,9 +55,7 @@ impl<'v> Object<'v> {
     /// Returns the items of the list under `key`. Each item is either a string, or an object from which `field` is
     /// taken.
     pub(super) fn texts(self, key: &str, field: &str) -> Vec<String> {
-        let items =
-            self.get(key).and_then(|list| list.0.as_array()).into_iter().flatten().map(Self);
-        items.filter_map(|item| item.as_text().or_else(|| item.text(field))).collect()
+        self.items(key).filter_map(|item| item.as_text().or_else(|| item.text(field))).collect()
     }
 }
 
@@ -133,7 +141,8 @@ pub(super) fn read(
         is_known = true;
     }
     if !is_known {
-        let reason = "no record sets or health checks: expected the output of aws route53 list-resource-record-sets";
+        let reason = "no record sets or health checks: expected the output of aws route53 \
+             list-resource-record-sets, or a Terraform state";
         return Err(text.error(None, reason));
     }
     let sets = sets.get_mut(first..).unwrap_or_default();
@@ -154,7 +163,8 @@ pub(super) fn read(
     Ok(())
 }
 
-fn record_set(object: Object<'_>, origin: &Origin) -> Result<RecordSet, String> {
+/// Converts a record set in the shape of the Route 53 API.
+pub(super) fn record_set(object: Object<'_>, origin: &Origin) -> Result<RecordSet, String> {
     let name = |text: Option<String>| {
         let text = text.unwrap_or_default();
         decimal_escapes(&text).parse::<DnsName>().map_err(|reason| format!("{text:?}: {reason}"))

@@ -1,8 +1,8 @@
-//! Imports Amazon Route 53 from the output of the AWS CLI and from cli53 exports. The record sets of a name become a
-//! routing tree, in which aliases are resolved. The tree is then flattened into a steered name.
+//! Imports Amazon Route 53 from the output of the AWS CLI, from cli53 exports and from Terraform. The record sets of a
+//! name become a routing tree, in which aliases are resolved. The tree is then flattened into a steered name.
 //!
 //! ```text
-//! json, cli53 --> record sets, health checks --[tree: follows aliases]--> routing tree --[flatten]--> steered name
+//! json, cli53, terraform --> record sets, health checks --[tree]--> routing tree --[flatten]--> steered name
 //! ```
 
 mod cli53;
@@ -10,13 +10,16 @@ mod flatten;
 mod health;
 mod json;
 mod record_set;
+mod terraform;
 mod tree;
+
+pub(crate) use record_set::{ALIAS_TTL, COPY_NOTE, ONE_FAMILY_NOTE};
 
 use crate::draft::ClientList;
 use crate::input::error_in;
-use crate::{Draft, Input, Origin};
+use crate::{Draft, Input, Origin, Text};
 use geo::Prefix;
-use gslb_model::{DnsName, Fault};
+use gslb_model::{DnsName, Fault, Target};
 use health::HealthCheck;
 use record_set::{Data, RecordSet, Routing};
 use std::cell::OnceCell;
@@ -47,15 +50,40 @@ struct CidrLocation {
 }
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
-    let (mut account, mut sets) = (Account::default(), Vec::new());
-    for text in input.texts(&[".json", ".yaml", ".yml", ".zone", ".txt", ".bind"])? {
-        match json::documents(&text)? {
-            Some(documents) => json::read(&text, &documents, &mut account, &mut sets, draft)?,
-            None => sets.extend(cli53::read(&text, draft)?),
+    let (mut account, mut sets, mut resources) = (Account::default(), Vec::new(), Vec::new());
+    let suffixes = [".json", ".tfstate", ".tf", ".yaml", ".yml", ".zone", ".txt", ".bind"];
+    // A directory may contain Terraform configuration beside its state.
+    let is_skipped =
+        |text: &Text| terraform::is_configuration(&text.path) && !input.paths.contains(&text.path);
+    let (skipped, texts): (Vec<_>, Vec<_>) =
+        input.texts(&suffixes)?.into_iter().partition(is_skipped);
+    for text in &texts {
+        terraform::refuse_other_text(text)?;
+        let Some(documents) = json::documents(text)? else {
+            sets.extend(cli53::read(text, draft)?);
+            continue;
+        };
+        let mut exports = Vec::new();
+        let is_empty = documents.is_empty();
+        for document in documents {
+            match terraform::resources(text, &document)? {
+                Some(found) => resources.extend(found),
+                None => exports.push(document),
+            }
+        }
+        if is_empty || !exports.is_empty() {
+            json::read(text, &exports, &mut account, &mut sets, draft)?;
         }
     }
+    let mut exported = terraform::convert(&resources, &mut account, &mut sets, draft)?;
+    if sets.is_empty() {
+        // Without zones, the import fails and prints its notes.
+        return skipped
+            .first()
+            .map_or(Ok(()), |text| Err(text.error(None, terraform::CONFIGURATION_HINT)));
+    }
     input.options.zones.iter().for_each(|apex| draft.declare_zone(apex));
-    let exported = exported_zones(&sets)?;
+    exported.extend(exported_zones(&sets)?);
     exported.iter().for_each(|apex| draft.declare_zone(apex));
     guess_zones(&sets, draft);
     let (sets, parent_sets): (Vec<_>, Vec<_>) =
@@ -65,6 +93,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     for sets in account.sets.values() {
         account.import_sets(sets, draft);
     }
+    account.sets.keys().for_each(|(name, _)| draft.merge_plain_addresses(name));
     Ok(())
 }
 
@@ -101,11 +130,11 @@ fn is_shadowed_by_child(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
 }
 
 /// Declares a zone for each record set that belongs to no known zone, as in a filtered export without an SOA record.
-/// The zone is assumed to be the last two labels of the name.
+/// The zone is assumed to be the last two labels of the name, or three below a suffix such as `co.uk`.
 fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
     for set in sets {
         let ancestors = std::iter::successors(Some(set.name.clone()), DnsName::parent);
-        let apex = ancestors.take_while(|name| name.depth() >= 2).last();
+        let apex = ancestors.take_while(|name| name.depth() >= 2 && !is_public_suffix(name)).last();
         if let Some(apex) = apex.filter(|_| draft.zone_of(&set.name).is_none()) {
             draft.declare_zone(&apex);
             let reason = "the files have no SOA record for it: export the whole zone, or specify it with --zone";
@@ -114,12 +143,18 @@ fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
     }
 }
 
+/// Returns whether a name is a common second-level domain of a country, below which domains are registered.
+fn is_public_suffix(name: &DnsName) -> bool {
+    let common = ["ac", "co", "com", "edu", "gov", "net", "org"].map(str::as_bytes);
+    matches!(name.labels().collect::<Vec<_>>().as_slice(), [second, top] if top.len() == 2 && common.contains(second))
+}
+
 impl Account {
     fn add(&mut self, set: RecordSet, draft: &mut Draft) {
         let others = self.sets.entry((set.name.clone(), set.rtype.clone())).or_default();
         match others.iter().find(|other| other.id == set.id) {
             None => others.push(set),
-            Some(first) if first.data == set.data && first.routing == set.routing => {}
+            Some(first) if first.data.is_same(&set.data) && first.routing == set.routing => {}
             Some(_) => draft
                 .left_out(&set.origin, "it is listed twice with different data: the first is kept"),
         }
@@ -130,8 +165,13 @@ impl Account {
     fn keep_in_parent(&self, set: &RecordSet, draft: &mut Draft) {
         let is_cut = ["NS", "DS"].contains(&set.rtype.as_str());
         let below = self.sets.get(&(set.name.clone(), set.rtype.clone()));
-        if !is_cut && !below.is_some_and(|all| all.iter().any(|other| other.data == set.data)) {
-            draft.left_out(&set.origin, "a child zone hides it: move it there if it is needed");
+        if !is_cut
+            && !below.is_some_and(|all| all.iter().any(|other| other.data.is_same(&set.data)))
+        {
+            draft.harmless_left_out(
+                &set.origin,
+                "a child zone hides it: move it there if it is needed",
+            );
         } else if let (Some(apex), Routing::Simple) = (&set.zone, &set.routing) {
             add_values(set, set, apex, draft);
         }
@@ -151,7 +191,10 @@ impl Account {
         }
         if ["A", "AAAA", "CNAME"].contains(&first.rtype.as_str()) {
             return match tree::Tree::build(self, sets, draft) {
-                Ok(tree) => flatten::add(&tree, first, draft),
+                Ok(tree) => {
+                    self.note_single_family(first, &tree, draft);
+                    flatten::add(&tree, first, draft);
+                }
                 Err(reason) => draft.left_out(&first.origin, reason),
             };
         }
@@ -175,6 +218,18 @@ impl Account {
                     "the record set {:?}: only addresses and aliases are steered, so all clients get {:?}", set.id, preferred.id
                 )),
             }
+        }
+    }
+
+    fn note_single_family(&self, set: &RecordSet, tree: &tree::Tree, draft: &mut Draft) {
+        let other = match set.rtype.as_str() {
+            "A" => "AAAA",
+            "AAAA" => "A",
+            _ => return,
+        };
+        let has_alias = tree.endpoints().iter().any(|it| matches!(it.target, Target::Alias(_)));
+        if has_alias && self.simple(&set.name, other).is_none() {
+            draft.harmless_guess(&set.origin, ONE_FAMILY_NOTE);
         }
     }
 
@@ -202,8 +257,7 @@ fn add_records(set: &RecordSet, source: &RecordSet, draft: &mut Draft) {
         return draft.left_out(&set.origin, "it is in none of the zones");
     };
     if set.name != source.name {
-        draft
-            .guess(&set.origin, "an alias of plain records became a copy: update both from now on");
+        draft.harmless_guess(&set.origin, COPY_NOTE);
     }
     add_values(set, source, &apex, draft);
 }
@@ -211,7 +265,7 @@ fn add_records(set: &RecordSet, source: &RecordSet, draft: &mut Draft) {
 fn add_values(set: &RecordSet, source: &RecordSet, apex: &DnsName, draft: &mut Draft) {
     let Data::Values(values) = &source.data else { return };
     for value in values {
-        let ttl = source.ttl.unwrap_or(record_set::ALIAS_TTL);
+        let ttl = source.ttl.unwrap_or(ALIAS_TTL);
         draft.add_record_text(&set.origin, apex, &set.name, ttl, &format!("{} {value}", set.rtype));
     }
 }

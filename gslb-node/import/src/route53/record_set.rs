@@ -4,9 +4,18 @@ use crate::Origin;
 use crate::draft::Site;
 use geo::{Country, Selector};
 use gslb_model::DnsName;
+use std::collections::BTreeSet;
 
 /// The TTL that Route 53 uses for aliases to AWS load balancers and distributions, in seconds.
-pub(super) const ALIAS_TTL: u32 = 60;
+pub(crate) const ALIAS_TTL: u32 = 60;
+
+/// The note for an alias that exists for only one of A and AAAA.
+pub(crate) const ONE_FAMILY_NOTE: &str = "an alias for one address family also serves the other family, \
+     if its target has such addresses";
+
+/// The note for an alias whose target has static records.
+pub(crate) const COPY_NOTE: &str =
+    "an alias of plain records became a copy: update both from now on";
 
 #[derive(Clone, Debug)]
 pub(super) struct RecordSet {
@@ -31,6 +40,18 @@ pub(super) enum Data {
         target: DnsName,
         evaluates_health: bool,
     },
+}
+
+impl Data {
+    /// Returns whether both have the same alias target, or the same values in any order.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Values(own), Self::Values(others)) => {
+                BTreeSet::from_iter(own) == BTreeSet::from_iter(others)
+            }
+            _ => self == other,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -250,8 +250,8 @@ www 60 AWS ALIAS A fast $self true ; AWS routing="GEOLOCATION" countryCode="*" i
 }
 
 #[test]
-fn health_check_host_is_kept_or_noted() {
-    let check = |id: &str| json!({"Id": id, "HealthCheckConfig": {"Type": "HTTPS", "FullyQualifiedDomainName": format!("{id}.example.net")}});
+fn each_health_check_sends_its_own_host() {
+    let check = |id: &str| json!({"Id": id, "HealthCheckConfig": {"Type": "HTTPS", "IPAddress": "192.0.2.1", "FullyQualifiedDomainName": format!("{id}.example.net")}});
     let set = |name: &str, id: &str| json!({"Name": name, "Type": "A", "SetIdentifier": id, "Weight": 1, "HealthCheckId": id, "ResourceRecords": ["192.0.2.1"]});
     let all = json!([
         check("a"),
@@ -261,9 +261,24 @@ fn health_check_host_is_kept_or_noted() {
         set("two.example.com", "b")
     ]);
     let result = imported(&all.to_string());
-    assert_eq!(result.files[0].text.matches("host = \"a.example.net\"").count(), 1);
+    result.assert_written(&["host = \"a.example.net\"", "host = \"b.example.net\""]);
     assert_eq!(result.config.monitors.len(), 2);
-    result.assert_guessed(&["two.example.com A (records): its health checks each sent"]);
+}
+
+#[test]
+fn record_without_health_check_is_always_up() {
+    let records = r#"
+www 60 A 192.0.2.1 ; AWS routing="FAILOVER" failover="PRIMARY" healthCheckId="fra" identifier="main"
+www 60 AWS ALIAS A s3-website.eu-west-1.amazonaws.com. Z1 true ; AWS routing="FAILOVER" failover="SECONDARY" identifier="sorry"
+mix 60 A 192.0.2.1 ; AWS routing="WEIGHTED" weight=1 healthCheckId="fra" identifier="a"
+mix 60 A 198.51.100.1 ; AWS routing="WEIGHTED" weight=1 identifier="b"
+"#;
+    let result = imported(&cli53("example.com", "a.example.org", records));
+    assert_eq!(
+        result.answer("mix.example.com", "DE", &["192.0.2.1", "198.51.100.1"]),
+        "198.51.100.1"
+    );
+    result.assert_written(&["amazonaws.com\", monitor = false }"]);
 }
 
 #[test]
@@ -277,7 +292,7 @@ fn cidr_location_in_several_collections_is_noted() {
 }
 
 #[test]
-fn alias_next_to_plain_addresses_is_left_out_with_advice() {
+fn alias_and_plain_addresses_share_a_pool() {
     let target =
         json!({"DNSName": "lb-1.eu-west-1.elb.example.net", "EvaluateTargetHealth": false});
     let sets = json!([
@@ -285,8 +300,9 @@ fn alias_next_to_plain_addresses_is_left_out_with_advice() {
         {"Name": "lb.example.com", "Type": "AAAA", "TTL": 60, "ResourceRecords": [{"Value": "2001:db8::1"}]},
     ]);
     let result = imported(&sets.to_string());
-    result.assert_left_out(&["the alias to lb-1.", "Only the AAAA records were imported"]);
-    assert_eq!(result.records("lb.example.com"), ["60 AAAA 2001:db8::1"]);
+    assert_eq!(result.noted(NoteKind::LeftOut), "");
+    assert_eq!(result.answer_v6("lb.example.com", "DE", &[]), "2001:db8::1");
+    result.assert_written(&["alias = \"lb-1.eu-west-1.elb.example.net\""]);
 }
 
 proptest::proptest! {

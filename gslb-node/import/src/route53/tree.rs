@@ -6,8 +6,8 @@ use super::record_set::{ALIAS_TTL, Data, RecordSet, Routing};
 use crate::draft::{ClientList, Endpoint, Monitor};
 use crate::{Draft, Origin};
 use geo::Prefix;
-use gslb_model::Target;
 use gslb_model::limits::REGIONS_MAX;
+use gslb_model::{DnsName, Target};
 
 /// Maximum length of an alias chain. A longer chain is treated as a loop.
 pub(super) const DEPTH_MAX: usize = 10;
@@ -63,6 +63,12 @@ impl Tree {
     pub(super) fn is_checked(&self) -> bool {
         self.endpoints().iter().any(|endpoint| endpoint.monitor.is_some())
     }
+}
+
+/// Returns whether an alias target is an S3 website or a CloudFront distribution. Route 53 does not evaluate the health
+/// of their content, and an S3 website has no port 443 to check.
+fn is_always_healthy(target: &DnsName) -> bool {
+    target.labels().any(|label| label.starts_with(b"s3-website") || label == b"cloudfront")
 }
 
 impl Builder<'_> {
@@ -175,7 +181,8 @@ impl Builder<'_> {
                     }
                     return Ok(tree);
                 }
-                if *evaluates_health && check.is_none() && (is_routed || depth > 0) {
+                let is_evaluated = *evaluates_health && !is_always_healthy(target);
+                if is_evaluated && check.is_none() && (is_routed || depth > 0) {
                     let reason = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used \
                          instead";
                     self.draft.guess(self.origin, reason);
