@@ -18,8 +18,8 @@ const DEFAULT_REGION: &str = "default-values";
 /// The pools of each client group, in failover order.
 type Chains<'r> = BTreeMap<Clients, Vec<&'r str>>;
 
-pub(super) fn add(record: &Record, draft: &mut Draft) {
-    let monitor = monitor(record, draft);
+pub(super) fn steered(record: &Record, draft: &mut Draft) -> Steered {
+    let monitor = with_timing(monitor(record, draft), record);
     let endpoint = |region: &str, value: &Node, draft: &mut Draft| {
         let text = value.text("value").or(value.as_text()).unwrap_or_default();
         let status = value.text("status").unwrap_or("obey");
@@ -48,23 +48,25 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
     }
     let mut chains = if is_dynamic { by_rules(record, draft) } else { by_locations(record, draft) };
     chains.entry(Clients::ALL).or_default();
-    let defaults: Vec<Endpoint> =
-        record.values().filter_map(|value| endpoint(DEFAULT_REGION, value, draft)).collect();
+    let defaults = record.values().filter_map(|value| endpoint(DEFAULT_REGION, value, draft));
+    let defaults: Vec<_> = defaults.map(|member| Endpoint { monitor: None, ..member }).collect();
     let mut steered = Steered::new(record.owner.clone(), record.origin.clone());
-    if !defaults.is_empty() && endpoints.iter().any(|member| member.monitor.is_some()) {
-        let unchecked = defaults.iter().map(|member| Endpoint { monitor: None, ..member.clone() });
-        steered.all_down = AllDown::Fallback(unchecked.collect());
-    }
     // Add the record's default values as a region if some clients do not fail over through all octoDNS pools. Those
     // clients must get the default values as soon as their own pools are down. A policy's fallback cannot do that,
     // because it applies only after all pools are down.
-    if endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len()) {
-        let is_checked = endpoints.iter().any(|member| member.monitor.is_some());
-        let with_pool_monitor = |member: Endpoint| Endpoint {
-            monitor: member.monitor.filter(|_| is_checked),
-            ..member
-        };
-        endpoints.extend(defaults.into_iter().map(with_pool_monitor));
+    let needs_region =
+        endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len());
+    let members = if needs_region {
+        default_members(record, &defaults, &endpoints, draft)
+    } else {
+        Vec::new()
+    };
+    let is_checked = |member: &Endpoint| member.monitor.is_some();
+    if !defaults.is_empty() && endpoints.iter().any(is_checked) && members.iter().all(is_checked) {
+        steered.all_down = AllDown::Fallback(defaults);
+    }
+    if needs_region {
+        endpoints.extend(members);
         chains.values_mut().for_each(|chain| chain.push(DEFAULT_REGION));
     }
     let others = chains.get(&Clients::ALL).cloned().unwrap_or_default();
@@ -86,7 +88,29 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         draft.guess(&record.origin, guess);
     }
     (steered.ttl, steered.max_answers) = (record.ttl, is_dynamic.then_some(1));
-    draft.add_name(steered);
+    steered
+}
+
+/// Returns the endpoints for the default values of a record. Providers never check these values. A server that is also
+/// in a pool keeps its check, because a server has only one state.
+fn default_members(
+    record: &Record,
+    defaults: &[Endpoint],
+    pooled: &[Endpoint],
+    draft: &mut Draft,
+) -> Vec<Endpoint> {
+    let checks: BTreeMap<_, _> =
+        pooled.iter().filter_map(|it| Some((&it.target, it.monitor.as_ref()?))).collect();
+    let member = |default: &Endpoint| Endpoint {
+        monitor: checks.get(&default.target).map(|monitor| (*monitor).clone()),
+        ..default.clone()
+    };
+    let members: Vec<Endpoint> = defaults.iter().map(member).collect();
+    if members.iter().any(|member| member.monitor.is_some()) {
+        let reason = "default values that are also in a pool are not returned while they fail its health check";
+        draft.guess(&record.origin, reason);
+    }
+    members
 }
 
 fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
@@ -163,6 +187,18 @@ fn parse_location(code: &str) -> Result<Clients, String> {
     selector
         .map(Clients::Location)
         .ok_or_else(|| format!("{code}: expected a location such as EU, NA-US or NA-US-CA"))
+}
+
+/// Applies the interval and the threshold that a record sets for the health checks of Route 53.
+fn with_timing(monitor: Monitor, record: &Record) -> Monitor {
+    let setting =
+        |key: &str| record.data.get("octodns.route53.healthcheck")?.text(key)?.parse::<u16>().ok();
+    let threshold = setting("failure_threshold").map(i64::from);
+    let monitor = monitor.with_some("fall", threshold).with_some("rise", threshold);
+    match setting("request_interval") {
+        Some(seconds) => monitor.with_ms("interval", u64::from(seconds) * 1000),
+        None => monitor,
+    }
 }
 
 /// Builds the monitor of a record with the octoDNS defaults. Like Route 53, the monitor accepts redirect status codes

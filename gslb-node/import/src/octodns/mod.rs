@@ -8,15 +8,18 @@
 
 mod dynamic;
 mod rdata;
+mod route53_alias;
+mod settings;
 mod sources;
 
+use crate::draft::Steered;
 use crate::yaml::Node;
 use crate::{Draft, Input, Origin};
 use gslb_model::{DnsName, Fault};
 use std::collections::BTreeMap;
 
-/// Keys under `octodns` that are not specific to one DNS provider.
-const SETTINGS: [&str; 5] = ["healthcheck", "ignored", "included", "excluded", "lenient"];
+/// The records of all zones, by zone, name and type.
+type Records = BTreeMap<(DnsName, DnsName, String), Record>;
 
 struct Record {
     origin: Origin,
@@ -27,6 +30,14 @@ struct Record {
 }
 
 impl Record {
+    fn has_rules(&self) -> bool {
+        self.data.get("dynamic").or(self.data.get("geo")).is_some()
+    }
+
+    fn is_steered(&self) -> bool {
+        self.has_rules() && ["A", "AAAA", "CNAME"].contains(&self.kind.as_str())
+    }
+
     fn values(&self) -> impl Iterator<Item = &Node> {
         let values = self.data.get("values").or(self.data.get("value"));
         values.into_iter().flat_map(Node::list).filter(|value| !value.is_null())
@@ -34,9 +45,8 @@ impl Record {
 }
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
-    let mut records = BTreeMap::new();
-    for source in sources::find(input, draft)? {
-        draft.declare_zone(&source.zone);
+    let (mut records, sources) = (Records::new(), sources::find(input, draft)?);
+    for source in &sources {
         let file = sources::load(input, &source.path)?;
         if !file.is_map() && !file.is_null() {
             let message =
@@ -45,7 +55,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         }
         for (label, all) in file.entries() {
             for data in all.list() {
-                let Some(record) = record(&source, label, data, draft) else { continue };
+                let Some(record) = record(source, label, data, draft) else { continue };
                 let key = (source.zone.clone(), record.owner.clone(), record.kind.clone());
                 let origin = record.origin.clone();
                 if records.insert(key, record).is_some() {
@@ -54,7 +64,11 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             }
         }
     }
-    records.iter().for_each(|((zone, ..), record)| add(zone, record, draft));
+    // Without zones, the import fails and prints its notes.
+    if !records.is_empty() {
+        sources.iter().for_each(|source| draft.declare_zone(&source.zone));
+    }
+    records.iter().for_each(|((zone, ..), record)| add(zone, record, &records, draft));
     Ok(())
 }
 
@@ -80,25 +94,23 @@ fn record(source: &sources::Source, label: &str, data: &Node, draft: &mut Draft)
     None
 }
 
-fn add(zone: &DnsName, record: &Record, draft: &mut Draft) {
-    let Record { origin, owner, kind, ttl, data } = record;
-    for (provider, _) in data.entries_of("octodns").filter(|(key, _)| !SETTINGS.contains(key)) {
-        draft.left_out(
-            origin,
-            format!("its settings for {provider}: they are features of that provider"),
-        );
+fn add(zone: &DnsName, record: &Record, records: &Records, draft: &mut Draft) {
+    settings::note(record, draft);
+    match record.kind.as_str() {
+        route53_alias::KIND => route53_alias::add(zone, record, records, draft),
+        _ => add_as(zone, record, record, draft),
     }
-    if data.get("octodns.included").or(data.get("octodns.excluded")).is_some() {
-        draft.guess(
-            origin,
-            "it is imported, though only some providers had it (`included`, `excluded`)",
-        );
+}
+
+/// Adds the values and the steering of `record` at the name of `named`.
+fn add_as(zone: &DnsName, named: &Record, record: &Record, draft: &mut Draft) {
+    let (Record { origin, owner, .. }, Record { kind, ttl, .. }) = (named, record);
+    if record.is_steered() {
+        let steered = dynamic::steered(record, draft);
+        return draft.add_name(Steered { name: owner.clone(), origin: origin.clone(), ..steered });
     }
-    if data.get("dynamic").or(data.get("geo")).is_some() {
-        match kind.as_str() {
-            "A" | "AAAA" | "CNAME" => return dynamic::add(record, draft),
-            _ => draft.left_out(origin, "its `dynamic` part: only A, AAAA and CNAME are steered"),
-        }
+    if record.has_rules() {
+        draft.left_out(origin, "its `dynamic` part: only A, AAAA and CNAME are steered");
     }
     if record.values().next().is_none() {
         draft.left_out(origin, "it has no value");

@@ -56,7 +56,7 @@ fn ordinary_records_keep_their_data() {
     imported.assert_left_out(&[
         "go.example.com URLFWD (zones/example.com.yaml:19)",
         "skip.",
-        "cloudflare",
+        "cdn.example.com A",
         "bad.",
     ]);
     assert_eq!(imported.noted(LeftOut).lines().count(), 5);
@@ -129,6 +129,93 @@ fn narrow_rule_overrides_continent_rule() {
     let imported = import("octodns", &[("example.com.yaml", &cyprus)]);
     assert_eq!(imported.answer("www.example.com", "CY", &[]), "203.0.113.1");
     imported.assert_guessed(&["rounded to 1/64"]);
+}
+
+#[test]
+fn unchecked_values_stay_up() {
+    let text = DYNAMIC.replace("{value: 198.51.100.1}", "{value: 198.51.100.1, status: up}");
+    let imported = import("octodns", &[("example.com.yaml", &text)]);
+    let down = ["192.0.2.1", "192.0.2.2", "198.51.100.1"];
+    assert_eq!(imported.answer("www.example.com", "DE", &down), "198.51.100.1");
+    let imported = import("octodns", &[("example.com.yaml", DYNAMIC)]);
+    assert_eq!(
+        imported.answer("www.example.com", "US-NY", &["198.51.100.1", "203.0.113.99"]),
+        "203.0.113.99"
+    );
+}
+
+const ROUTE53_ALIASES: &str = "
+'':
+  - {type: Route53Provider/ALIAS, value: {name: d1.cloudfront.net., hosted-zone-id: Z1, type: A}}
+  - {type: TXT, value: apex}
+plain: {type: A, ttl: 7, values: [192.0.2.1, 192.0.2.2]}
+copy: {type: Route53Provider/ALIAS, values: [{name: plain, type: A}, {type: TXT}, {name: plain, type: MX}]}
+chain: {type: Route53Provider/ALIAS, value: {name: '', type: A}}
+loop: {type: Route53Provider/ALIAS, value: {name: loop, type: A}}
+near: {type: Route53Provider/ALIAS, value: {name: geo, type: A}}
+geo: {type: A, value: 192.0.2.1, geo: {EU: [198.51.100.1]}}
+";
+
+#[test]
+fn route53_aliases_follow_their_targets() {
+    let imported = import("octodns", &[("example.com.yaml", ROUTE53_ALIASES)]);
+    imported.assert_written(&["alias = \"d1.cloudfront.net\"", "name = \"example.com\""]);
+    assert_eq!(imported.answer("chain.example.com", "DE", &[]), "d1.cloudfront.net");
+    assert_eq!(
+        imported.records("copy.example.com"),
+        ["7 A 192.0.2.1", "7 A 192.0.2.2", "3600 TXT \"apex\""]
+    );
+    let near = ["DE", "JP"].map(|client| imported.answer("near.example.com", client, &[]));
+    assert_eq!(near, ["198.51.100.1", "192.0.2.1"]);
+    imported
+        .assert_left_out(&["its MX alias: plain.example.com. has no", "its aliases form a loop"]);
+    assert_eq!(imported.noted(LeftOut).lines().count(), 2);
+}
+
+#[test]
+fn cname_beside_other_records_becomes_alias() {
+    let text = "
+'': {type: CNAME, value: via.example.com.}
+via: {type: CNAME, value: geo.example.com.}
+geo: {type: A, value: 192.0.2.1, geo: {EU: [198.51.100.1]}}
+docs: [{type: CNAME, value: host.example.net.}, {type: TXT, value: x}]
+both: [{type: CNAME, value: host.example.net.}, {type: A, value: 192.0.2.9}]
+_acme: [{type: CNAME, value: host.example.net.}, {type: TXT, value: x}]
+two: {type: CNAME, values: [a.example.net., b.example.net.]}
+";
+    let imported = import("octodns", &[("example.com.yaml", text)]);
+    assert_eq!(imported.answer("example.com", "DE", &[]), "198.51.100.1");
+    let names: Vec<String> = imported.config.names.keys().map(ToString::to_string).collect();
+    assert_eq!(names, ["example.com.", "docs.example.com.", "geo.example.com."]);
+    let records = ["docs", "both", "_acme", "two"]
+        .map(|label| imported.records(&format!("{label}.example.com")).concat());
+    assert_eq!(
+        records,
+        ["3600 TXT \"x\"", "3600 A 192.0.2.9", "3600 TXT \"x\"", "3600 CNAME a.example.net."]
+    );
+    imported.assert_changes_answers(&[
+        "docs.example.com. CNAME: a CNAME beside",
+        "both.example.com. CNAME",
+        "all but its first",
+    ]);
+}
+
+#[test]
+fn only_active_proxy_changes_answers() {
+    let imported = |settings: &str| {
+        let text =
+            format!("www: {{type: A, value: 192.0.2.1, octodns: {{cloudflare: {{{settings}}}}}}}");
+        import("octodns", &[("example.com.yaml", &text)])
+    };
+    imported("proxied: true").assert_changes_answers(&["clients now go straight to the origin"]);
+    assert_eq!(imported("proxied: false").noted(LeftOut), "");
+    imported("auto-ttl: true, comment: x").assert_harmless(&["auto-ttl", "`comment`"]);
+}
+
+#[test]
+fn files_without_records_are_an_error() {
+    let error = try_import("octodns", &["a.test.yaml"], &[("a.test.yaml", "---\n{}")]).unwrap_err();
+    assert_has(&error.to_string(), &["nothing to import"]);
 }
 
 #[test]
@@ -233,7 +320,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 100, ..seeded() })]
 
     #[test]
-    fn damaged_files_cause_no_panic(text in prop_oneof![damaged(STATIC), damaged(DYNAMIC)]) {
+    fn damaged_files_cause_no_panic(text in prop_oneof![damaged(STATIC), damaged(DYNAMIC), damaged(ROUTE53_ALIASES)]) {
         let _ = try_import("octodns", &["example.com.yaml"], &[("example.com.yaml", &text)]);
     }
 }

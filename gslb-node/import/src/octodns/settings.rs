@@ -1,0 +1,54 @@
+//! Adds notes about the settings under the `octodns` key of a record.
+
+use super::Record;
+use crate::Draft;
+use crate::yaml::Node;
+
+/// Keys under `octodns` that are not specific to one DNS provider.
+const GENERAL: [&str; 5] = ["healthcheck", "ignored", "included", "excluded", "lenient"];
+
+const PROXIED_NOTE: &str = "Cloudflare's proxy (`proxied: true`): clients now go straight to the origin, without the \
+     proxy's certificate, cache and protection, and the origin's address becomes public";
+
+pub(super) fn note(record: &Record, draft: &mut Draft) {
+    let Record { origin, data, .. } = record;
+    for (provider, settings) in data.entries_of("octodns").filter(|(key, _)| !GENERAL.contains(key))
+    {
+        if settings.is_map() {
+            settings
+                .entries()
+                .for_each(|(key, _)| note_setting(record, provider, settings, key, draft));
+        } else if !settings.is_null() {
+            draft.harmless_left_out(
+                origin,
+                format!("`octodns.{provider}`: it is not a setting of a provider"),
+            );
+        }
+    }
+    if data.get("octodns.included").or(data.get("octodns.excluded")).is_some() {
+        draft.guess(
+            origin,
+            "it is imported, though only some providers had it (`included`, `excluded`)",
+        );
+    }
+}
+
+fn note_setting(record: &Record, provider: &str, settings: &Node, key: &str, draft: &mut Draft) {
+    let origin = &record.origin;
+    match (provider, key) {
+        ("cloudflare", "proxied") if settings.is_true(key) => draft.left_out(origin, PROXIED_NOTE),
+        ("cloudflare", "auto-ttl") if settings.is_true(key) => {
+            draft
+                .harmless_left_out(origin, "Cloudflare's `auto-ttl`: the record's own TTL is used");
+        }
+        // The monitor has the timing of the health checks of Route 53.
+        ("cloudflare", "proxied" | "auto-ttl") | ("route53", "healthcheck") => {}
+        (_, "comment" | "tags" | "healthcheck") => {
+            draft.harmless_left_out(origin, format!("its `{key}` for {provider}"));
+        }
+        _ => draft.left_out(
+            origin,
+            format!("its `{key}` for {provider}: it is a feature of that provider"),
+        ),
+    }
+}
