@@ -28,6 +28,7 @@ mod octodns;
 mod powerdns;
 mod ranks;
 mod route53;
+mod subdivisions;
 mod table;
 mod write;
 mod yaml;

@@ -63,8 +63,8 @@ impl Imported {
     /// 192.0.2.3 25%`. The share is omitted if there is only one answer. If there is no answer, returns `nodata` or
     /// `servfail`.
     ///
-    /// `client` is an address, or a value such as `DE`, `US-CA`, `AS3320` or `50.1,8.7`. `down` lists the addresses and
-    /// host names that are down.
+    /// `client` is an address, or a value such as `DE`, `US-CA`, `continent EU`, `AS3320` or `50.1,8.7`. `down` lists
+    /// the addresses and host names that are down.
     pub(crate) fn answer(&self, name: &str, client: &str, down: &[&str]) -> String {
         self.answer_of(Kind::V4, name, client, down)
     }
@@ -210,6 +210,8 @@ fn located(client: &str) -> (IpAddr, PlaceTable) {
     let mut patch = PlacePatch::default();
     if let Some((lat, lon)) = client.split_once(',') {
         patch.location = Point::from_degrees(lat.parse().unwrap(), lon.parse().unwrap());
+    } else if let Some(continent) = client.strip_prefix("continent ") {
+        patch.continent = continent.parse().ok();
     } else if let Some(Ok(asn)) = client.strip_prefix("AS").map(str::parse) {
         patch.asn = Some(asn);
     } else {

@@ -44,6 +44,14 @@ pub(crate) fn steer_views(
         let message = "some clients got no address: they now get the address of a wider rule, or of any region";
         draft.guess(&steered.origin, message);
     }
+    let types = |answer: &Answer| -> BTreeSet<u16> {
+        answer.sets.iter().flatten().map(Endpoint::rtype).collect()
+    };
+    let types: BTreeSet<BTreeSet<u16>> = views.values().map(types).collect();
+    if types.len() > 1 && !types.iter().any(|types| types.contains(&rtype::CNAME)) {
+        let message = "some clients had only A or only AAAA records: they now get the other type from the next region";
+        draft.guess(&steered.origin, message);
+    }
     match pick {
         Pick::All => {}
         Pick::Random(count) => steered.max_answers = Some(count),
@@ -201,14 +209,7 @@ impl<'v> Regions<'v> {
             }
         }
         let (origin, name) = (&steered.origin, &steered.name);
-        if kinds.len() > 1 && !kinds.iter().any(|kinds| kinds.contains(&rtype::CNAME)) {
-            if self.distances_from_zero.is_empty() && steered.weights.is_empty() {
-                draft.guess(
-                    origin,
-                    "some clients had only A or only AAAA records: they now get the other type from the next region",
-                );
-            }
-        } else if kinds.len() > 1 {
+        if kinds.len() > 1 && kinds.iter().any(|kinds| kinds.contains(&rtype::CNAME)) {
             draft.guess(
                 origin,
                 "a CNAME that is mixed with addresses is answered with the addresses of its target",

@@ -14,7 +14,6 @@ mod pool;
 mod rankings;
 mod records;
 mod scores;
-mod states;
 mod tmsh;
 mod topology;
 mod wide_ip;

@@ -4,10 +4,10 @@
 use super::gtm::{Declared, Gtm, short_name};
 use super::rankings::UNSCORED;
 use super::scores::{Score, Scores, ScoresId, Side};
-use super::states::state;
 use crate::Draft;
 use crate::clients::Clients;
 use crate::ranks::Ranks;
+use crate::subdivisions::state;
 use geo::{Country, Selector};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;

@@ -1,11 +1,10 @@
 //! Reads the YAML files of the PowerDNS geoip backend. These files contain records, which may be weighted, and
 //! services. A service selects one of the record names for each client.
 
-use super::branches::Client;
+use super::branches::{Client, explore};
 use super::lua::{Decision, Item, Picked, Scripts, Selector};
 use super::names::Names;
 use super::services::{Formats, Service};
-use crate::clients::Clients;
 use crate::daemon::{Sources, take_tokens};
 use crate::draft::Steered;
 use crate::input::error_in;
@@ -13,7 +12,10 @@ use crate::yaml::{self, Node};
 use crate::{Draft, Origin};
 use gslb_model::{DnsName, Fault};
 use std::cell::Cell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+const EMPTY_TARGET_NOTE: &str = "some clients got no address, because their format matched the parent of another name: \
+     they now get the records of the next format";
 
 /// The records of one name, excluding LUA records.
 struct Records {
@@ -44,14 +46,14 @@ pub(super) fn read(
         ));
     }
     for domain in top.items("domains") {
-        Zone::read(path, domain, draft)?.add_names(path, domain, &top, names, draft);
+        Zone::read(path, domain, names, draft)?.add_names(path, domain, &top, names, draft);
     }
-    let more =
-        top.text("zones_dir").map(|directory| sources.locate(path, &format!("{directory}/*.yaml")));
-    for path in more.iter().flat_map(|pattern| sources.matching(pattern)) {
+    let more = top.text("zones_dir").map(|directory| sources.locate(path, directory));
+    let is_yaml = |path: &String| path.ends_with(".yaml") || path.ends_with(".yml");
+    for path in more.iter().flat_map(|directory| sources.matching(directory)).filter(is_yaml) {
         let document = document(&path, sources)?;
         let domain = document.get("zone").unwrap_or(&document);
-        Zone::read(&path, domain, draft)?.add_names(&path, domain, &top, names, draft);
+        Zone::read(&path, domain, names, draft)?.add_names(&path, domain, &top, names, draft);
     }
     Ok(())
 }
@@ -65,13 +67,19 @@ fn document(path: &str, sources: &Sources<'_>) -> Result<Node, Fault> {
 }
 
 impl Zone {
-    fn read(path: &str, domain: &Node, draft: &mut Draft) -> Result<Self, Fault> {
+    fn read(
+        path: &str,
+        domain: &Node,
+        names: &Names<'_>,
+        draft: &mut Draft,
+    ) -> Result<Self, Fault> {
         let apex = domain.text("domain").and_then(|name| name.parse::<DnsName>().ok());
         let apex = apex
             .ok_or_else(|| error_in(path, Some(domain.line), "expected `domain: example.com`"))?;
         let ttl = domain.text("ttl").and_then(|ttl| ttl.parse().ok()).unwrap_or(3600);
         draft.declare_zone(&apex);
-        let mut zone = Self { scripts: Scripts::new(&apex), apex, ttl, records: HashMap::new() };
+        let scripts = Scripts::new(&apex, names.settings.inserts_whitespace);
+        let mut zone = Self { scripts, apex, ttl, records: HashMap::new() };
         let mut scripted = Vec::new();
         for (name, list) in domain.entries_of("records") {
             let origin = Origin::new(path, Some(list.line), name);
@@ -134,13 +142,13 @@ impl Zone {
             Some(text.parse::<u32>().map_err(|_| format!("{key}: {text:?} is not a whole number")))
         };
         let (ttl, weight) = (number("ttl").unwrap_or(Ok(self.ttl))?, number("weight").transpose()?);
-        let empty = || (ttl, Picked { sets: vec![Vec::new()], ..Picked::default() });
+        let empty = || (ttl, Picked::among(Vec::new(), Selector::All));
         let (min_ttl, picked) = records.sets.entry(rtype.to_owned()).or_insert_with(empty);
         *min_ttl = ttl.min(*min_ttl);
         if weight.is_some() {
             picked.selector = Selector::Random(1);
         }
-        let item = Item { data: content.to_owned(), weight: weight.unwrap_or(100), probe: None };
+        let item = Item::new(content, weight.unwrap_or(100));
         picked.sets.iter_mut().for_each(|set| set.push(item.clone()));
         Ok(())
     }
@@ -186,27 +194,36 @@ impl Zone {
         for (name, records) in zone_records {
             self.add_records(name, records, names, draft);
         }
+        // PowerDNS adds every parent of a record or service as a name without records, unless it is itself a service.
+        let parents = |name: &DnsName| std::iter::successors(name.parent(), DnsName::parent);
+        let empty_names: HashSet<DnsName> = (self.records.keys().chain(services.keys()))
+            .flat_map(parents)
+            .filter(|name| name.is_in(&self.apex))
+            .filter(|name| !self.records.contains_key(name) && !services.contains_key(name))
+            .collect();
         for (name, (origin, service)) in &services {
-            let ttl = Cell::new(None::<u32>);
+            let (ttl, has_empty_target) = (Cell::new(None::<u32>), Cell::new(false));
+            let has_records = |candidate: &DnsName| {
+                has_empty_target.set(has_empty_target.get() || empty_names.contains(candidate));
+                self.records.contains_key(candidate)
+            };
             let decide = |client: &Client| {
-                let target = service
-                    .target(client, &formats, &|candidate| self.records.contains_key(candidate));
+                let target = service.target(client, &formats, &has_records);
                 let Some(target) = target else { return Ok(Decision::new()) };
                 if let Some((holder, records)) = self.find_records(&target) {
                     ttl.set(records.sets.values().map(|set| set.0).chain(ttl.get()).min());
                     return self.decide(holder, client);
                 }
                 let exists = services.contains_key(&target) || !target.is_in(&self.apex);
-                Ok(if exists && !Service::varies_within_group(&target) {
-                    cname(&target)
-                } else {
-                    Decision::new()
-                })
+                let is_alias = exists && !Service::varies_within_group(&target);
+                Ok(if is_alias { cname(&target) } else { Decision::new() })
             };
             service.guesses.iter().for_each(|message| draft.guess(origin, *message));
             // Evaluate the service for all clients, so that the name gets the lowest TTL of its target records.
-            let all = service.clients.iter().cloned().chain([Clients::ALL]);
-            all.for_each(|group| drop(decide(&Client::new(&group))));
+            drop(explore(service.clients.clone(), decide));
+            if has_empty_target.get() {
+                draft.guess(origin, EMPTY_TARGET_NOTE);
+            }
             let ttl = ttl.get().unwrap_or(self.ttl);
             let steered = Steered { ttl, ..Steered::new(name.clone(), origin.clone()) };
             names.add(&self.apex, steered, service.clients.clone(), &decide, draft);
@@ -246,6 +263,6 @@ impl Zone {
 }
 
 fn cname(target: &DnsName) -> Decision {
-    let item = Item { data: target.to_string(), weight: 1, probe: None };
-    vec![("CNAME".to_owned(), Picked { sets: vec![vec![item]], ..Picked::default() })]
+    let items = vec![Item::new(target.to_string(), 1)];
+    vec![("CNAME".to_owned(), Picked::among(items, Selector::All))]
 }

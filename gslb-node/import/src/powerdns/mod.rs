@@ -10,6 +10,7 @@
 //! ```
 
 mod branches;
+mod checks;
 mod geoip;
 mod lua;
 mod named_conf;
@@ -41,7 +42,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     for ZoneFile { path, origin, directory } in &settings.zones {
         let dialect = Dialect::PowerDns { directory: directory.clone() };
         let (apex, lines) = read_zone(path, origin, &dialect, &sources, draft)?;
-        let mut scripts = Scripts::new(&apex);
+        let mut scripts = Scripts::new(&apex, settings.inserts_whitespace);
         let mut by_owner: BTreeMap<&DnsName, &DynamicLine> = BTreeMap::new();
         for line in &lines {
             let origin = line.at.origin(format!("{} LUA", line.owner));
@@ -53,8 +54,11 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
                 ),
             };
             match added {
-                Ok(true) => drop(by_owner.entry(&line.owner).or_insert(line)),
-                Ok(false) => {}
+                // A steered name has one TTL, so use the lowest.
+                Ok(true) if by_owner.get(&line.owner).is_none_or(|other| line.ttl < other.ttl) => {
+                    by_owner.insert(&line.owner, line);
+                }
+                Ok(_) => {}
                 Err(reason) => draft.left_out(&origin, reason),
             }
         }

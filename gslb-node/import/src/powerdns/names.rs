@@ -1,33 +1,26 @@
 //! Converts the answers of a name for each client group to a steered name, or to static records if the answer never
 //! varies.
 
-use super::branches::{Client, explore, mixes_networks_and_places};
-use super::lua::{Check, Decision, Item, Picked, Selector};
+use super::branches::{
+    Branches, Client, depends_on_unknown_details, explore, mixes_networks_and_places,
+};
+use super::checks::{monitor, set_all_down};
+use super::lua::{Decision, Item, Picked, SEVERAL_SELECTORS_NOTE, Selector};
 use super::settings::Settings;
 use crate::clients::Clients;
-use crate::daemon::{Answer, Pick, Views, note_client_subnets, steer_views, txt_strings};
-use crate::draft::{AllDown, Endpoint, Monitor, Steered};
-use crate::{Draft, Files};
+use crate::daemon::{
+    Answer, Pick, Views, note_client_subnets, steer_views, take_tokens, txt_strings,
+};
+use crate::draft::{Endpoint, Steered};
+use crate::{Draft, Files, Origin};
 use geo::PlaceTable;
-use gslb_model::limits::RISE_FALL_MAX;
 use gslb_model::{DnsName, Target};
 use std::cell::OnceCell;
 
 const ADDRESS_TYPES: [&str; 3] = ["A", "AAAA", "CNAME"];
-/// Health check options that are either imported or have no effect on the nodes.
-const KNOWN_OPTIONS: [&str; 8] = [
-    "timeout",
-    "interval",
-    "minimumFailures",
-    "stringmatch",
-    "httpcode",
-    "useragent",
-    "backupSelector",
-    "byteslimit",
-];
 
 pub(super) struct Names<'n> {
-    settings: &'n Settings,
+    pub(super) settings: &'n Settings,
     files: &'n dyn Files,
     /// GeoIP table, loaded for the first `pickclosest` call. The flag is true if the table comes from the PowerDNS
     /// database files.
@@ -63,26 +56,12 @@ impl<'n> Names<'n> {
         decide: &dyn Fn(&Client) -> Result<Decision, String>,
         draft: &mut Draft,
     ) -> Result<(), String> {
-        let mut branches = explore(known, decide)?;
         let origin = steered.origin.clone();
-        if mixes_networks_and_places(&branches, decide) {
-            draft.guess(
-                &origin,
-                "it tests both network and location: where both match, the network wins",
-            );
-        }
-        let is_same = |(clients, decision): &(&Clients, &Decision)| {
-            clients
-                .enclosing_location()
-                .is_some_and(|wider| branches.get(&wider) == Some(*decision))
-        };
-        let same: Vec<Clients> =
-            branches.iter().filter(is_same).map(|branch| branch.0.clone()).collect();
-        same.iter().for_each(|clients| drop(branches.remove(clients)));
+        let branches = distinct_branches(known, decide, &origin, draft)?;
         let all = || branches.values().flatten();
-        if branches.len() == 1 && all().all(|(_, picked)| is_fixed(picked)) {
+        if branches.len() == 1 && all().all(|(_, picked)| picked.is_fixed()) {
             for (rtype, picked) in all() {
-                for item in picked.sets.iter().flatten() {
+                for item in picked.items() {
                     let text = format!("{rtype} {}", data(rtype, &item.data));
                     draft.add_record_text(&origin, apex, &steered.name, steered.ttl, &text);
                 }
@@ -99,10 +78,7 @@ impl<'n> Names<'n> {
         let mut selectors = all().filter(has_choice).map(|(_, picked)| picked.selector);
         let selector = selectors.next().unwrap_or_default();
         if selectors.any(|other| other != selector) {
-            draft.guess(
-                &origin,
-                "it selects addresses in several different ways: the first method is used for all clients",
-            );
+            draft.guess(&origin, SEVERAL_SELECTORS_NOTE);
         }
         if let Some(off) = self.settings.ignores_subnets.as_ref().filter(|_| views.len() > 1) {
             note_client_subnets(draft, off);
@@ -131,7 +107,7 @@ impl<'n> Names<'n> {
         let mut answer = Answer::default();
         let has_twin =
             |rtype: &String| decision.iter().filter(|entry| entry.0 == *rtype).count() > 1;
-        if decision.iter().any(|(rtype, picked)| !is_fixed(picked) && has_twin(rtype)) {
+        if decision.iter().any(|(rtype, picked)| !picked.is_fixed() && has_twin(rtype)) {
             draft.guess(
                 &steered.origin,
                 "it has several records of one type: their addresses are merged into one set",
@@ -139,7 +115,7 @@ impl<'n> Names<'n> {
         }
         for (rtype, picked) in decision {
             if !ADDRESS_TYPES.contains(&rtype.as_str()) {
-                if !is_fixed(picked) {
+                if !picked.is_fixed() {
                     draft.left_out(
                         &steered.origin,
                         format!(
@@ -148,79 +124,30 @@ impl<'n> Names<'n> {
                     );
                     continue;
                 }
-                for item in picked.sets.iter().flatten() {
+                for item in picked.items() {
                     answer.records.entry(rtype.clone()).or_default().push(data(rtype, &item.data));
                 }
                 continue;
             }
-            let monitor = picked
-                .check
-                .as_ref()
-                .map(|check| self.monitor(check, steered, draft))
-                .transpose()?;
             set_all_down(picked, steered, draft);
             answer.sets.resize(answer.sets.len().max(picked.sets.len()), Vec::new());
             for (items, set) in picked.sets.iter().zip(&mut answer.sets) {
                 let is_even = items.iter().all(|item| item.weight == 1);
                 for item in items.iter().filter(|item| item.weight > 0) {
                     let weight = (!is_even).then_some(item.weight.into());
+                    let interval = self.settings.check_interval;
+                    let check = item.check.as_deref();
+                    let monitor =
+                        check.map(|check| monitor(check, interval, &steered.origin, draft));
                     set.push(Endpoint {
                         weight,
-                        monitor: monitor.clone(),
+                        monitor: monitor.transpose()?,
                         ..endpoint(rtype, item)?
                     });
                 }
             }
         }
         Ok(answer)
-    }
-
-    fn monitor(
-        &self,
-        check: &Check,
-        steered: &Steered,
-        draft: &mut Draft,
-    ) -> Result<Monitor, String> {
-        let option = |key: &str| check.options.get(key).map(String::as_str);
-        let number = |key: &str, default_value: u32| match option(key) {
-            Some(text) => {
-                text.parse().map_err(|_| format!("{key} = {text:?} is not a whole number"))
-            }
-            None => Ok(default_value),
-        };
-        for key in check.options.keys().filter(|key| !KNOWN_OPTIONS.contains(&key.as_str())) {
-            draft.left_out(
-                &steered.origin,
-                format!("the option {key} of its health check has no equivalent"),
-            );
-        }
-        let monitor = match check.kind.as_str() {
-            "tcp" => Monitor::new("tcp"),
-            kind => {
-                let agent = option("useragent").map(|agent| format!("user-agent: {agent}"));
-                let headers: Vec<String> = check.headers.iter().cloned().chain(agent).collect();
-                // Turn certificate verification off, because PowerDNS accepts any certificate.
-                if kind == "https" {
-                    Monitor::new("https").with("verify", false)
-                } else {
-                    Monitor::new("http")
-                }
-                .with("path", check.path.as_str())
-                .with("status", vec![option("httpcode").unwrap_or("200")])
-                .with_some("host", check.host.as_deref())
-                .with_some("body", option("stringmatch"))
-                .with_some("headers", Some(headers).filter(|all| !all.is_empty()))
-            }
-        };
-        let interval_ms = u64::from(number("interval", self.settings.check_interval)?) * 1000;
-        Ok(monitor
-            .with_some("port", check.port.map(u32::from))
-            .with_ms("interval", interval_ms)
-            .with_ms("recheck", interval_ms)
-            .with_ms("timeout", interval_ms.min(u64::from(number("timeout", 2)?) * 1000))
-            .with_ms("cooldown", 0)
-            .with("fall", number("minimumFailures", 1)?.min(RISE_FALL_MAX.into()))
-            .with("rise", 1))
     }
 
     fn load_geoip_table(&self, steered: &Steered, draft: &mut Draft) -> &PlaceTable {
@@ -243,34 +170,31 @@ impl<'n> Names<'n> {
     }
 }
 
-/// Sets the answer for the case that all addresses are down. By default, PowerDNS then returns one random address from
-/// any set, regardless of `selector`.
-fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut Draft) {
-    let Some(check) = &picked.check else { return };
-    let is_alike = match picked.sets.as_slice() {
-        [only] => only.len() == 1 || picked.selector == Selector::Random(1),
-        _ => false,
+/// Evaluates `decide` for every client group that it distinguishes. Omits a location whose result equals that of the
+/// enclosing location.
+fn distinct_branches(
+    known: Vec<Clients>,
+    decide: &dyn Fn(&Client) -> Result<Decision, String>,
+    origin: &Origin,
+    draft: &mut Draft,
+) -> Result<Branches<Decision>, String> {
+    let mut branches = explore(known, decide)?;
+    if mixes_networks_and_places(&branches, decide) {
+        let message = "it tests both network and location: where both match, the network wins";
+        draft.guess(origin, message);
+    }
+    if depends_on_unknown_details(&branches, decide) {
+        let message = "it has an answer for an unknown subdivision, city or AS: clients whose country is known \
+             may now get the answer for their country instead";
+        draft.guess(origin, message);
+    }
+    let is_same = |(clients, decision): &(&Clients, &Decision)| {
+        clients.enclosing_location().is_some_and(|wider| branches.get(&wider) == Some(*decision))
     };
-    let reason = match check.options.get("backupSelector").map(String::as_str) {
-        Some("empty") => {
-            steered.all_down = AllDown::Nodata;
-            return;
-        }
-        None if is_alike => return,
-        None => {
-            "while all addresses are down, clients get their first set by `selector`; PowerDNS returned any one \
-             address at random"
-        }
-        Some(_) => {
-            "backupSelector does not apply: while all addresses are down, clients get their first set"
-        }
-    };
-    draft.guess(&steered.origin, reason);
-}
-
-fn is_fixed(picked: &Picked) -> bool {
-    let count = picked.sets.iter().flatten().count();
-    picked.check.is_none() && (picked.selector == Selector::All || count <= 1)
+    let same: Vec<Clients> =
+        branches.iter().filter(is_same).map(|branch| branch.0.clone()).collect();
+    same.iter().for_each(|clients| drop(branches.remove(clients)));
+    Ok(branches)
 }
 
 fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
@@ -282,17 +206,23 @@ fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
     if !fits {
         return Err(format!("{:?} is not valid in a record of type {rtype}", item.data));
     }
-    let probe = item
-        .probe
-        .as_ref()
+    let probe = item.check.as_ref().and_then(|check| check.probe.as_ref());
+    let probe = probe
         .map(|host| host.parse().map_err(|_| format!("{host:?} is not a host name or address")));
     Ok(Endpoint { probe: probe.transpose()?, ..Endpoint::new("", target) })
 }
 
-/// Returns record content in zone file syntax. PowerDNS adds missing quotes around TXT content automatically.
+/// Returns record content in zone file syntax. PowerDNS adds missing quotes around TXT content, and splits long
+/// strings.
 fn data(rtype: &str, content: &str) -> String {
-    match ["TXT", "SPF"].contains(&rtype) && !content.starts_with('"') {
-        true => txt_strings(&content.replace('\\', "\\\\").replace('"', "\\034")),
-        false => content.to_owned(),
+    if !["TXT", "SPF"].contains(&rtype) {
+        return content.to_owned();
+    }
+    let mut rest = content;
+    match take_tokens(&mut rest) {
+        Ok(words) if content.starts_with('"') && rest.trim().is_empty() => {
+            words.into_iter().map(txt_strings).collect::<Vec<_>>().join(" ")
+        }
+        _ => txt_strings(&format!("\"{content}\"")),
     }
 }

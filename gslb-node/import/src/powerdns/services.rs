@@ -4,20 +4,22 @@
 //! The record names reveal which clients a service distinguishes. For example, `de.eu.www.example.com` implies a rule
 //! for Germany.
 
-use super::branches::Client;
+use super::branches::{Attribute, Client};
 use crate::clients::Clients;
 use crate::yaml::Node;
 use geo::{Continent, Country, Selector};
 use gslb_model::DnsName;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
 
-/// Supported placeholders: continent, country (two forms), subdivision, city, AS number, and the result of
-/// `custom_mapping`.
-const PLACEHOLDERS: [&str; 7] = ["cn", "co", "cc", "re", "ci", "as", "mp"];
+/// Supported placeholders: continent, country (two forms), subdivision, city, AS number, address family, and the result
+/// of `custom_mapping`.
+const PLACEHOLDERS: [&str; 8] = ["cn", "co", "cc", "re", "ci", "as", "af", "mp"];
 /// Unsupported placeholders, which expand to the client's address, provider or coordinates, or to the current time.
-const UNSUPPORTED_PLACEHOLDERS: [&str; 11] =
-    ["af", "na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
+const UNSUPPORTED_PLACEHOLDERS: [&str; 10] =
+    ["na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
+/// The text that a placeholder expands to if the GeoIP databases have no value for the client.
+const UNKNOWN: &str = "unknown";
 /// The text that a placeholder expands to if no record name mentions the client's value, such as the client's country.
 const OTHER_VALUE: &str = "any--other";
 
@@ -37,6 +39,19 @@ pub(super) struct Service<'f> {
     pub(super) guesses: BTreeSet<&'static str>,
     /// Three-letter country codes, which `%co` expands to with legacy MaxMind databases.
     long_codes: HashMap<Country, String>,
+    /// The attributes for which some record name or mapping has the value `unknown`.
+    unknowns: HashSet<Attribute>,
+}
+
+fn attribute_of(placeholder: &str) -> Option<Attribute> {
+    Some(match placeholder {
+        "cn" => Attribute::Continent,
+        "co" | "cc" => Attribute::Country,
+        "re" => Attribute::Region,
+        "ci" => Attribute::City,
+        "as" => Attribute::Asn,
+        _ => return None,
+    })
 }
 
 fn words(name: &str) -> impl Iterator<Item = &str> {
@@ -95,7 +110,7 @@ fn values<'t>(format: &'t str, text: &'t str) -> Option<HashMap<&'t str, &'t str
             Some(_) if fixed.is_empty() => rest.split_at_checked(2)?,
             Some(_) => rest.split_once(fixed)?,
         };
-        if !["unknown", "*"].contains(&value) {
+        if value != "*" {
             values.insert(placeholder, value);
         }
         rest = after;
@@ -144,7 +159,9 @@ impl<'f> Service<'f> {
                 "%{placeholder} has no equivalent: the nodes match clients by location and network"
             ));
         }
-        for values in texts.iter().filter_map(|text| values(format, text)) {
+        for mut values in texts.iter().filter_map(|text| values(format, text)) {
+            let unknown = values.extract_if(|_, value| *value == UNKNOWN);
+            self.unknowns.extend(unknown.filter_map(|(placeholder, _)| attribute_of(placeholder)));
             let code = values.get("co").or(values.get("cc"));
             let mut country = code.and_then(|code| Country::named(code));
             if let Some((country, code)) =
@@ -219,14 +236,19 @@ impl<'f> Service<'f> {
                 "re" => place.subdivision.map(|subdivision| subdivision.to_string()),
                 "ci" => place.city.as_deref().map(str::to_owned),
                 "as" => place.asn.map(|asn| asn.to_string()),
+                "af" => Some(if client.is_ipv6() { "v6" } else { "v4" }.to_owned()),
                 _ => formats.map(|formats| {
                     let mapped = |lookup: &&str| {
                         formats.mapping.get(self.expand(lookup, client, None).as_str())
                     };
-                    formats.lookups.iter().find_map(mapped).map_or("unknown", |to| to).to_owned()
+                    formats.lookups.iter().find_map(mapped).map_or(UNKNOWN, |to| to).to_owned()
                 }),
             };
-            let missing = if place.continent.is_some() { OTHER_VALUE } else { "unknown" };
+            let is_unknown = match attribute_of(placeholder) {
+                Some(attribute) if self.unknowns.contains(&attribute) => client.lacks(attribute),
+                _ => place.continent.is_none(),
+            };
+            let missing = if is_unknown { UNKNOWN } else { OTHER_VALUE };
             text += &value.map_or(missing.to_owned(), |value| value.to_lowercase());
             text += fixed;
         }

@@ -12,6 +12,8 @@ pub(super) struct Settings {
     pub(super) databases: Vec<String>,
     /// Default interval of LUA health checks, in seconds.
     pub(super) check_interval: u32,
+    /// Whether the strings of a LUA record are joined with spaces. `None` if pdns.conf does not specify it.
+    pub(super) inserts_whitespace: Option<bool>,
     /// The source position of a pdns.conf that leaves EDNS Client Subnet (ECS) disabled. `None` if there is no such
     /// file.
     pub(super) ignores_subnets: Option<Origin>,
@@ -29,8 +31,14 @@ impl Settings {
         draft: &mut Draft,
     ) -> Result<Self, Fault> {
         let (zones, geoip_files, databases) = Default::default();
-        let mut settings =
-            Self { zones, geoip_files, databases, check_interval: 5, ignores_subnets: None };
+        let mut settings = Self {
+            zones,
+            geoip_files,
+            databases,
+            check_interval: 5,
+            inserts_whitespace: None,
+            ignores_subnets: None,
+        };
         for named in input.paths {
             let mut paths = sources.matching(named);
             if let Some(main) = paths.iter().find(|path| path.ends_with("/pdns.conf")) {
@@ -77,7 +85,7 @@ impl Settings {
                 .try_for_each(|path| read_values(path, sources, &mut values))?;
         }
         let subnets = values.get("edns-subnet-processing");
-        if subnets.is_none_or(|(_, value)| ["no", "off", "false"].contains(&value.as_str())) {
+        if subnets.is_none_or(|(_, value)| is_off(value)) {
             self.ignores_subnets = Some(Origin::new(path, None, "edns-subnet-processing is off"));
         }
         for (key, (at, value)) in &values {
@@ -93,6 +101,8 @@ impl Settings {
                 }
             } else if key == "lua-health-checks-interval" {
                 self.check_interval = value.parse().map_err(|_| at.error("expected seconds"))?;
+            } else if key == "lua-records-insert-whitespace" {
+                self.inserts_whitespace = Some(!is_off(value));
             } else if is_setting("bind", "-config")
                 && !key.contains("master")
                 && !key.contains("primary")
@@ -111,6 +121,10 @@ impl Settings {
         }
         Ok(())
     }
+}
+
+fn is_off(value: &str) -> bool {
+    ["no", "off", "false"].contains(&value)
 }
 
 /// Returns the origin of a zone file. If the operator specified exactly one zone, that zone is the origin. Otherwise

@@ -1,12 +1,12 @@
-use crate::Imported;
 use crate::testing::{damaged, import, seeded, try_import};
+use crate::{Effect, Imported};
 use proptest::prelude::*;
 
 /// A zone in the format that `pdnsutil list-zone` writes.
 const ZONE: &str = r#"$ORIGIN .
 example.com 3600 IN SOA ns1.example.net host.example.com 1 2 3 4 5
 settings.example.com 60 IN LUA LUA "sites={eu={'192.0.2.1'}, ['us']={'192.0.2.2'}} --[[ two ]] options={timeout=1, source='192.0.2.53'}"
-www.example.com 60 IN LUA A ";include('settings') if region('TX') or continentCode() == 'SA' then " "return ifurlup('https://www.example.com/up?x', {sites.us, sites.eu}, options) end return ifurlup('https://www.example.com/up?x', {sites.eu}, options)"
+www.example.com 60 IN LUA A ";include('settings') if region('TX') or continentCode() == 'sa' then " "return ifurlup('https://www.example.com/up?x', {sites.us, sites.eu}, options) end return ifurlup('https://www.example.com/up?x', {sites.eu}, options)"
 www.example.com 60 IN LUA TXT "latlon()"
 apart.example.com 60 IN LUA A "ifurlextup({{['192.0.2.1']='http://a.example.net:81/s'}, {['192.0.2.2']='http://192.0.2.9/s'}}, {backupSelector='empty'})"
 both.example.com 60 IN LUA A ";if country('DE') then return '192.0.2.1' elseif netmask{'198.51.100.0/24'} then return '192.0.2.2' end"
@@ -135,6 +135,134 @@ fn powerdns_defaults_are_noted_only_when_relevant() {
     script(r#"ifurlup('http://a.test/u" "p', {'192.0.2.1'})"#).assert_guessed(&["PowerDNS 5.0"]);
     let plain = script(r#"ifport" "up(80, {'192.0.2.1'," "'192.0.2.2'})"#);
     assert_eq!((plain.notes.len(), plain.config.names.len()), (0, 1));
+}
+
+#[test]
+fn unknown_locations_get_their_own_branch() {
+    let (unknown, known) = ("192.0.2.1", "192.0.2.2");
+    let lookup = "geoiplookup(bestwho:toString(), GeoIPQueryAttribute.Country)";
+    // Each test, with the clients for which it holds and those for which it does not.
+    for (test, holds, fails) in [
+        ("continentCode() == '--'", &["203.0.113.1"][..], &["BR", "continent EU"][..]),
+        ("continent('unknown')", &["203.0.113.1"], &["BR"]),
+        ("countryCode() == '--'", &["203.0.113.1", "continent EU"], &["BR", "DE"]),
+        ("country({'de', 'Unknown'})", &["203.0.113.1", "DE"], &["FR"]),
+        ("({['--']=true, de=true})[countryCode()]", &["203.0.113.1", "DE"], &["FR"]),
+        ("country('us') and regionCode() == '--'", &["US"], &["US-NY", "DE", "203.0.113.1"]),
+        ("asnum('unknown')", &["203.0.113.1"], &["DE"]),
+        (&format!("{lookup} == 'unknown'"), &["203.0.113.1"], &["DE"]),
+        ("country('--') or countryCode() == 'unknown' or country('fr')", &["FR"], &["203.0.113.1"]),
+    ] {
+        let imported = script(&format!("{test} and '{unknown}' or '{known}'"));
+        for (clients, expected) in [(holds, unknown), (fails, known)] {
+            for client in clients {
+                let answer = imported.answer("www.example.com", client, &[]);
+                assert_eq!(answer, expected, "{test} for {client}");
+            }
+        }
+    }
+    script("country('de') and region('unknown') and '192.0.2.1' or '192.0.2.2'")
+        .assert_changes_answers(&["an unknown subdivision"]);
+}
+
+#[test]
+fn unknown_placeholders_get_their_own_records() {
+    let geoip = "
+domains:
+- domain: example.com
+  records:
+    unknown.eu.example.com: [a: 192.0.2.1]
+    de.eu.example.com: [a: 192.0.2.2]
+    unknown.unknown.example.com: [a: 192.0.2.3]
+    other.example.com: [a: 192.0.2.4]
+    v6.example.com: [a: 192.0.2.6]
+  services:
+    www.example.com: ['%co.%cn.example.com', other.example.com]
+    family.example.com: ['%af.example.com', other.example.com]
+    parent.example.com: ['%cn.example.com', other.example.com]
+";
+    let imported = import("powerdns", &[("geo.yaml", geoip)]);
+    let www = |client| imported.answer("www.example.com", client, &[]);
+    assert_eq!(
+        ["continent EU", "DE", "203.0.113.1", "FR", "BR"].map(www),
+        ["192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "192.0.2.4"]
+    );
+    let family = |client| imported.answer("family.example.com", client, &[]);
+    assert_eq!(["2001:db8::1", "203.0.113.1"].map(family), ["192.0.2.6", "192.0.2.4"]);
+    imported.assert_changes_answers(&["parent.example.com (geo.yaml:13): some clients got no"]);
+}
+
+#[test]
+fn codes_are_in_lower_case() {
+    let imported = script("countryCode() == 'DE' and '192.0.2.1' or '192.0.2.2'");
+    assert_eq!(imported.records("www.example.com"), ["3600 A 192.0.2.2"]);
+    imported.assert_harmless(&["PowerDNS returns codes in lower case"]);
+    let zone = "@ SOA ns1 host 1 2 3 4 5\nwww LUA CNAME \"continentCode() .. '.example.net'\"";
+    let imported = import("powerdns", &[("example.com.zone", zone)]);
+    let www = |client| imported.answer("www.example.com", client, &[]);
+    assert_eq!(["DE", "203.0.113.1"].map(www), ["eu.example.net", "--.example.net"]);
+}
+
+#[test]
+fn indexed_results_keep_their_failover_order() {
+    let (a, b, c) = ("192.0.2.1", "192.0.2.2", "192.0.2.3");
+    let empty = "{backupSelector='empty'}";
+    for text in [
+        format!("ifportup(80, {{{{'{a}'}}, {{'{b}'}}, {{'{c}'}}}}, {{backupSelector='all'}})[1]"),
+        format!(
+            "{{ifportup(80, {{'{a}', '{b}', '{c}'}}, {{selector='all', backupSelector='all'}})[1]}}"
+        ),
+        format!(
+            "ifportup(80, {{'{a}'}}, {empty})[1] or ifportup(81, {{'{b}'}}, {empty})[1] or '{c}'"
+        ),
+        format!(
+            ";local r = ifportup(80, {{{{'{a}'}}, {{'{b}'}}}}, {empty}) if #r > 0 then return r end return '{c}'"
+        ),
+    ] {
+        let imported = script(&text);
+        assert_eq!(imported.preference("www.example.com", "DE", 3), [a, b, c], "{text}");
+        assert_eq!(imported.noted_with(Effect::ChangesAnswers), "", "{text}");
+    }
+}
+
+#[test]
+fn results_can_be_selected_from_again() {
+    let list = "{'192.0.2.1', '192.0.2.2'}";
+    for text in [
+        format!("pickrandom(ifportup(80, {list}, {{selector='all'}}))"),
+        format!(";r = ifportup(80, {list}, {{selector='all'}}) return r[math.random(#r)]"),
+        format!(";r = {list} return r[math.random(1, #r)]"),
+        format!("pickrandomsample(2, {list})[2]"),
+    ] {
+        script(&text).assert_written(&["192.0.2.1", "192.0.2.2", "max_answers = 1"]);
+    }
+    assert_eq!(script(&format!("all({list})[2]")).records("www.example.com"), ["3600 A 192.0.2.2"]);
+    let up = format!("ifportup(80, {list}, {{selector='all', backupSelector='empty'}})");
+    for (text, reason) in [
+        (format!("{up}[2]"), "it takes address 2"),
+        (format!("#{up} > 1 and '192.0.2.1'"), "it counts the addresses"),
+        (format!("{up}[1] and '192.0.2.9'"), "the health of other addresses"),
+        (format!("{up}[1] == '192.0.2.1' and '192.0.2.9'"), "it computes with the result"),
+    ] {
+        script(&text).assert_left_out(&[reason]);
+    }
+}
+
+#[test]
+fn health_checks_in_turn_are_limited() {
+    let chain = |count: u8| {
+        let check =
+            |n| format!("ifportup(80, {{'192.0.2.{n}'}}, {{backupSelector='empty'}})[1] or ");
+        script(&((1..=count).map(check).collect::<Vec<_>>().concat() + "'198.51.100.1'"))
+    };
+    assert_eq!(chain(16).config.names.len(), 1);
+    chain(17).assert_left_out(&["more than 16 health checks"]);
+}
+
+#[test]
+fn local_variables_end_with_their_block() {
+    let imported = script(";local a = '192.0.2.1' if true then local a = '192.0.2.2' end return a");
+    assert_eq!(imported.records("www.example.com"), ["3600 A 192.0.2.1"]);
 }
 
 proptest! {

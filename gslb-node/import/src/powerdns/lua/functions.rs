@@ -1,93 +1,112 @@
 //! The PowerDNS Lua functions that select answers.
 
-use super::value::{Check, Item, Picked, Selector, Value};
+use super::lists::select_again;
+use super::value::{Backup, Check, Item, Picked, Selector, Value};
+use std::rc::Rc;
 
-pub(super) fn pick(function: &str, arguments: &[Value]) -> Result<Picked, String> {
+pub(super) fn pick(function: &str, arguments: &[Value]) -> Result<Value, String> {
     let argument = |at: usize| arguments.get(at).unwrap_or(&Value::Nil);
     let (first, second) = (argument(0), argument(1));
-    let (items, selector) = match function {
-        "all" => (items(first)?, Selector::All),
-        "pickrandom" => (items(first)?, Selector::Random(1)),
-        "pickrandomsample" => (items(second)?, Selector::Random(first.number()?)),
-        "pickhashed" => (items(first)?, Selector::Hashed),
-        "pickclosest" => (items(first)?, Selector::Closest),
-        "pickwrandom" => (weighted(first)?, Selector::Random(1)),
-        "pickwhashed" | "pickchashed" => (weighted(first)?, Selector::Hashed),
+    let one = |picked: Picked| Value::PickedOne(picked.into());
+    let list = |picked: Picked| Value::PickedList(picked.into());
+    Ok(match function {
+        "all" => first.clone(),
+        "pickrandom" => one(select(first, Selector::Random(1))?),
+        "pickrandomsample" => list(select(second, Selector::Random(first.number()?))?),
+        "pickhashed" => one(select(first, Selector::Hashed)?),
+        "pickclosest" => one(select(first, Selector::Closest)?),
+        "pickwrandom" => one(Picked::among(weighted(first)?, Selector::Random(1))),
+        "pickwhashed" | "pickchashed" => one(Picked::among(weighted(first)?, Selector::Hashed)),
         "ifportup" => {
             let port = Some(first.number()?);
             let check = Check { kind: "tcp".to_owned(), port, ..Check::default() };
-            return checked(check, sets(second)?, argument(2));
+            list(checked(sets(second, check, argument(2))?, argument(2))?)
         }
-        "ifurlup" => return checked(url(first.text()?)?, sets(second)?, argument(2)),
-        "ifurlextup" => return checked_by_external_urls(first, second),
+        "ifurlup" => list(checked(sets(second, url(first.text()?)?, argument(2))?, argument(2))?),
+        "ifurlextup" => list(checked(sets_with_own_urls(first, second)?, second)?),
         _ => return Err(format!("{function}() has no equivalent")),
-    };
-    Ok(Picked { sets: vec![items], selector, check: None })
+    })
 }
 
-pub(super) fn items(list: &Value) -> Result<Vec<Item>, String> {
-    list.list().iter().map(|value| item(value.text()?, 1)).collect()
+/// Selects from a table, or from the result of another function.
+fn select(list: &Value, selector: Selector) -> Result<Picked, String> {
+    match list {
+        Value::PickedList(picked) => select_again(picked, selector),
+        _ => Ok(Picked::among(items(list.list())?, selector)),
+    }
 }
 
-fn item(data: &str, weight: u32) -> Result<Item, String> {
-    Ok(Item { data: data.to_owned(), weight, probe: None })
+pub(super) fn items(values: &[Value]) -> Result<Vec<Item>, String> {
+    values.iter().map(|value| Ok(Item::new(value.text()?, 1))).collect()
 }
 
 fn weighted(list: &Value) -> Result<Vec<Item>, String> {
     let pair = |pair: &Value| match pair.list() {
-        [weight, data] => item(data.text()?, weight.number()?),
+        [weight, data] => Ok(Item::new(data.text()?, weight.number()?)),
         _ => Err("expected pairs such as {10, '192.0.2.1'}".to_owned()),
     };
     list.list().iter().map(pair).collect()
 }
 
-/// Parses a list of addresses, or a list of address lists, into address sets.
-fn sets(value: &Value) -> Result<Vec<Vec<Item>>, String> {
-    match value.list() {
-        sets @ [Value::Table(_), ..] => sets.iter().map(items).collect(),
-        _ => Ok(vec![items(value)?]),
-    }
-}
-
-fn checked(mut check: Check, sets: Vec<Vec<Item>>, options: &Value) -> Result<Picked, String> {
-    for (option, value) in options.fields() {
-        if option == "headers" {
-            for (name, value) in value.fields() {
-                check.headers.push(format!("{name}: {}", value.text()?));
-            }
-        } else {
-            let value =
-                if let Value::Flag(flag) = value { &flag.to_string() } else { value.text()? };
-            check.options.insert(option.to_owned(), value.to_owned());
-        }
-    }
-    let selector = match check.options.remove("selector").as_deref() {
-        None | Some("random") => Selector::Random(1),
-        Some("all") => Selector::All,
-        Some("hashed") => Selector::Hashed,
-        Some("pickclosest") => Selector::Closest,
-        Some(other) => return Err(format!("the selector {other:?} has no equivalent")),
+/// Parses a list of addresses, or a list of address lists, into address sets with one health check.
+fn sets(value: &Value, check: Check, options: &Value) -> Result<Vec<Vec<Item>>, String> {
+    let check = Rc::new(with_options(check, options)?);
+    let with_check = |item| Item { check: Some(Rc::clone(&check)), ..item };
+    let set = |set: &Value| -> Result<Vec<Item>, String> {
+        Ok(items(set.list())?.into_iter().map(with_check).collect())
     };
-    Ok(Picked { sets, selector, check: Some(check) })
+    match value.list() {
+        sets @ [Value::Table(_), ..] => sets.iter().map(set).collect(),
+        _ => Ok(vec![set(value)?]),
+    }
 }
 
-/// Converts `ifurlextup()`, whose argument is a list of address sets with a health check URL for each address.
-fn checked_by_external_urls(groups: &Value, options: &Value) -> Result<Picked, String> {
-    let (mut sets, mut common) = (Vec::new(), None);
-    for group in groups.list() {
-        let mut set = Vec::new();
-        for (address, check_url) in group.fields() {
-            let mut check = url(check_url.text()?)?;
-            let host = check.host.take().unwrap_or_default();
-            let probe = check.port.take().map_or(host.clone(), |port| format!("{host}:{port}"));
-            if *common.get_or_insert_with(|| check.clone()) != check {
-                return Err("the URLs of ifurlextup() differ in more than host and port, and a pool has one monitor".to_owned());
+/// Parses the argument of `ifurlextup()`, a list of address sets with a health check URL for each address.
+fn sets_with_own_urls(groups: &Value, options: &Value) -> Result<Vec<Vec<Item>>, String> {
+    let item = |(address, check_url): (&str, &Value)| -> Result<Item, String> {
+        let mut check = with_options(url(check_url.text()?)?, options)?;
+        let host = check.host.take().unwrap_or_default();
+        check.probe = Some(check.port.take().map_or(host.clone(), |port| format!("{host}:{port}")));
+        Ok(Item { check: Some(check.into()), ..Item::new(address, 1) })
+    };
+    groups.list().iter().map(|group| group.fields().map(item).collect()).collect()
+}
+
+fn with_options(mut check: Check, options: &Value) -> Result<Check, String> {
+    for (option, value) in options.fields() {
+        match (option, value) {
+            ("selector" | "backupSelector", _) => {}
+            ("headers", _) => {
+                for (name, value) in value.fields() {
+                    check.headers.push(format!("{name}: {}", value.text()?));
+                }
             }
-            set.push(Item { probe: Some(probe), ..item(address, 1)? });
+            (_, Value::Flag(flag)) => drop(check.options.insert(option.into(), flag.to_string())),
+            _ => drop(check.options.insert(option.into(), value.text()?.to_owned())),
         }
-        sets.push(set);
     }
-    checked(common.ok_or("ifurlextup() has no addresses")?, sets, options)
+    Ok(check)
+}
+
+/// Builds the result of a health check function from its address sets and the selectors in its options.
+fn checked(sets: Vec<Vec<Item>>, options: &Value) -> Result<Picked, String> {
+    let option = |key: &str| {
+        let found = options.fields().find(|(option, _)| *option == key);
+        found.map_or(Ok("random"), |(_, value)| value.text())
+    };
+    let selector = |name: &str| match name {
+        "random" => Ok(Selector::Random(1)),
+        "all" => Ok(Selector::All),
+        "hashed" => Ok(Selector::Hashed),
+        "pickclosest" => Ok(Selector::Closest),
+        other => Err(format!("the selector {other:?} has no equivalent")),
+    };
+    let backup = match option("backupSelector")? {
+        "empty" => Backup::Empty,
+        // PowerDNS treats an unknown selector as `random`.
+        name => Backup::Among(selector(name).unwrap_or(Selector::Random(1))),
+    };
+    Ok(Picked { sets, selector: selector(option("selector")?)?, backup: Some(backup) })
 }
 
 fn url(text: &str) -> Result<Check, String> {

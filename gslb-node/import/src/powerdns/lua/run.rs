@@ -2,11 +2,11 @@
 //! candidates instead of choosing one.
 
 use super::functions::{items, pick};
+use super::lists::{index, index_at_random, lengths, random};
+use super::location::Location;
 use super::syntax::{Expression, Statement};
-use super::value::{Attribute, Picked, Selector, Table, Value};
-use crate::clients::Clients;
+use super::value::{Backup, Item, Picked, Selector, Table, Value};
 use crate::powerdns::branches::Client;
-use geo::{Country, Selector as Places};
 use std::collections::HashMap;
 use std::rc::Rc;
 
@@ -23,26 +23,35 @@ const TABLE_DEPTH_MAX: usize = 32;
 pub(super) type Includes<'r> = &'r dyn Fn(&str) -> Result<&'r [Statement], String>;
 
 pub(super) struct Run<'r> {
-    client: &'r Client,
+    pub(super) location: Location<'r>,
     includes: Includes<'r>,
     included: usize,
     variables: HashMap<String, Value>,
-    /// Whether the script tested a subdivision while the client's country was unknown.
-    pub(super) has_guessed_country: bool,
+    /// Items that are down in this run. A health check with `backupSelector='empty'` returns an empty list if all of
+    /// its items are among these.
+    down: &'r [Item],
+    /// The non-empty results that the script has tested for emptiness.
+    tested: Vec<Rc<Picked>>,
 }
 
 impl<'r> Run<'r> {
-    pub(super) fn new(client: &'r Client, includes: Includes<'r>) -> Self {
-        let variables = HashMap::new();
-        Self { client, includes, included: 0, variables, has_guessed_country: false }
+    pub(super) fn new(client: &'r Client, includes: Includes<'r>, down: &'r [Item]) -> Self {
+        let variables = HashMap::from([("bestwho".to_owned(), Value::ClientAddress)]);
+        let location = Location::new(client);
+        Self { location, includes, included: 0, variables, down, tested: Vec::new() }
     }
 
     pub(super) fn answer(&mut self, script: &[Statement]) -> Result<Picked, String> {
-        Ok(match self.block(script)?.unwrap_or_default() {
-            Value::Nil => Picked::default(),
-            Value::Picked(picked) => Rc::unwrap_or_clone(picked),
-            values => Picked { sets: vec![items(&values)?], ..Picked::default() },
-        })
+        let value = self.block(script)?.unwrap_or_default();
+        let picked = match value.list() {
+            [] | [Value::Nil] => Picked::default(),
+            [Value::PickedOne(picked) | Value::PickedList(picked)] => Picked::clone(picked),
+            values => Picked::among(items(values)?, Selector::All),
+        };
+        if self.tested.iter().any(|tested| !tested.items().eq(picked.items())) {
+            return Err("its answer depends on the health of other addresses".to_owned());
+        }
+        Ok(picked)
     }
 
     /// Executes a block of statements. Returns the value of its `return` statement, or `None` if no `return` is
@@ -50,7 +59,7 @@ impl<'r> Run<'r> {
     fn block(&mut self, block: &[Statement]) -> Result<Option<Value>, String> {
         for statement in block {
             match statement {
-                Statement::Set(name, value) => {
+                Statement::Set(name, value) | Statement::Local(name, value) => {
                     let value = self.value(value)?;
                     self.variables.insert(name.clone(), value);
                 }
@@ -58,8 +67,9 @@ impl<'r> Run<'r> {
                 Statement::Return(value) => return self.value(value).map(Some),
                 Statement::If(branches) => {
                     for (condition, block) in branches {
-                        if self.value(condition)?.is_true() {
-                            match self.block(block)? {
+                        let condition = self.value(condition)?;
+                        if self.is_true(&condition) {
+                            match self.scoped_block(block)? {
                                 None => break,
                                 returned => return Ok(returned),
                             }
@@ -69,6 +79,22 @@ impl<'r> Run<'r> {
             }
         }
         Ok(None)
+    }
+
+    /// Executes a nested block, and then restores the variables that its `local` statements have hidden.
+    fn scoped_block(&mut self, block: &[Statement]) -> Result<Option<Value>, String> {
+        let (mut hidden, mut returned) = (Vec::new(), None);
+        for statement in block {
+            if let Statement::Local(name, _) = statement {
+                hidden.push((name, self.variables.get(name).cloned().unwrap_or_default()));
+            }
+            returned = self.block(std::slice::from_ref(statement))?;
+            if returned.is_some() {
+                break;
+            }
+        }
+        self.variables.extend(hidden.into_iter().rev().map(|(name, value)| (name.clone(), value)));
+        Ok(returned)
     }
 
     fn value(&mut self, expression: &Expression) -> Result<Value, String> {
@@ -83,46 +109,115 @@ impl<'r> Run<'r> {
                 }
             },
             Expression::Table(entries) => self.table(entries)?,
-            Expression::Field { table, key } => {
-                let (table, key) = (self.value(table)?, self.value(key)?);
-                self.field(&table, &key)?
-            }
+            Expression::Field { table, key } => match &**table {
+                Expression::Variable(name) if name == "GeoIPQueryAttribute" => self.value(key)?,
+                _ => {
+                    let (table, key) = (self.value(table)?, self.value(key)?);
+                    self.field(&table, &key)?
+                }
+            },
             Expression::Call { function, arguments } => {
-                let arguments = self.values(arguments)?;
+                let values = arguments.iter().map(|argument| self.value(argument));
+                let arguments: Vec<Value> = values.collect::<Result<_, _>>()?;
                 self.call(function, &arguments)?
             }
-            Expression::Not(value) => Value::Flag(!self.value(value)?.is_true()),
-            Expression::Equal(left, right) => match (self.value(left)?, self.value(right)?) {
-                (Value::Code(attribute), other) | (other, Value::Code(attribute)) => {
-                    Value::Flag(self.matches(attribute, other.text()?)?)
-                }
-                (left, right) => Value::Flag(left == right),
+            Expression::Not(value) => {
+                let value = self.value(value)?;
+                Value::Flag(!self.is_true(&value))
+            }
+            Expression::Length(value) => match self.value(value)? {
+                Value::PickedList(picked) => Value::Length(picked),
+                Value::Table(table) => Value::Text(table.list.len().to_string().into()),
+                other => Value::Text(other.text()?.len().to_string().into()),
             },
+            Expression::Equal(left, right) => {
+                let (left, right) = (self.value(left)?, self.value(right)?);
+                Value::Flag(self.equals(&left, &right)?)
+            }
+            Expression::Less(left, right) => {
+                let (left, right) = (self.value(left)?, self.value(right)?);
+                Value::Flag(self.compare(&left, &right, usize::lt)?)
+            }
             Expression::Or(parts) | Expression::And(parts) => {
                 let mut value = Value::Nil;
                 for part in parts {
                     value = self.value(part)?;
-                    if value.is_true() == matches!(expression, Expression::Or(_)) {
+                    if self.is_true(&value) == matches!(expression, Expression::Or(_)) {
                         break;
                     }
                 }
                 value
             }
-            Expression::Joined(parts) => {
-                let mut text = String::new();
-                for part in parts {
-                    text += self.value(part)?.text()?;
-                    if text.len() > SIZE_MAX {
-                        return Err(format!("a string has more than {SIZE_MAX} bytes"));
-                    }
-                }
-                Value::Text(text.into())
-            }
+            Expression::Joined(parts) => self.joined(parts)?,
         })
     }
 
-    fn values(&mut self, all: &[Expression]) -> Result<Vec<Value>, String> {
-        all.iter().map(|one| self.value(one)).collect()
+    fn is_true(&mut self, value: &Value) -> bool {
+        if let Value::PickedOne(picked) = value {
+            self.record_test(picked);
+        }
+        !matches!(value, Value::Nil | Value::Flag(false))
+    }
+
+    fn record_test(&mut self, picked: &Rc<Picked>) {
+        if picked.backup == Some(Backup::Empty) {
+            self.tested.push(Rc::clone(picked));
+        }
+    }
+
+    fn equals(&mut self, left: &Value, right: &Value) -> Result<bool, String> {
+        match (left, right) {
+            (Value::Nil, other) | (other, Value::Nil) => {
+                Ok(!self.is_true(other) && *other == Value::Nil)
+            }
+            (Value::Code(code), other) | (other, Value::Code(code)) => {
+                self.location.equals(*code, other.text()?)
+            }
+            (Value::Length(_), _) | (_, Value::Length(_)) => self.compare(left, right, usize::eq),
+            (Value::Flag(_) | Value::Table(_), _) | (_, Value::Flag(_) | Value::Table(_)) => {
+                Ok(left == right)
+            }
+            _ => Ok(left.text()? == right.text()?),
+        }
+    }
+
+    /// Compares two numbers. The length of a picked list must give the same result for all of its possible values.
+    fn compare(
+        &mut self,
+        left: &Value,
+        right: &Value,
+        holds: fn(&usize, &usize) -> bool,
+    ) -> Result<bool, String> {
+        let (picked, results): (_, Vec<bool>) = match (left, right) {
+            (Value::Length(picked), number) => {
+                let number = number.number::<usize>()?;
+                (picked, lengths(picked).map(|length| holds(&length, &number)).collect())
+            }
+            (number, Value::Length(picked)) => {
+                let number = number.number::<usize>()?;
+                (picked, lengths(picked).map(|length| holds(&number, &length)).collect())
+            }
+            _ => return Ok(holds(&left.number()?, &right.number()?)),
+        };
+        self.record_test(picked);
+        match results.contains(&true) {
+            true if results.contains(&false) => Err("it counts the addresses that are up".into()),
+            result => Ok(result),
+        }
+    }
+
+    fn joined(&mut self, parts: &[Expression]) -> Result<Value, String> {
+        let mut text = String::new();
+        for part in parts {
+            match self.value(part)? {
+                Value::Code(code) => text += &self.location.text(code)?,
+                value => text += value.text()?,
+            }
+            if text.len() > SIZE_MAX {
+                return Err(format!("a string has more than {SIZE_MAX} bytes"));
+            }
+        }
+        Ok(Value::Text(text.into()))
     }
 
     fn table(&mut self, entries: &[(Option<Expression>, Expression)]) -> Result<Value, String> {
@@ -147,37 +242,40 @@ impl<'r> Run<'r> {
         Ok(Value::Table(table.into()))
     }
 
-    fn field(&mut self, table: &Value, key: &Value) -> Result<Value, String> {
-        if !matches!(table, Value::Table(_)) {
-            return Err("it indexes a value that is not a table".to_owned());
-        }
-        for (name, value) in table.fields() {
-            let is_match = match key {
-                Value::Code(attribute) => self.matches(*attribute, name)?,
-                key => key.text()? == name,
-            };
-            if is_match {
-                return Ok(value.clone());
+    fn field(&mut self, value: &Value, key: &Value) -> Result<Value, String> {
+        let table = match value {
+            Value::Table(table) => table,
+            Value::PickedList(picked) => return index(picked, key),
+            _ => return Err("it indexes a value that is not a table".to_owned()),
+        };
+        match key {
+            Value::Nil => Ok(Value::Nil),
+            Value::Random(first, last) => index_at_random(&table.list, *first, *last),
+            Value::Code(code) => {
+                for (name, value) in &table.fields {
+                    if self.location.equals(*code, name)? {
+                        return Ok(value.clone());
+                    }
+                }
+                Ok(Value::Nil)
+            }
+            _ => {
+                let position = key.number::<usize>().ok().and_then(|at| at.checked_sub(1));
+                let listed = position.and_then(|at| table.list.get(at));
+                Ok(table.fields.get(key.text()?).or(listed).cloned().unwrap_or_default())
             }
         }
-        let position = key.number::<usize>().ok().and_then(|at| at.checked_sub(1));
-        Ok(position.and_then(|at| table.list().get(at)).cloned().unwrap_or_default())
     }
 
     fn call(&mut self, function: &str, arguments: &[Value]) -> Result<Value, String> {
+        if let Some(value) = self.location.call(function, arguments)? {
+            return Ok(value);
+        }
         let first = arguments.first().unwrap_or(&Value::Nil);
-        let mut test = |attribute| self.matches_any(attribute, first).map(Value::Flag);
         match function {
-            "continent" => test(Attribute::Continent),
-            "country" => test(Attribute::Country),
-            "region" => test(Attribute::Region),
-            "asnum" => test(Attribute::Asn),
-            "netmask" => test(Attribute::Netmask),
-            "continentCode" => Ok(Value::Code(Attribute::Continent)),
-            "countryCode" => Ok(Value::Code(Attribute::Country)),
-            "regionCode" => Ok(Value::Code(Attribute::Region)),
-            // Location codes are compared case-insensitively, so a case conversion has no effect.
-            "string.upper" | "string.lower" if matches!(first, Value::Code(_)) => Ok(first.clone()),
+            "string.upper" => Ok(Value::Text(first.text()?.to_ascii_uppercase().into())),
+            "string.lower" => Ok(Value::Text(first.text()?.to_ascii_lowercase().into())),
+            "math.random" => random(arguments),
             "view" => self.view(first),
             "include" => {
                 self.included += 1;
@@ -186,50 +284,27 @@ impl<'r> Run<'r> {
                 }
                 self.block((self.includes)(first.text()?)?).map(|_| Value::Nil)
             }
-            _ => Ok(Value::Picked(pick(function, arguments)?.into())),
+            _ => Ok(match pick(function, arguments)? {
+                Value::PickedList(picked) if self.is_empty(&picked) => Value::Table(Rc::default()),
+                value => value,
+            }),
         }
     }
 
-    fn view(&mut self, views: &Value) -> Result<Value, String> {
+    fn is_empty(&self, picked: &Picked) -> bool {
+        picked.backup == Some(Backup::Empty) && picked.items().all(|item| self.down.contains(item))
+    }
+
+    fn view(&self, views: &Value) -> Result<Value, String> {
         for view in views.list() {
             let [networks, answers] = view.list() else {
                 return Err("view() needs pairs of networks and answers".to_owned());
             };
-            if self.matches_any(Attribute::Netmask, networks)? {
-                let (sets, selector) = (vec![items(answers)?], Selector::Random(1));
-                return Ok(Value::Picked(Picked { sets, selector, check: None }.into()));
+            if self.location.is_in_networks(networks)? {
+                let picked = Picked::among(items(answers.list())?, Selector::Random(1));
+                return Ok(Value::PickedOne(picked.into()));
             }
         }
         Ok(Value::Nil)
-    }
-
-    fn matches_any(&mut self, attribute: Attribute, values: &Value) -> Result<bool, String> {
-        let mut is_match = false;
-        for value in values.list() {
-            is_match |= self.matches(attribute, value.text()?)?;
-        }
-        Ok(is_match)
-    }
-
-    /// Returns whether the client's `attribute` matches `text`. As in PowerDNS, an unknown code matches no client.
-    fn matches(&mut self, attribute: Attribute, text: &str) -> Result<bool, String> {
-        let selector = match attribute {
-            Attribute::Netmask => return Ok(self.client.is_among(Clients::network(text)?)),
-            Attribute::Asn => {
-                return Ok(text.parse().is_ok_and(|asn| self.client.is_among(Clients::Asn(asn))));
-            }
-            Attribute::Continent => text.parse().ok().map(Places::Continent),
-            Attribute::Country => {
-                text.parse().ok().filter(|code: &Country| code.is_assigned()).map(Places::Country)
-            }
-            Attribute::Region => {
-                self.has_guessed_country |= self.client.place.country.is_none();
-                let country = self.client.place.country.or_else(|| Country::named("US"));
-                country
-                    .zip(text.parse().ok())
-                    .map(|(code, subdivision)| Places::Subdivision(code, subdivision))
-            }
-        };
-        Ok(selector.is_some_and(|location| self.client.is_among(Clients::Location(location))))
     }
 }

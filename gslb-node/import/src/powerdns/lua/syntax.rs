@@ -21,7 +21,9 @@ pub(super) enum Expression {
         arguments: Vec<Self>,
     },
     Not(Box<Self>),
+    Length(Box<Self>),
     Equal(Box<Self>, Box<Self>),
+    Less(Box<Self>, Box<Self>),
     Or(Vec<Self>),
     And(Vec<Self>),
     Joined(Vec<Self>),
@@ -30,6 +32,7 @@ pub(super) enum Expression {
 #[derive(Debug, PartialEq)]
 pub(super) enum Statement {
     Set(String, Expression),
+    Local(String, Expression),
     Call(Expression),
     /// The conditions and blocks of an `if` statement. An `else` branch has the condition `true`.
     If(Vec<(Expression, Vec<Self>)>),
@@ -43,7 +46,8 @@ enum Token<'t> {
 }
 
 /// Lua operators that are longer than one character.
-const LONG_OPERATORS: [&str; 3] = ["==", "~=", ".."];
+const LONG_OPERATORS: [&str; 5] = ["==", "~=", "<=", ">=", ".."];
+const COMPARISONS: [&str; 6] = ["==", "~=", "<", ">", "<=", ">="];
 const BLOCK_TERMINATORS: [&str; 3] = ["end", "else", "elseif"];
 const UNSUPPORTED: [&str; 7] = ["for", "while", "repeat", "function", "goto", "do", "break"];
 
@@ -186,9 +190,10 @@ impl<'t> Parser<'t> {
             return self.expect_word("end").map(|()| Statement::If(branches));
         }
         let is_local = self.eat("local");
+        let set = if is_local { Statement::Local } else { Statement::Set };
         match self.operand()? {
-            Expression::Variable(name) if self.eat("=") => Ok(Statement::Set(name, self.value()?)),
-            Expression::Variable(name) if is_local => Ok(Statement::Set(name, Expression::Nil)),
+            Expression::Variable(name) if self.eat("=") => Ok(set(name, self.value()?)),
+            Expression::Variable(name) if is_local => Ok(set(name, Expression::Nil)),
             call @ Expression::Call { .. } => Ok(Statement::Call(call)),
             _ => Err(self.unexpected()),
         }
@@ -218,13 +223,17 @@ impl<'t> Parser<'t> {
 
     fn comparison(&mut self) -> Result<Expression, String> {
         let left = self.chain("..", Expression::Joined, Self::operand)?;
-        let is_negated = self.eat("~=");
-        if !(is_negated || self.eat("==")) {
+        let Some(operator) = COMPARISONS.into_iter().find(|operator| self.eat(operator)) else {
             return Ok(left);
-        }
+        };
         let right = self.chain("..", Expression::Joined, Self::operand)?;
-        let equal = Expression::Equal(left.into(), right.into());
-        Ok(if is_negated { Expression::Not(equal.into()) } else { equal })
+        let comparison = match operator {
+            "==" | "~=" => Expression::Equal(left.into(), right.into()),
+            "<" | ">=" => Expression::Less(left.into(), right.into()),
+            _ => Expression::Less(right.into(), left.into()),
+        };
+        let is_negated = ["~=", ">=", "<="].contains(&operator);
+        Ok(if is_negated { Expression::Not(comparison.into()) } else { comparison })
     }
 
     fn operand(&mut self) -> Result<Expression, String> {
@@ -234,6 +243,9 @@ impl<'t> Parser<'t> {
         }
         if self.eat("{") {
             return self.table();
+        }
+        if self.eat("#") {
+            return Ok(Expression::Length(self.nested(Self::operand)?.into()));
         }
         let value = if self.eat("(") {
             let value = self.value()?;

@@ -1,5 +1,6 @@
 //! The values of Lua expressions.
 
+use crate::powerdns::branches::Attribute;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -10,9 +11,17 @@ pub(super) enum Value {
     Flag(bool),
     Text(Rc<str>),
     Table(Rc<Table>),
-    /// The result of `countryCode()` or a similar function. The value is symbolic and is evaluated only in comparisons.
-    Code(Attribute),
-    Picked(Rc<Picked>),
+    Code(Code),
+    /// The variable `bestwho`.
+    ClientAddress,
+    /// A string that depends on health checks or chance, such as the result of `pickrandom()`.
+    PickedOne(Rc<Picked>),
+    /// A list that depends on health checks or chance, such as the result of `ifportup()`. It is never empty.
+    PickedList(Rc<Picked>),
+    /// The length of a `PickedList`.
+    Length(Rc<Picked>),
+    /// The result of `math.random()`: the lowest and highest number. `None` stands for the length of a `PickedList`.
+    Random(usize, Option<usize>),
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -24,13 +33,15 @@ pub(super) struct Table {
     pub(super) depth: usize,
 }
 
+/// The result of `countryCode()` or a similar function. The value is symbolic, so that a comparison reveals which
+/// location the script tests for.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Attribute {
-    Continent,
-    Country,
-    Region,
-    Asn,
-    Netmask,
+pub(super) struct Code {
+    pub(super) attribute: Attribute,
+    /// The text that the function returns if the GeoIP databases have no value.
+    pub(super) unknown: &'static str,
+    /// Whether the script converted the code to upper case. PowerDNS returns it in lower case.
+    pub(super) is_upper_case: bool,
 }
 
 /// The answer of a record for one client group.
@@ -39,15 +50,15 @@ pub(in crate::powerdns) struct Picked {
     /// Item sets in failover order: the first set with a healthy item is used.
     pub(in crate::powerdns) sets: Vec<Vec<Item>>,
     pub(in crate::powerdns) selector: Selector,
-    pub(in crate::powerdns) check: Option<Check>,
+    /// The answer while all items are down. `None` if some item has no health check.
+    pub(in crate::powerdns) backup: Option<Backup>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::powerdns) struct Item {
     pub(in crate::powerdns) data: String,
     pub(in crate::powerdns) weight: u32,
-    /// The host that `ifurlextup` probes for this item, with an optional port.
-    pub(in crate::powerdns) probe: Option<String>,
+    pub(in crate::powerdns) check: Option<Rc<Check>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -59,29 +70,64 @@ pub(in crate::powerdns) enum Selector {
     Closest,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+/// The `backupSelector` of a health check.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(in crate::powerdns) enum Backup {
+    Empty,
+    /// The first item. This is the result of indexing the list of all items with `[1]`.
+    First,
+    Among(Selector),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::powerdns) struct Check {
     /// Protocol of the health check: `tcp`, `http` or `https`.
     pub(in crate::powerdns) kind: String,
     pub(in crate::powerdns) host: Option<String>,
     pub(in crate::powerdns) port: Option<u16>,
     pub(in crate::powerdns) path: String,
+    /// The host that `ifurlextup` probes instead of the item, with an optional port.
+    pub(in crate::powerdns) probe: Option<String>,
     pub(in crate::powerdns) options: BTreeMap<String, String>,
     pub(in crate::powerdns) headers: Vec<String>,
 }
 
-impl Value {
-    pub(super) fn is_true(&self) -> bool {
-        !matches!(self, Self::Nil | Self::Flag(false))
+impl Picked {
+    /// Builds an answer without health checks.
+    pub(in crate::powerdns) fn among(items: Vec<Item>, selector: Selector) -> Self {
+        Self { sets: vec![items], selector, backup: None }
     }
 
+    pub(in crate::powerdns) fn items(&self) -> impl Iterator<Item = &Item> {
+        self.sets.iter().flatten()
+    }
+
+    /// Returns whether the answer depends on neither health checks nor chance.
+    pub(in crate::powerdns) fn is_fixed(&self) -> bool {
+        self.items().all(|item| item.check.is_none())
+            && (self.selector == Selector::All || self.items().count() <= 1)
+    }
+}
+
+impl Item {
+    pub(in crate::powerdns) fn new(data: impl Into<String>, weight: u32) -> Self {
+        Self { data: data.into(), weight, check: None }
+    }
+}
+
+impl Value {
     pub(super) fn text(&self) -> Result<&str, String> {
-        match self {
-            Self::Text(text) => Ok(text),
-            Self::Code(_) => Err("the location of the client is used as a string".to_owned()),
-            Self::Nil => Err("a value is missing, or a variable is not set".to_owned()),
-            _ => Err("expected a string or a number".to_owned()),
-        }
+        let reason = match self {
+            Self::Text(text) => return Ok(text),
+            Self::Code(_) => "the location of the client is used as a string",
+            Self::ClientAddress => "the variable bestwho is supported only in geoiplookup()",
+            Self::Nil => "a value is missing, or a variable is not set",
+            Self::Flag(_) | Self::Table(_) => "expected a string or a number",
+            Self::PickedOne(_) | Self::PickedList(_) | Self::Length(_) | Self::Random(..) => {
+                "it computes with the result of a health check or a random choice"
+            }
+        };
+        Err(reason.to_owned())
     }
 
     pub(super) fn number<N: std::str::FromStr>(&self) -> Result<N, String> {

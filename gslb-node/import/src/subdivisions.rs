@@ -1,4 +1,5 @@
-//! Maps the state and province names that BIG-IP uses to the ISO 3166-2 codes that GeoIP databases use.
+//! The states and provinces of some large countries: the ISO 3166-2 codes that GeoIP databases use, and the names that
+//! BIG-IP uses.
 
 use geo::{Country, Selector};
 
@@ -35,13 +36,22 @@ const STATES: [(&str, &str); 4] = [
     ),
 ];
 
+/// Returns the code and name of each state of a country. Returns nothing for a country that is not in the table.
+fn states_of(country: Country) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let lists = STATES.into_iter().filter(move |(code, _)| *code == country.as_str());
+    lists.flat_map(|(_, states)| states.split(',')).filter_map(|state| state.split_once(' '))
+}
+
+pub(crate) fn subdivisions_of(country: Country) -> impl Iterator<Item = Selector> {
+    let codes = states_of(country).filter_map(|(code, _)| code.parse().ok());
+    codes.map(move |code| Selector::Subdivision(country, code))
+}
+
 /// Parses a state such as `US/New York` into a location selector.
-pub(super) fn state(text: &str) -> Option<Selector> {
+pub(crate) fn state(text: &str) -> Option<Selector> {
     let (country, name) = text.split_once('/')?;
     let country = Country::named(country)?;
-    let (_, states) = STATES.iter().find(|(country_code, _)| *country_code == country.as_str())?;
-    let mut states = states.split(',').filter_map(|state| state.split_once(' '));
-    let (code, _) =
-        states.find(|(code, state_name)| state_name.eq_ignore_ascii_case(name) || *code == name)?;
+    let (code, _) = states_of(country)
+        .find(|(code, state_name)| state_name.eq_ignore_ascii_case(name) || *code == name)?;
     Some(Selector::Subdivision(country, code.parse().ok()?))
 }
