@@ -5,7 +5,7 @@ use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{Sources, note_client_subnets, note_database};
 use crate::input::sibling_path;
-use geo::{Country, Point, Selector};
+use geo::{Continent, Country, Point, Selector};
 use gslb_model::Fault;
 use std::collections::BTreeMap;
 
@@ -23,6 +23,8 @@ pub(super) enum Order {
 
 #[derive(Debug, Default)]
 pub(super) struct Map {
+    /// All data centres. If some are chosen by distance, the list starts with the order for clients without
+    /// coordinates.
     pub(super) datacenters: Vec<String>,
     pub(super) orders: BTreeMap<Clients, Order>,
     pub(super) coordinates: BTreeMap<String, Point>,
@@ -99,7 +101,30 @@ impl Map {
                 reader.rule(network, Clients::network(network), order);
             }
         }
+        reader.map.order_unknown_clients();
         Ok(reader.map)
+    }
+
+    /// Applies the order that gdnsd uses for clients without coordinates in areas that choose by distance. That order
+    /// is the map's `default` list, or else `datacenters`, and includes data centres without coordinates.
+    fn order_unknown_clients(&mut self) {
+        match self.orders.get(&Clients::ALL) {
+            Some(Order::Listed(default)) if !self.coordinates.is_empty() => {
+                let rank = |name: &String| default.iter().position(|listed| listed == name);
+                self.datacenters.sort_by_key(|name| rank(name).unwrap_or(usize::MAX));
+            }
+            Some(Order::Auto)
+                if !self
+                    .datacenters
+                    .is_sorted_by_key(|name| !self.coordinates.contains_key(name)) =>
+            {
+                for continent in Continent::ALL.map(Selector::Continent) {
+                    self.orders.entry(Clients::Location(continent)).or_insert(Order::Auto);
+                }
+                self.orders.insert(Clients::ALL, Order::Listed(self.datacenters.clone()));
+            }
+            _ => {}
+        }
     }
 }
 
@@ -113,8 +138,9 @@ impl Reader<'_> {
         table: &Node,
     ) {
         for (key, node) in table.entries() {
-            let is_code =
-                key.len() <= 3 && !key.contains(|c: char| c.is_lowercase() || !c.is_ascii());
+            // gdnsd ignores letter case. A short key in mixed case, such as `Ulm`, is taken for a city.
+            let is_mixed = key.contains(char::is_lowercase) && key.contains(char::is_uppercase);
+            let is_code = key.len() <= 3 && key.is_ascii() && !is_mixed;
             let inner = match (location, country) {
                 _ if key == "default" => location.cloned(),
                 (Some(Selector::Anywhere), _) => key.parse().ok().map(Selector::Continent),
@@ -131,6 +157,12 @@ impl Reader<'_> {
                 }
                 _ => None,
             };
+            if location.zip(inner.as_ref()).is_some_and(is_on_other_continent) {
+                let message = "GeoIP databases list this country under another continent, so gdnsd never applies the rule";
+                let origin = node.at.origin(format!("{key} in map {}", self.name));
+                self.draft.harmless_left_out(&origin, message);
+                continue;
+            }
             if node.is_table() {
                 let inner_country =
                     if let Some(Selector::Country(code)) = inner { Some(code) } else { None };
@@ -162,4 +194,9 @@ impl Reader<'_> {
         };
         self.draft.left_out(&node.at.origin(format!("{key} in map {}", self.name)), reason);
     }
+}
+
+fn is_on_other_continent((outer, inner): (&Selector, &Selector)) -> bool {
+    matches!((outer, inner), (Selector::Continent(_), Selector::Country(_)))
+        && !outer.matches(&Clients::Location(inner.clone()).common_location())
 }

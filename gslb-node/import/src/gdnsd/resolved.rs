@@ -5,7 +5,7 @@ use super::services::Service;
 use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{Rules, add_filters};
-use crate::draft::{AllDown, Endpoint, Filter, Label, Site, Steered};
+use crate::draft::{Endpoint, Filter, Label, Site, Steered};
 use geo::Point;
 use gslb_model::Target;
 use gslb_model::record::rtype;
@@ -95,7 +95,6 @@ impl Resolved {
         steered.max_answers = self.sizes.iter().flatten().next().copied();
         steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));
         (steered.endpoints, steered.weights) = (self.endpoints, self.weights);
-        extract_last_resort(&mut steered, &mut rules);
         add_filters(&mut steered, &rules, draft);
         networks.complete(&mut steered.filters);
         if !self.locations.is_empty() {
@@ -109,7 +108,7 @@ impl Resolved {
                     let message = format!(
                         "{region} has no coordinates and is placed at 0, 0: no rule chooses it by distance"
                     );
-                    self.guesses.insert(message);
+                    draft.harmless_guess(&steered.origin, message);
                 }
                 let site = Site { location: known.or(Point::from_degrees(0.0, 0.0)), bias: 0 };
                 names.insert(region.to_owned(), draft.register_region(region, site));
@@ -120,28 +119,5 @@ impl Resolved {
         }
         self.guesses.into_iter().for_each(|message| draft.guess(&steered.origin, message));
         draft.add_name(steered);
-    }
-}
-
-/// Turns a data centre into the name's fallback if it has no health check and is the last choice of all clients. The
-/// data centre cannot stay in the pool, because a pool's monitor checks all of its endpoints.
-fn extract_last_resort(steered: &mut Steered, rules: &mut Rules) {
-    let Some([last]) = rules.get(&Clients::ALL).and_then(|tiers| tiers.last()).map(Vec::as_slice)
-    else {
-        return;
-    };
-    let last = last.clone();
-    let is_last = |tiers: &Vec<Vec<String>>| matches!(tiers.as_slice(), [_, .., tier] if *tier == [last.as_str()]);
-    let (spare, others): (Vec<_>, Vec<_>) =
-        steered.endpoints.iter().cloned().partition(|endpoint| endpoint.region == last);
-    let types = |all: &[Endpoint]| all.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
-    let is_checked = |all: &[Endpoint]| all.iter().any(|endpoint| endpoint.monitor.is_some());
-    if rules.values().all(is_last)
-        && is_checked(&others)
-        && !is_checked(&spare)
-        && types(&spare) == types(&others)
-    {
-        rules.values_mut().for_each(|tiers| drop(tiers.pop()));
-        (steered.endpoints, steered.all_down) = (others, AllDown::Fallback(spare));
     }
 }

@@ -170,6 +170,26 @@ fn each_network_is_written_once_with_all_its_choices() {
     assert_eq!(imported.preference("g.example.com", "10.1.0.1", 9), expected);
 }
 
+#[test]
+fn clients_without_a_location_follow_the_default_order() {
+    let config = "plugins => { geoip => {
+        maps => {
+          auto => { datacenters => [c, a, b], auto_dc_coords => { a => [50, 8], b => [39, -77] } }
+          listed => { datacenters => [a, b, c], map => { default => [b], EU => { TR => [a] }, na => { us => { ca => [c] } } } }
+        }
+        resources => {
+          auto => { map => auto, dcmap => { a => 192.0.2.1, b => 192.0.2.2, c => 192.0.2.3 } }
+          listed => { map => listed, dcmap => { a => 192.0.2.1, b => 192.0.2.2, c => 192.0.2.3 } }
+        } } }";
+    let zone = format!("{HEAD}auto DYNA geoip!auto\nlisted DYNA geoip!listed");
+    let imported = import(config, &zone, &[]).unwrap();
+    let auto = |client| imported.answer("auto.example.com", client, &[]);
+    assert_eq!(["DE", "MX", "203.0.113.1"].map(auto), ["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
+    let listed = |client| imported.answer("listed.example.com", client, &[]);
+    assert_eq!(["TR", "US-CA", "203.0.113.1"].map(listed), ["192.0.2.2", "192.0.2.3", "192.0.2.2"]);
+    imported.assert_harmless(&["TR in map listed (etc/config:4): GeoIP databases list"]);
+}
+
 proptest! {
     #![proptest_config(seeded())]
 

@@ -10,7 +10,7 @@ use geo::{Continent, Country, Selector};
 use gslb_model::record::rtype;
 use gslb_model::zone::type_number;
 use gslb_model::zone::write::presentation;
-use gslb_model::{DnsName, Fault, Target};
+use gslb_model::{DnsName, Fault, Record, Target};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -73,6 +73,24 @@ impl Module {
         Ok(Self { mode, ttl: ttl.unwrap_or(60), keys: keys.map(str::to_owned).collect(), names })
     }
 
+    /// Returns the names of the zone that have addresses and match a wildcard of this module, each with the views of
+    /// the wildcard. Unlike a wildcard in a zone file, such a wildcard also applies to names that exist.
+    fn names_below_wildcards(&self, apex: &DnsName, draft: &Draft) -> Vec<(DnsName, &Section)> {
+        let has_address = |records: &[Record]| {
+            records
+                .iter()
+                .any(|record| [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record.rtype))
+        };
+        let zone = draft.zones.get(apex).into_iter().flatten();
+        let with_wildcard = |(name, records): (&DnsName, &Vec<Record>)| {
+            let mut parents = std::iter::successors(name.parent(), DnsName::parent);
+            let section = parents.find_map(|parent| self.names.get(&parent.wildcard_below()?))?;
+            (has_address(records) && !self.names.contains_key(name))
+                .then(|| (name.clone(), section))
+        };
+        zone.filter_map(with_wildcard).collect()
+    }
+
     fn clients(&self, view: &Item) -> Result<Clients, String> {
         if self.mode == Mode::Subnet {
             return Clients::network(
@@ -85,6 +103,10 @@ impl Module {
         for (key, value) in self.keys.iter().zip(values).filter(|pair| !["*", ""].contains(&pair.1))
         {
             let unknown = || format!("{value:?} is not a known value of {key}");
+            // Knot compares bytes, and GeoIP databases have codes in upper case.
+            if key.ends_with("code") && value.contains(char::is_lowercase) {
+                return Err(format!("{}: Knot matches codes only in upper case", unknown()));
+            }
             match key.as_str() {
                 "continent/code" => continent = Some(value.parse().map_err(|_| unknown())?),
                 "country/iso_code" | "country/names/en" | "registered_country/iso_code" => {
@@ -119,13 +141,16 @@ impl Module {
 /// Adds the steered names that the modules of a zone define. In Knot, the first module with a view for the client
 /// answers, and the zone file is the last resort.
 pub(super) fn add_names(apex: &DnsName, modules: &[&Module], draft: &mut Draft) {
-    let mut by_name: BTreeMap<&DnsName, Vec<(&Module, &Section)>> = BTreeMap::new();
+    let mut by_name: BTreeMap<DnsName, Vec<(&Module, &Section)>> = BTreeMap::new();
     for module in modules {
         for (name, section) in module.names.range(apex..).take_while(|(name, _)| name.is_in(apex)) {
+            by_name.entry(name.clone()).or_default().push((module, section));
+        }
+        for (name, section) in module.names_below_wildcards(apex, draft) {
             by_name.entry(name).or_default().push((module, section));
         }
     }
-    for (name, sections) in by_name {
+    for (name, sections) in &by_name {
         let Some((first, section)) = sections.first() else { continue };
         let steered =
             Steered { ttl: first.ttl, ..Steered::new(name.clone(), section.at.origin(name)) };
@@ -136,10 +161,10 @@ pub(super) fn add_names(apex: &DnsName, modules: &[&Module], draft: &mut Draft) 
             };
             let mut answers = answers(name, section, weight, draft);
             answers.retain(|(weight, _)| *weight > 0);
-            take_from_zone(name, answers.iter().map(|(_, answer)| answer), draft);
+            take_from_zone(name, answers.iter_mut().map(|(_, answer)| answer).collect(), draft);
             steer_by_weight(draft, steered, answers);
         } else {
-            let views = views(&steered, &sections, draft);
+            let views = views(&steered, sections, draft);
             steer_views(draft, steered, views, Pick::All);
         }
     }
@@ -171,7 +196,7 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
             views.entry(clients).or_insert(answer);
         }
     }
-    let zone_answer = take_from_zone(name, views.values(), draft);
+    let zone_answer = take_from_zone(name, views.values_mut().collect(), draft);
     let [ipv4, ipv6] =
         ["0.0.0.0/0", "::/0"].map(|all| views.get(&Clients::network(all).ok()?).cloned());
     let Some(default_answer) =
@@ -251,20 +276,39 @@ fn qualified(rtype: &str, data: &str, owner: &DnsName) -> Result<String, String>
 
 /// Removes from the zone the static records that the views replace, and returns those records as an answer. Removes
 /// nothing unless some view has an address, because only then is the name steered.
-fn take_from_zone<'v>(
-    name: &DnsName,
-    views: impl Iterator<Item = &'v Answer>,
-    draft: &mut Draft,
-) -> Option<Answer> {
-    let (mut types, mut is_steered) =
-        (BTreeSet::from([rtype::A, rtype::AAAA, rtype::CNAME]), false);
-    for view in views {
-        types.extend(view.records.keys().filter_map(|word| type_number(word)));
-        is_steered |= view.sets.iter().any(|set| !set.is_empty());
+///
+/// If a view lacks the queried type, Knot answers from the zone file. Such a view therefore gets the removed records of
+/// that type.
+fn take_from_zone(name: &DnsName, views: Vec<&mut Answer>, draft: &mut Draft) -> Option<Answer> {
+    let endpoints = views.iter().flat_map(|view| view.sets.iter().flatten());
+    let mut types: BTreeSet<u16> = endpoints.map(Endpoint::rtype).collect();
+    if types.is_empty() {
+        return None;
     }
-    let taken =
-        types.into_iter().filter(|_| is_steered).flat_map(|rtype| draft.take_records(name, rtype));
+    if !types.insert(rtype::CNAME) {
+        types.extend([rtype::A, rtype::AAAA]);
+    }
+    types.extend(
+        views.iter().flat_map(|view| view.records.keys()).filter_map(|word| type_number(word)),
+    );
+    let taken = types.into_iter().flat_map(|rtype| draft.take_records(name, rtype));
     let taken: Vec<(String, String)> = taken.map(|record| presentation(record.as_ref())).collect();
     let records = taken.iter().map(|(word, data)| (word.as_str(), data.as_str()));
-    answer(name, records).ok().filter(|_| !taken.is_empty())
+    let zone = answer(name, records).ok().filter(|_| !taken.is_empty())?;
+    for view in views {
+        let Some(set) = view.sets.first_mut() else { continue };
+        let own: Vec<u16> = set.iter().map(Endpoint::rtype).collect();
+        if own.contains(&rtype::CNAME) {
+            continue;
+        }
+        let is_missing = |other: &&Endpoint| match other.rtype() {
+            rtype::CNAME => own.is_empty(),
+            family => !own.contains(&family),
+        };
+        set.extend(zone.sets.iter().flatten().filter(is_missing).cloned());
+        for (type_name, data) in &zone.records {
+            view.records.entry(type_name.clone()).or_insert_with(|| data.clone());
+        }
+    }
+    Some(zone)
 }

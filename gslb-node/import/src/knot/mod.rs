@@ -5,14 +5,14 @@ mod syntax;
 
 use crate::daemon::{Dialect, Sources, note_client_subnets, parse_seconds, read_zone};
 use crate::input::error_in;
-use crate::{Draft, Input};
+use crate::{Draft, Input, Origin};
 use geoip::Module;
 use gslb_model::{DnsName, Fault};
 use std::collections::HashMap;
 use syntax::{Item, Section};
 
-/// Zone settings that have no equivalent in a traffic file, each with advice for the operator.
-const UNSUPPORTED_SETTINGS: [(&str, &str); 6] = [
+/// Zone settings that have no equivalent in a traffic file and affect answers, each with advice for the operator.
+const UNSUPPORTED_SETTINGS: [(&str, &str); 4] = [
     (
         "dnssec-signing",
         "its signing: import the key with `gslbctl dnssec enable --import` (docs/dnssec.md)",
@@ -21,7 +21,6 @@ const UNSUPPORTED_SETTINGS: [(&str, &str); 6] = [
         "master",
         "its primaries: to keep transferring the zone, set `primaries` instead of `file` (docs/zone-transfers.md)",
     ),
-    ("notify", "its secondaries: add them with `gslbctl secondary add` (docs/zone-transfers.md)"),
     (
         "catalog-role",
         "its catalog: only zones that knot.conf lists are imported, so add the members there",
@@ -30,8 +29,17 @@ const UNSUPPORTED_SETTINGS: [(&str, &str); 6] = [
         "reverse-generate",
         "its generated PTR records: run `knotc zone-flush`, and check that its file has them",
     ),
+];
+
+/// Zone settings that have no equivalent in a traffic file and do not affect answers.
+const HARMLESS_SETTINGS: [(&str, &str); 2] = [
+    ("notify", "its secondaries: add them with `gslbctl secondary add` (docs/zone-transfers.md)"),
     ("acl", "its ACLs for transfers and updates (docs/zone-transfers.md, docs/records.md)"),
 ];
+
+/// Modules that change no record in an answer.
+const HARMLESS_MODULES: [&str; 6] =
+    ["mod-cookies", "mod-dnstap", "mod-noudp", "mod-probe", "mod-rrl", "mod-stats"];
 
 /// Imports Knot DNS configurations. Each path is a knot.conf or a directory that contains one.
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
@@ -75,7 +83,7 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
     }
     for template in templates.values() {
         for module in template.all("global-module") {
-            draft.left_out(&template.at.origin(module), "only mod-geoip is imported");
+            note_module(module, &template.at.origin("template"), draft);
         }
     }
     for zone in items(sections, "zone") {
@@ -87,10 +95,12 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
             |key| template.filter(|_| zone.get(key).is_none()).map_or(zone, |inherited| inherited);
         let setting = |key| defining_item(key).get(key);
         let origin = zone.at.origin(format!("zone {apex}"));
-        for (_, remedy) in
-            UNSUPPORTED_SETTINGS.iter().filter(|(key, _)| !setting(key).is_none_or(is_off))
-        {
-            draft.left_out(&origin, *remedy);
+        let is_set = |(key, _): &(&'static str, &str)| !setting(*key).is_none_or(is_off);
+        for (_, remedy) in UNSUPPORTED_SETTINGS.into_iter().filter(is_set) {
+            draft.left_out(&origin, remedy);
+        }
+        for (_, remedy) in HARMLESS_SETTINGS.into_iter().filter(is_set) {
+            draft.harmless_left_out(&origin, remedy);
         }
         let file = file_name(setting("file").unwrap_or("%s.zone"), &apex);
         let storage = setting("storage").unwrap_or("/var/lib/knot").trim_end_matches('/');
@@ -109,14 +119,21 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
         for id in defining_item("module").all("module") {
             match modules.get(id) {
                 Some(module) => used.push(module),
-                None => {
-                    draft.left_out(&origin, format!("its module {id}: only mod-geoip is imported"))
-                }
+                None => note_module(id, &origin, draft),
             }
         }
         geoip::add_names(&apex, &used, draft);
     }
     Ok(())
+}
+
+/// Adds a note about a module that is not imported. `id` is written as `mod-rrl` or `mod-rrl/default`.
+fn note_module(id: &str, origin: &Origin, draft: &mut Draft) {
+    let message = format!("its module {id}: only mod-geoip is imported");
+    match HARMLESS_MODULES.contains(&id.split('/').next().unwrap_or(id)) {
+        true => draft.harmless_left_out(origin, message),
+        false => draft.left_out(origin, message),
+    }
 }
 
 /// Expands the placeholders in a zone file name: `%s` (the zone name), `%c[N]` and `%c[N-M]` (characters of the zone

@@ -109,6 +109,27 @@ fn behaviour_differences_are_reported() {
     ]);
 }
 
+#[test]
+fn zone_file_answers_for_types_that_a_view_lacks() {
+    let config = "mod-geoip:\n  - id: geo\n    config-file: geo.conf\n    mode: geodb\n    \
+                  geodb-key: [continent/code, country/iso_code]\n\
+                  zone:\n  - domain: example.com\n    module: [mod-geoip/geo, mod-stats, mod-whoami]";
+    let views = "www.example.com:\n  - geo: EU\n    A: 192.0.2.1\n    AAAA: 2001:db8::1\n  \
+                 - geo: \"EU;DE\"\n    A: 192.0.2.2\n  - geo: \"EU;fr\"\n    A: 192.0.2.3\n\
+                 *.cdn.example.com:\n  - geo: \"*\"\n    A: 192.0.2.4";
+    let zone = "@ SOA ns1 host 1 2 3 4 5\nwww A 192.0.2.9\nwww AAAA 2001:db8::9\n\
+                own.cdn A 192.0.2.8\nown.cdn AAAA 2001:db8::8";
+    let files = [("knot.conf", config), ("geo.conf", views), ("example.com.zone", zone)];
+    let imported = try_import("knot", &["knot.conf"], &files).unwrap();
+    assert_eq!(imported.answer_v6("www.example.com", "DE", &[]), "2001:db8::9");
+    assert_eq!(imported.answer("www.example.com", "FR", &[]), "192.0.2.1");
+    let own = |client| imported.answer("own.cdn.example.com", client, &[]);
+    assert_eq!(["DE", "203.0.113.1"].map(own), ["192.0.2.4", "192.0.2.8"]);
+    assert_eq!(imported.records("own.cdn.example.com"), ["3600 AAAA 2001:db8::8"]);
+    imported.assert_harmless(&["mod-stats"]);
+    imported.assert_changes_answers(&["mod-whoami"]);
+}
+
 proptest! {
     #![proptest_config(seeded())]
 
