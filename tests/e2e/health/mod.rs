@@ -5,6 +5,7 @@
 mod addresses;
 mod balancers;
 pub(crate) mod checks;
+mod endpoint_monitors;
 mod endpoints;
 mod failback;
 mod haproxy;
