@@ -10,6 +10,7 @@
 //! ```
 
 mod dialect;
+mod networks;
 mod rules;
 mod sources;
 mod views;
@@ -18,6 +19,7 @@ mod zone_records;
 mod zone_tokens;
 
 pub(crate) use dialect::{Dialect, TtlOptions};
+pub(crate) use networks::Networks;
 pub(crate) use rules::{Rules, Tiers, add_filters, rule_for};
 pub(crate) use sources::{Position, Sources};
 pub(crate) use views::{Answer, Pick, Views, steer_by_weight, steer_views};

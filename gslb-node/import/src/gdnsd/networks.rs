@@ -1,63 +1,30 @@
-//! Lets the resources of a map share its networks. A map may have thousands of networks and serve thousands of names,
-//! but it has only a few data centre orders. Each resource is therefore resolved for one network of each order, and its
-//! rules then get the complete lists.
+//! Groups the networks of the maps into classes. A map may have thousands of networks, but it has only a few data centre
+//! orders.
 
 use super::maps::{Map, Order};
 use crate::clients::Clients;
-use crate::draft::{ClientList, Filter};
+use crate::daemon::Networks;
 use geo::Prefix;
-use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 
-#[derive(Default)]
-pub(super) struct Networks {
-    /// The networks that all maps treat alike, keyed by the one that stays in the maps.
-    classes: HashMap<Prefix, Vec<Prefix>>,
-    /// The complete list for each list of keys.
-    lists: RefCell<HashMap<Vec<Prefix>, ClientList<Prefix>>>,
-}
-
-impl Networks {
-    /// Removes all but the first network of each class from the maps.
-    pub(super) fn take_from(maps: &mut HashMap<&str, Map>) -> Self {
-        let mut orders: BTreeMap<Prefix, Vec<(usize, &Order)>> = BTreeMap::new();
-        for (number, map) in maps.values().enumerate() {
-            for (clients, order) in &map.orders {
-                if let Clients::Network(prefix) = clients {
-                    orders.entry(*prefix).or_default().push((number, order));
-                }
-            }
-        }
-        let (mut firsts, mut networks) = (HashMap::new(), Self::default());
-        for (prefix, orders) in orders {
-            let first = *firsts.entry(orders).or_insert(prefix);
-            networks.classes.entry(first).or_default().push(prefix);
-        }
-        for map in maps.values_mut() {
-            map.orders.retain(|clients, _| match clients {
-                Clients::Network(prefix) => networks.classes.contains_key(prefix),
-                _ => true,
-            });
-        }
-        networks
-    }
-
-    /// Replaces each network in the `subnet` rules with all networks of its class.
-    pub(super) fn complete(&self, filters: &mut [Filter]) {
-        let mut lists = self.lists.borrow_mut();
-        for filter in filters {
-            let Filter::Subnet(rules) = filter else { continue };
-            for rule in rules {
-                let list = lists.entry(rule.clients.to_vec()).or_insert_with_key(|keys| {
-                    let classes = keys.iter().filter_map(|key| self.classes.get(key));
-                    let mut all: Vec<Prefix> = classes.flatten().copied().collect();
-                    all.sort_unstable();
-                    all.into()
-                });
-                rule.clients = list.clone();
+/// Removes all but the first network of each class from the maps. A class has the same order in every map.
+pub(super) fn take_networks(maps: &mut HashMap<&str, Map>) -> Networks {
+    let mut orders: BTreeMap<Prefix, Vec<(usize, &Order)>> = BTreeMap::new();
+    for (number, map) in maps.values().enumerate() {
+        for (clients, order) in &map.orders {
+            if let Clients::Network(prefix) = clients {
+                orders.entry(*prefix).or_default().push((number, order));
             }
         }
     }
+    let networks = Networks::new(orders);
+    for map in maps.values_mut() {
+        map.orders.retain(|clients, _| match clients {
+            Clients::Network(prefix) => networks.is_first(prefix),
+            _ => true,
+        });
+    }
+    networks
 }
 
 #[cfg(test)]

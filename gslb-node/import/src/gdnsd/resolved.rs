@@ -1,10 +1,9 @@
 //! A gdnsd resource with its references resolved, and its conversion to a steered name.
 
-use super::networks::Networks;
 use super::services::Service;
 use crate::Draft;
 use crate::clients::Clients;
-use crate::daemon::{Rules, add_filters};
+use crate::daemon::{Networks, Rules, add_filters};
 use crate::draft::{Endpoint, Filter, Label, Site, Steered};
 use geo::Point;
 use gslb_model::Target;

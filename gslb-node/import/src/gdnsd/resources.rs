@@ -2,13 +2,13 @@
 
 use super::addresses::{Addresses, target};
 use super::maps::{Map, Order};
-use super::networks::Networks;
+use super::networks::take_networks;
 use super::resolved::Resolved;
 use super::services::{Service, Services};
 use super::syntax::Node;
 use crate::Draft;
 use crate::clients::Clients;
-use crate::daemon::{DynamicLine, Rules, Sources, Tiers, rule_for};
+use crate::daemon::{DynamicLine, Networks, Rules, Sources, Tiers, rule_for};
 use crate::draft::{Endpoint, Label, Steered};
 use gslb_model::zone::type_mnemonic;
 use gslb_model::{DnsName, Fault, Target};
@@ -77,7 +77,7 @@ impl<'c> Plugins<'c> {
                 maps.insert(name, Map::read(name, map, &config.at.file, sources, draft)?);
             }
         }
-        let networks = Networks::take_from(&mut maps);
+        let networks = take_networks(&mut maps);
         Ok(Self { plugins, maps, networks, services: Services::read(config, draft) })
     }
 

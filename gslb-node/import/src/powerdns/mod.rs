@@ -62,11 +62,15 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
                 Err(reason) => draft.left_out(&origin, reason),
             }
         }
+        let networks = scripts.take_networks();
         for (owner, line) in by_owner {
             let origin = line.at.origin(format!("{owner} LUA"));
             scripts.drop_failing(owner, &origin, draft);
             let steered = Steered { ttl: line.ttl, ..Steered::new(owner.clone(), origin) };
             names.add(&apex, steered, Vec::new(), &|client| scripts.run(owner, client), draft);
+            if let Some(steered) = draft.names.get_mut(owner) {
+                networks.complete(&mut steered.filters);
+            }
         }
     }
     settings.geoip_files.iter().try_for_each(|path| geoip::read(path, &sources, &names, draft))?;

@@ -3,6 +3,7 @@
 mod functions;
 mod lists;
 mod location;
+mod networks;
 mod run;
 mod syntax;
 mod value;
@@ -10,7 +11,7 @@ mod value;
 pub(super) use value::{Backup, Check, Item, Picked, Selector};
 
 use super::branches::{Client, explore};
-use crate::daemon::{absolute, unescaped, unquoted};
+use crate::daemon::{Networks, absolute, unescaped, unquoted};
 use crate::{Draft, Origin};
 use gslb_model::DnsName;
 use location::Finding;
@@ -93,6 +94,12 @@ impl Scripts {
         }
         self.records.entry(owner.clone()).or_default().push((rtype, statements));
         Ok(true)
+    }
+
+    /// Leaves only one network of each class in the long lists of the scripts. The result completes the rules again.
+    pub(super) fn take_networks(&mut self) -> Networks {
+        let records = self.records.values_mut().flatten().map(|(_, script)| script);
+        networks::shorten(&mut records.chain(self.configurations.values_mut()).collect::<Vec<_>>())
     }
 
     pub(super) fn has(&self, owner: &DnsName) -> bool {
