@@ -71,7 +71,7 @@ weighted => {
 }";
 
 const ZONE: &str = "
-@ SOA ns1 hostmaster 1 2H 30M 3D 60
+@ SOA ns1 hostmaster 20260314000001 2H 30M 3D 60
 @ NS ns1
 ns1 A 192.0.2.53
 @ 60/60 DYNA geoip!both
@@ -92,6 +92,8 @@ groups 60 DYNA weighted!groups
 fixed DYNA static!fixed
 other DYNC static!other
 zero DYNA null
+\"mixed.@Z\" 1 A 192.0.2.1
+mixed 100 A 192.0.2.2
 $INCLUDE parts/shop shop
 ";
 
@@ -124,7 +126,7 @@ fn imported_config_answers_like_gdnsd() {
     pair.same_everywhere(&["@", "a.eu.shop"], &["A", "AAAA"]);
     pair.same_everywhere(&["www", "second"], &["A"]);
     pair.same_for(&["10.200.1.0/24"], &["www"], &["A"]);
-    let others = ["@", "slow", "fixed", "other", "zero", "long.shop", "missing"];
+    let others = ["@", "slow", "fixed", "other", "zero", "long.shop", "mixed", "missing"];
     pair.same_for(&cities[..1], &others, &["A", "AAAA", "MX", "TXT"]);
     pair.same_shares("drawn", "A", 3);
     pair.same_shares("names", "A", 2);

@@ -76,6 +76,8 @@ www.example.com:
     A: 192.0.2.4
     AAAA: 2001:db8::4
     TXT: "\"New York\""
+  - geo: "EU;FR"
+    A: 192.0.2.5
   - geo: "AS;JP;*"
     A: 192.0.2.3
     AAAA: 2001:db8::3
@@ -111,6 +113,7 @@ www A 192.0.2.9
     TXT elsewhere
 *.cdn CNAME unknown.example.net.
 peers A 192.0.2.9
+ns1 A 192.0.2.54
 drawn A 192.0.2.9
 ";
 

@@ -54,7 +54,16 @@ drawn LUA A "pickwrandom({{30, '192.0.2.1'}, {10, '192.0.2.2'}})"
 hashed LUA A "pickwhashed({{30, '192.0.2.1'}, {10, '192.0.2.2'}})"
 random LUA A "pickrandom({'192.0.2.1', '192.0.2.2', '192.0.2.3'})"
 fixed LUA TXT "'always the same'"
+unknown LUA A ( ";if continentCode() == '--' then return '192.0.2.1' elseif country('unknown') then return '192.0.2.2' "
+                "elseif countryCode() == 'DE' then return '192.0.2.3' "
+                "elseif country('us') and regionCode() == '--' then return '192.0.2.4' end return '192.0.2.5'" )
+family LUA A "netmask({'::/0'}) and '192.0.2.6' or continent('EU') and '192.0.2.1' or '192.0.2.2'"
+indexed LUA A "ifportup(<port>, {'<fra>', '<fra2>', '<iad>'}, {selector='all', backupSelector='all'})[1]"
+$INCLUDE included.zone ignored
+words TXT two   words
 "#;
+
+const INCLUDED: &str = "$ORIGIN sub.example.com\n$TTL 1y\n@ HTTPS 1 svc.example.net alpn=h2\n";
 
 const GEOIP: &str = "
 mapping_lookup_formats: ['%cc-%re', '%cc']
@@ -100,6 +109,7 @@ fn imported_config_answers_like_powerdns() {
         ("pdns.conf", CONFIG),
         ("named.conf", NAMED),
         ("example.com.zone", ZONE),
+        ("included.zone", INCLUDED),
         ("geoip.yaml", GEOIP),
     ];
     pair.start("powerdns", &files, "pdns_server --config-dir=<folder>");
@@ -112,14 +122,16 @@ fn imported_config_answers_like_powerdns() {
     let same = |pair: &Pair| {
         pair.same_everywhere(&["www", "kept"], &["A"]);
         pair.same_for(&comparable, &["near"], &["A"]);
-        pair.same_for(&cities[..1], &["open"], &["A"]);
+        pair.same_for(&cities[..1], &["open", "indexed"], &["A"]);
     };
 
     pair.expect("www", FRANKFURT, &["<fra>", "<fra2>"]);
     same(&pair);
     pair.same_everywhere(&["first", "www.geo"], &["A", "AAAA"]);
-    pair.same_everywhere(&["cdn", "office", "mapped.geo", "cdn.geo"], &["A"]);
+    pair.same_everywhere(&["cdn", "office", "mapped.geo", "cdn.geo", "unknown", "family"], &["A"]);
     pair.same_for(&cities, &["www.geo", "fixed"], &["TXT"]);
+    pair.same_for(&["198.18.43.0/24"], &["unknown"], &["A"]);
+    pair.same_for(&cities[..1], &["sub", "words.sub"], &["HTTPS", "TXT"]);
     let with_unknown = (1..=33).chain([42]).map(|n| format!("198.18.{n}.0/24"));
     pair.same_for(&with_unknown.collect::<Vec<_>>(), &["closest"], &["A", "AAAA"]);
     for (name, count) in [("drawn", 2), ("hashed", 2), ("random", 3), ("drawn.geo", 2)] {
