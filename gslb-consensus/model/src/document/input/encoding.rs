@@ -49,8 +49,7 @@ pub(super) fn first_invalid_byte(text: &str) -> Option<(usize, u8)> {
     text.char_indices().find_map(|(at, c)| invalid_byte(c).map(|byte| (at, byte)))
 }
 
-/// Returns the byte for which `c` is the placeholder, if it is one.
-pub(crate) /// Returns the original byte if `c` is the placeholder that [`decode_text`] uses for a byte that is not valid UTF-8.
+/// Returns the original byte if `c` is the placeholder that [`decode_text`] uses for a byte that is not valid UTF-8.
 pub fn invalid_byte(c: char) -> Option<u8> {
     u32::from(c).checked_sub(INVALID_BYTE_BASE).and_then(|byte| u8::try_from(byte).ok())
 }
