@@ -17,7 +17,6 @@ mod suggest;
 mod values;
 
 pub use encoding::{decode_text, invalid_byte};
-pub(super) use encoding::invalid_byte;
 pub use fields::Fields;
 pub use lines::Lines;
 pub use reading::DocumentParser;
