@@ -198,7 +198,7 @@ impl State {
             let [good, failing, doubtful] = regions.entry(&endpoint.region).or_default();
             *good += 1;
             let is_down = self.has_health(&endpoint.id, false);
-            if is_down || self.vote_on(pool, endpoint) == Some(false) {
+            if is_down || self.voted_in_pool(pool, endpoint) == Some(false) {
                 *failing += 1;
                 *doubtful += u32::from(!self.is_confirmed(&endpoint.id));
             }
@@ -249,12 +249,12 @@ impl State {
     /// Returns the endpoints of a pool whose committed health is up but whose votes are down.
     fn failing_by_vote<'p>(&self, pool: &'p Pool) -> impl Iterator<Item = &'p EndpointId> {
         let is_failing = move |endpoint: &&Endpoint| {
-            self.has_health(&endpoint.id, true) && self.vote_on(pool, endpoint) == Some(false)
+            self.has_health(&endpoint.id, true) && self.voted_in_pool(pool, endpoint) == Some(false)
         };
         pool.endpoints.iter().filter(is_failing).map(|endpoint| &endpoint.id)
     }
 
-    fn vote_on(&self, pool: &Pool, endpoint: &Endpoint) -> Option<bool> {
+    fn voted_in_pool(&self, pool: &Pool, endpoint: &Endpoint) -> Option<bool> {
         self.voted_health(&endpoint.id, self.config.monitor_of(pool, endpoint)?)
     }
 
@@ -262,7 +262,7 @@ impl State {
     /// nothing.
     pub(super) fn voted_changes(&self, pool: &Pool) -> Vec<HealthChange> {
         let endpoints = pool.endpoints.iter();
-        endpoints.filter_map(|it| Some((it.id.clone(), self.vote_on(pool, it)?))).collect()
+        endpoints.filter_map(|it| Some((it.id.clone(), self.voted_in_pool(pool, it)?))).collect()
     }
 
     fn prune_recent_failures(&mut self) {
