@@ -4,7 +4,7 @@ use crate::addresses::Exclusions;
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
 use crate::legacy::{Legacy, OldSettings};
-use crate::secondary_zones::SecondaryZone;
+use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
 use crate::{
     Drill, Health, NodeRecord, ObserverRecord, Override, OverrideKind, OverrideTarget, Revision,
@@ -77,6 +77,8 @@ pub enum Object {
     Sticky(Arc<StickySeeds>),
     /// The addresses behind an endpoint's host name that answers omit. Requires feed version 6.
     ExcludedAddresses(EndpointId, Exclusions),
+    /// A secondary zone whose DNAME records hide names. Requires feed version 6.
+    HidingZone(Arc<Zone>, Dnames),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -204,6 +206,7 @@ impl Object {
             Self::ExcludedAddresses(id, _) => Key::ExcludedAddresses(id.clone()),
             Self::ServerShare(id, _) => Key::ServerShare(id.clone()),
             Self::SecondaryZone(apex, _) => Key::SecondaryZone(apex.clone()),
+            Self::HidingZone(zone, _) => Key::SecondaryZone(zone.name.clone()),
             Self::SingleRecords(zone, name, _) => Key::SingleRecords(zone.clone(), name.clone()),
         }
     }
@@ -220,6 +223,7 @@ impl Object {
                 | Self::Measured(_)
                 | Self::SingleRecords(..)
                 | Self::SecondaryZone(..)
+                | Self::HidingZone(..)
         )
     }
 
@@ -253,7 +257,12 @@ impl Object {
     }
 
     pub(super) fn secondary_zone(apex: &DnsName, secondary: &SecondaryZone) -> Self {
-        Self::SecondaryZone(apex.clone(), secondary.zone.clone())
+        match secondary.zone.clone() {
+            Some(zone) if secondary.dnames.hide_names => {
+                Self::HidingZone(zone, secondary.dnames.clone())
+            }
+            zone => Self::SecondaryZone(apex.clone(), zone),
+        }
     }
 
     pub(super) fn find(state: &State, key: &Key) -> Option<Self> {
@@ -372,6 +381,11 @@ impl Object {
             Self::Measured(measured) => Arc::make_mut(&mut state.latency).measured = measured,
             Self::SecondaryZone(apex, zone) => {
                 let secondary = SecondaryZone { zone, ..Default::default() };
+                Arc::make_mut(&mut state.secondary_zones).insert(apex, secondary);
+            }
+            Self::HidingZone(zone, dnames) => {
+                let apex = zone.name.clone();
+                let secondary = SecondaryZone { zone: Some(zone), dnames, ..Default::default() };
                 Arc::make_mut(&mut state.secondary_zones).insert(apex, secondary);
             }
             Self::Host(name, addresses) => put(&mut state.hosts, name, addresses),

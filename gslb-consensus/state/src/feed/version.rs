@@ -78,6 +78,7 @@ fn needs_version_6(state: &State) -> bool {
     filters.any(|filter| filter.required_generation() >= 15)
         || state.config.pools.values().any(|pool| pool.has_endpoint_monitors())
         || state.feeds_generation_15()
+        || state.secondary_zones.values().any(|known| known.dnames.hide_names)
         || !state.sticky.is_empty()
         || !state.excluded_addresses.is_empty()
 }

@@ -108,10 +108,13 @@ impl State {
     /// return other records under the same serial.
     fn renewed(
         &self,
-        known: SecondaryZone,
+        mut known: SecondaryZone,
         member_of: Option<Member>,
         source_changed: bool,
     ) -> SecondaryZone {
+        if let Some(zone) = &known.zone {
+            known.dnames.update(zone, &self.config);
+        }
         if !source_changed {
             return SecondaryZone { member_of, ..known };
         }

@@ -74,10 +74,17 @@ impl State {
         let ancestry = successors(Some(name.clone()), DnsName::parent);
         let inside = ancestry.take_while(|above| above.is_in(&zone.name));
         let occluders = inside.filter_map(|above| self.occluder_at(zone, zone.records_of(&above)));
-        occluders.filter(|occluder| occluder.hides(name)).last()
+        occluders.filter(|by| by.hides(name) && self.is_in_effect(zone, by)).last()
     }
 
-    /// Returns the hidden names of a transferred zone. Reads every record of the zone.
+    /// Returns whether an occluder already hides names. A DNAME record in a copy from before format generation 15 does
+    /// not.
+    pub fn is_in_effect(&self, zone: &Zone, by: &Occluder) -> bool {
+        by.kind == OccluderKind::Delegation || self.dnames_hide_names(&zone.name)
+    }
+
+    /// Returns the hidden names of a transferred zone, including those whose occluder is not in effect yet. Reads every
+    /// record of the zone.
     pub fn hidden_names(&self, zone: &Zone) -> Vec<HiddenNames> {
         let servers: LazyCell<BTreeSet<Vec<u8>>, _> = LazyCell::new(|| {
             let records = zone.records.iter().filter(|record| record.rtype == rtype::NS);
@@ -144,13 +151,14 @@ mod tests {
     use crate::Generation;
     use crate::bench::Bench;
     use crate::secondary_zones::tests::{FILE, name, put, served, version};
+    use std::sync::Arc;
 
     const APEX: &str = "a.example.";
 
     /// Describes the hidden names of a zone with these records, without their common suffix.
     fn hidden(file: &str, lines: &str) -> Vec<String> {
-        let (state, zone) =
-            (Bench::new(Generation::NEWEST, 1, file).state, version(APEX, 1, lines));
+        let zone = Arc::new(version(APEX, 1, lines));
+        let state = Bench::new(Generation::NEWEST, 1, file).state.with_transferred(&zone);
         let describe = |HiddenNames { by, steered, others }: HiddenNames| {
             for hidden in steered.iter().chain(&others) {
                 assert_eq!(state.occluder_of(&zone, hidden).as_ref(), Some(&by), "{hidden}");

@@ -14,6 +14,7 @@
 //! transferred delegation or DNAME record can hide steered names and other records (`hidden`).
 
 mod catalog;
+mod dnames;
 mod follow;
 mod held;
 mod hidden;
@@ -27,6 +28,7 @@ mod zone_map;
 #[cfg(test)]
 mod tests;
 
+pub use dnames::Dnames;
 pub use held::{
     AcceptTransfer, HeldTransfer, HoldTransfer, NoteTransferLoss, ServedLoss, TransferLoss,
     accept_command, zone_command,
@@ -73,6 +75,9 @@ pub struct SecondaryZone {
     /// The version that was served until the zone expired. It is kept for export until the next transfer.
     #[serde(skip)]
     pub expired: Option<Arc<Zone>>,
+    /// The DNAME records of the served version.
+    #[serde(skip)]
+    pub dnames: Dnames,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +88,11 @@ pub struct Member {
 }
 
 impl SecondaryZone {
+    /// Returns whether both entries serve the same records and hide the same names.
+    pub fn serves_same_as(&self, other: &Self) -> bool {
+        self.zone == other.zone && self.dnames.hide_names == other.dnames.hide_names
+    }
+
     /// Returns the served version, or the version that was served until the zone expired.
     pub fn last_copy(&self) -> Option<&Arc<Zone>> {
         self.zone.as_ref().or(self.expired.as_ref())

@@ -1,5 +1,6 @@
 //! Records the result of a zone refresh that transferred nothing.
 
+use super::Dnames;
 use super::zone_map::Catalogs;
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
@@ -38,6 +39,7 @@ impl Change for NoteRefresh {
         if self.failure.is_some() && known.expires_ms().is_some_and(|at| at <= state.time_ms) {
             expired = Some(known.clone());
             (known.held, known.refuses_older_serial) = (None, false);
+            known.dnames = Dnames::default();
             known.expired = known.zone.take().filter(|_| state.generation >= Generation::FIFTEENTH);
             (known.needs_full_transfer, known.index) = (true, state.index);
             zones.catalogs = Catalogs::Unsettled;

@@ -1,6 +1,6 @@
 //! Applies the changes of a zone transfer.
 
-use super::{SecondaryZone, catalog};
+use super::{Dnames, SecondaryZone, catalog};
 use crate::command::change::{Change, Sender};
 use crate::config::serials::next_serial;
 use crate::{ChunkBytes, ChunkName, Generation, Reply, State};
@@ -144,8 +144,13 @@ impl State {
         // A changed delegation in a configured zone can change which zones a catalog may add.
         let changes_delegation = entry.member_of.is_none()
             && removed.iter().chain(added.iter()).any(|record| record.rtype == rtype::NS);
+        let dnames = match self.generation >= Generation::FIFTEENTH {
+            true => Dnames::new(&zone, &self.config),
+            false => Dnames::default(),
+        };
         let next = SecondaryZone {
             zone: Some(zone),
+            dnames,
             held: None,
             expired: None,
             index: self.index,

@@ -1,6 +1,6 @@
 //! The fields of secondary zones that snapshot format 13 adds. Older formats lack them, so they are stored separately.
 
-use super::{HeldTransfer, SecondaryZone, ServedLoss};
+use super::{Dnames, HeldTransfer, SecondaryZone, ServedLoss};
 use crate::State;
 use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ pub(crate) struct AddedFields {
     served_loss: Option<Arc<ServedLoss>>,
     refuses_older_serial: bool,
     expired: Option<Arc<Zone>>,
+    dnames: Dnames,
 }
 
 impl State {
@@ -23,6 +24,7 @@ impl State {
                 served_loss: known.served_loss.clone(),
                 refuses_older_serial: known.refuses_older_serial,
                 expired: known.expired.clone(),
+                dnames: known.dnames.clone(),
             };
             (fields != AddedFields::default()).then(|| (apex.clone(), fields))
         };
@@ -30,19 +32,30 @@ impl State {
     }
 
     pub(crate) fn restore_added_zone_fields(&mut self, all: BTreeMap<DnsName, AddedFields>) {
-        for (apex, AddedFields { held, served_loss, refuses_older_serial, expired }) in all {
+        for (apex, AddedFields { held, served_loss, refuses_older_serial, expired, dnames }) in all
+        {
             if let Some(known) = self.secondary_zones.get(&apex).cloned() {
-                let known =
-                    SecondaryZone { held, served_loss, refuses_older_serial, expired, ..known };
+                let known = SecondaryZone {
+                    held,
+                    served_loss,
+                    refuses_older_serial,
+                    expired,
+                    dnames,
+                    ..known
+                };
                 Arc::make_mut(&mut self.secondary_zones).insert(apex, known);
             }
         }
     }
 
-    /// Returns whether an older snapshot format would lose a version of a secondary zone, or let its serial go back.
+    /// Returns whether an older snapshot format would lose a version of a secondary zone, let its serial go back, or
+    /// change its answers.
     pub(crate) fn secondary_zones_need_format_13(&self) -> bool {
         self.secondary_zones.values().any(|known| {
-            known.held.is_some() || known.expired.is_some() || known.refuses_older_serial
+            known.held.is_some()
+                || known.expired.is_some()
+                || known.refuses_older_serial
+                || known.dnames.hide_names
         })
     }
 }

@@ -98,9 +98,9 @@ impl<'s> View<'s> {
             return Lookup { found: Found::Failing, encloser };
         };
         let path: Vec<DnsName> = ancestry(name).take_while(|below| *below != encloser).collect();
+        let dnames_hide_names = self.state.dnames_hide_names(&encloser);
         for below in path.into_iter().rev() {
-            // A DNAME record hides every name below its owner (RFC 6672 2.4).
-            if let Some(found) = redirection(zone, &encloser) {
+            if dnames_hide_names && let Some(found) = redirection(zone, &encloser) {
                 return Lookup { found, encloser };
             }
             let node = match below == *name {
@@ -122,7 +122,7 @@ impl<'s> View<'s> {
         if let Some(wildcard) = encloser.wildcard_below().filter(exists) {
             return owned_by(zone, wildcard, encloser);
         }
-        Lookup { found: Found::Missing, encloser }
+        Lookup { found: redirection(zone, &encloser).unwrap_or(Found::Missing), encloser }
     }
 
     fn node(&self, zone: ServedZone<'_>, name: &DnsName) -> Node {

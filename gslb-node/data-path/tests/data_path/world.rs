@@ -161,7 +161,13 @@ fn many(apex: &str) -> String {
 
 fn source(zone: &Zone) -> ZoneSource<'_> {
     let (apex, records) = (zone.name.wire(), zone.records.iter().collect());
-    ZoneSource { apex, records, steered: Vec::new(), signing: Signing::Unsigned }
+    ZoneSource {
+        apex,
+        records,
+        steered: Vec::new(),
+        signing: Signing::Unsigned,
+        dnames_hide_names: false,
+    }
 }
 
 /// A decision table and the encoded answers that it refers to.

@@ -87,7 +87,8 @@ impl Prepared {
         let key = self.keys.get(apex).map(|key| key.as_ref().ok_or("its key cannot be opened"));
         let none = Records::default();
         let steered = self.steered(apex, secondary).unwrap_or(&none);
-        ZoneCopy::new(zone, serial, steered, key.transpose()?).map_err(|error| error.to_string())
+        ZoneCopy::new(zone, serial, steered, key.transpose()?, state.dnames_hide_names(apex))
+            .map_err(|error| error.to_string())
     }
 
     /// Returns a digest of the steered answers and keys in the transfers of a zone, or `None` if there are none.
@@ -135,6 +136,6 @@ fn secondary_zones_differ(old: &State, new: &State) -> bool {
     old.secondary_zones.differing(&new.secondary_zones).any(|changed| {
         let (Some(was), Some(is)) = (changed.old, changed.new) else { return true };
         let is_steered = new.config.steered_names_in(changed.key).next().is_some();
-        (is_steered || new.dnssec.contains_key(changed.key)) && was.zone != is.zone
+        (is_steered || new.dnssec.contains_key(changed.key)) && !was.serves_same_as(is)
     })
 }

@@ -218,7 +218,7 @@ impl Transfer<'_> {
             // signatures.
             let serial = state.serials.get(&apex).copied().unwrap_or_default();
             let zone = Zone { name: apex, records: state.records_of_zone(zone) };
-            ZoneCopy::new(&zone, serial, &Records::default(), None)
+            ZoneCopy::new(&zone, serial, &Records::default(), None, false)
                 .map_err(|error| error.to_string())
         };
         // Copying a large zone is slow, so keep it off the threads that Raft needs.

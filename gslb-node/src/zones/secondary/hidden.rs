@@ -17,6 +17,8 @@ pub(crate) struct HiddenReport {
     config: Arc<Config>,
     zones: Arc<SecondaryZones>,
     by_zone: BTreeMap<DnsName, Arc<[HiddenNames]>>,
+    /// The names that are still served, and that the next transfer of their zone will hide.
+    pending: BTreeMap<DnsName, Arc<[HiddenNames]>>,
 }
 
 impl Zones {
@@ -42,30 +44,35 @@ impl HiddenReport {
         }
         let previous = std::mem::replace(&mut self.zones, Arc::clone(&state.secondary_zones));
         for Differing { key, old, new } in previous.differing(&state.secondary_zones) {
-            if old.zip(new).is_some_and(|(old, new)| old.zone == new.zone) {
+            if old.zip(new).is_some_and(|(old, new)| old.serves_same_as(new)) {
                 continue;
             }
-            let hidden = new.and(state.zone(key)).map(|zone| state.hidden_names(zone));
-            match hidden.filter(|hidden| !hidden.is_empty()) {
-                Some(hidden) => self.by_zone.insert(key.clone(), hidden.into()),
-                None => self.by_zone.remove(key),
+            let (hidden, pending): (Vec<_>, Vec<_>) = match new.and(state.zone(key)) {
+                Some(zone) => {
+                    let all = state.hidden_names(zone).into_iter();
+                    all.partition(|hidden| state.is_in_effect(zone, &hidden.by))
+                }
+                None => Default::default(),
             };
+            for (by_zone, names) in [(&mut self.by_zone, hidden), (&mut self.pending, pending)] {
+                match names.is_empty() {
+                    true => by_zone.remove(key),
+                    false => by_zone.insert(key.clone(), names.into()),
+                };
+            }
         }
-    }
-
-    fn all(&self) -> impl Iterator<Item = (&DnsName, &HiddenNames)> {
-        self.by_zone.iter().flat_map(|(apex, all)| all.iter().map(move |hidden| (apex, hidden)))
     }
 
     /// Returns the number of hidden steered names, and the number of other hidden names.
     pub(crate) fn counts(&self) -> (usize, usize) {
-        self.all().fold((0, 0), |(steered, others), (_, hidden)| {
+        entries(&self.by_zone).fold((0, 0), |(steered, others), (_, hidden)| {
             (steered + hidden.steered.len(), others + hidden.others.len())
         })
     }
 
     pub(crate) fn steered_warnings(&self) -> Vec<String> {
-        let all: Vec<_> = self.all().filter(|(_, hidden)| !hidden.steered.is_empty()).collect();
+        let all: Vec<_> =
+            entries(&self.by_zone).filter(|(_, hidden)| !hidden.steered.is_empty()).collect();
         listed(&all, &more_hidden("steered names"), |(apex, HiddenNames { by, steered, .. })| {
             let noun = if steered.len() == 1 { "name" } else { "names" };
             format!(
@@ -76,8 +83,25 @@ impl HiddenReport {
         })
     }
 
+    /// Returns the warnings about hidden names that are not steered, and about names that are not hidden yet.
     pub(crate) fn record_warnings(&self) -> Vec<String> {
-        let all: Vec<_> = self.all().filter(|(_, hidden)| !hidden.others.is_empty()).collect();
+        [self.pending_warnings(), self.static_warnings()].concat()
+    }
+
+    fn pending_warnings(&self) -> Vec<String> {
+        let all: Vec<_> = entries(&self.pending).collect();
+        listed(&all, &more_hidden("names soon"), |(apex, HiddenNames { by, steered, others })| {
+            format!(
+                "from the next transfer of secondary zone {apex}, {by} will hide {}. Move these names, or correct \
+                 the zone at the primary",
+                list(&[steered.as_slice(), others.as_slice()].concat())
+            )
+        })
+    }
+
+    fn static_warnings(&self) -> Vec<String> {
+        let all: Vec<_> =
+            entries(&self.by_zone).filter(|(_, hidden)| !hidden.others.is_empty()).collect();
         listed(&all, &more_hidden("records"), |(apex, HiddenNames { by, others, .. })| {
             format!(
                 "{by} in secondary zone {apex} hides records of {}, which are not served. Correct the zone at the \
@@ -86,6 +110,12 @@ impl HiddenReport {
             )
         })
     }
+}
+
+fn entries(
+    by_zone: &BTreeMap<DnsName, Arc<[HiddenNames]>>,
+) -> impl Iterator<Item = (&DnsName, &HiddenNames)> {
+    by_zone.iter().flat_map(|(apex, all)| all.iter().map(move |hidden| (apex, hidden)))
 }
 
 fn more_hidden(names: &str) -> String {
@@ -124,5 +154,14 @@ mod tests {
         assert_eq!(report.counts(), (0, 6));
         report.update(&state.with_transferred(&zone("a.example.", "")));
         assert_eq!(report.counts(), (0, 0));
+    }
+
+    #[test]
+    fn copy_from_before_generation_15_gets_advance_warning() {
+        let old = State { generation: gslb_state::Generation::FOURTEENTH, ..serving(&[]) };
+        let state = old.with_transferred(&zone("a.example.", "@ DNAME b.example."));
+        let report = HiddenReport::new(&state);
+        assert_eq!(report.counts(), (0, 0));
+        assert!(report.record_warnings()[0].contains("will hide lb.a.example."));
     }
 }

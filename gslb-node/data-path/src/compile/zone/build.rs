@@ -35,6 +35,8 @@ pub struct ZoneSource<'a> {
     /// The steered names of this zone, excluding those in child zones.
     pub steered: Vec<SteeredSource<'a>>,
     pub signing: Signing<'a>,
+    /// Whether a DNAME record hides the names below it (RFC 6672 2.4). Otherwise these names keep their own answers.
+    pub dnames_hide_names: bool,
 }
 
 /// A servable zone as input to the compiler.

@@ -10,7 +10,7 @@ use gslb_model::pool::Families;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
 use gslb_state::records::{DynamicRecords, RecordRules, ServedZone};
-use gslb_state::secondary_zones::SecondaryZones;
+use gslb_state::secondary_zones::{SecondaryZone, SecondaryZones};
 use gslb_state::{Differing, SharedMap, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -45,6 +45,8 @@ pub(in crate::compile) struct ZoneInputs<'i> {
     pub(in crate::compile) soa: Option<Vec<u8>>,
     /// The key records for the apex of a signed zone. They come from the cluster's keys, not from the zone file.
     keys: Records,
+    /// See [`ZoneSource::dnames_hide_names`].
+    pub(super) dnames_hide_names: bool,
 }
 
 impl Inputs {
@@ -81,7 +83,7 @@ impl Inputs {
         let mut secondary =
             Arc::ptr_eq(&self.declared, &state.config).then(|| self.secondary.clone())?;
         for Differing { key, old, new } in self.transferred.differing(&state.secondary_zones) {
-            if old?.zone != new?.zone
+            if !old?.serves_same_as(new?)
                 && let Some(zone) = state.served_secondary_zone(key)
             {
                 secondary.insert(key.clone(), zone);
@@ -94,8 +96,9 @@ impl Inputs {
     pub(in crate::compile) fn has_same_zones(&self, state: &State) -> bool {
         let mut changed = self.transferred.differing(&state.secondary_zones);
         Arc::ptr_eq(&self.declared, &state.config)
-            && changed
-                .all(|zone| zone.old.zip(zone.new).is_some_and(|(old, new)| old.zone == new.zone))
+            && changed.all(|zone| {
+                zone.old.zip(zone.new).is_some_and(|(old, new)| old.serves_same_as(new))
+            })
     }
 
     /// Returns the apexes of the zones whose records may differ in `new`.
@@ -125,7 +128,11 @@ impl Inputs {
                             && a.records.keys().eq(b.records.keys()))
                 })
         };
+        let hides =
+            |zone: Option<&SecondaryZone>| zone.is_some_and(|zone| zone.dnames.hide_names());
+        let mut transfers = self.transferred.differing(&other.transferred);
         is_like_config
+            && transfers.all(|zone| hides(zone.old) == hides(zone.new))
             && self.resolved == other.resolved
             && (self.rules == other.rules
                 || !(self.dynamic.has_inner_underscores() || other.dynamic.has_inner_underscores()))
@@ -141,7 +148,11 @@ impl Inputs {
         let zone = self.records(apex)?;
         let dynamic = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.dynamic };
         let served = ServedZone { config: &self.config, zone, dynamic, rules: self.rules };
-        Some(ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone)))
+        let mut inputs =
+            ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone));
+        inputs.dnames_hide_names =
+            self.transferred.get(apex).is_some_and(|known| known.dnames.hide_names());
+        Some(inputs)
     }
 
     pub(super) fn is_secondary(&self, apex: &DnsName) -> bool {
@@ -184,7 +195,7 @@ impl<'i> ZoneInputs<'i> {
             Some(serial) => zone.soa_rdata_with_serial(serial),
             None => zone.soa_record().map(|soa| soa.rdata.to_vec()),
         };
-        Self { served, signing, soa, keys }
+        Self { served, signing, soa, keys, dnames_hide_names: false }
     }
 
     /// Returns the compiler's input for this zone, with only the given `records` and `steered` names. The arguments
@@ -217,7 +228,8 @@ impl<'i> ZoneInputs<'i> {
             ttl: key_ttl,
             rdata,
         });
-        ZoneSource { apex, records: records.chain(keys).collect(), steered, signing }
+        let (records, dnames_hide_names) = (records.chain(keys).collect(), self.dnames_hide_names);
+        ZoneSource { apex, records, steered, signing, dnames_hide_names }
     }
 }
 

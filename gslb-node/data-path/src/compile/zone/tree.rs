@@ -28,8 +28,6 @@ pub(in crate::compile) struct Node<'a> {
     pub(in crate::compile) is_cut: bool,
     /// Whether the name is the apex of a locally served child zone.
     pub(in crate::compile) is_child: bool,
-    /// Whether the name has a DNAME record that is in effect.
-    redirects: bool,
 }
 
 const NOT_STEERED: u32 = u32::MAX;
@@ -89,7 +87,7 @@ impl<'a> Tree<'a> {
         let (apex, steered, looked_up) = (zone.apex, &zone.steered, RefCell::default());
         let mut tree = Self { apex, nodes: Vec::new(), records, steered, looked_up };
         let owners = tree.owners(children)?;
-        tree.nodes = tree.connect(owners, children);
+        tree.nodes = tree.connect(owners, children, zone.dnames_hide_names);
         Ok(tree)
     }
 
@@ -136,13 +134,20 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// Adds the empty non-terminals and marks zone cuts. Names below a cut or a DNAME record (RFC 6672 2.4), and
+    /// Adds the empty non-terminals and marks zone cuts. Names below a cut or a hiding DNAME record, and
     /// names at or below the apex of a locally served child zone, are marked as occluded.
-    fn connect(&self, owners: Vec<Node<'a>>, children: &[&'a [u8]]) -> Vec<Node<'a>> {
+    fn connect(
+        &self,
+        owners: Vec<Node<'a>>,
+        children: &[&'a [u8]],
+        dnames_hide_names: bool,
+    ) -> Vec<Node<'a>> {
         let mut nodes: Vec<Node<'a>> = Vec::with_capacity(owners.len() + owners.len() / 16);
         // The indexes in `nodes` of the current name's ancestors, starting at the apex.
         let mut path: Vec<usize> = Vec::new();
         let children: BTreeSet<&[u8]> = children.iter().copied().collect();
+        // The owner of the last DNAME record that hides names.
+        let mut hiding: Option<&[u8]> = None;
         for owner in owners {
             let at = |nodes: &Vec<Node<'a>>, index: &usize| nodes.get(*index).copied();
             while let Some(top) = path.last().and_then(|top| at(&nodes, top))
@@ -154,8 +159,8 @@ impl<'a> Tree<'a> {
             let known = above.map_or(self.apex.len(), |above| above.owner.len() + 1);
             let mut missing: Vec<&'a [u8]> =
                 name::ancestry(owner.owner).skip(1).take_while(|n| n.len() >= known).collect();
-            let hidden =
-                above.is_some_and(|above| above.occluded || above.is_cut || above.redirects);
+            let hidden = above
+                .is_some_and(|above| above.occluded || above.is_cut || hiding == Some(above.owner));
             while let Some(name) = missing.pop() {
                 path.push(nodes.len());
                 nodes.push(Node { occluded: hidden, ..Node::empty(name) });
@@ -164,7 +169,10 @@ impl<'a> Tree<'a> {
             let is_cut = self.is_delegated(&owner);
             path.push(nodes.len());
             let node = Node { occluded: hidden || is_child, is_cut, is_child, ..owner };
-            nodes.push(Node { redirects: self.dname(&node).is_some(), ..node });
+            if dnames_hide_names && self.dname(&node).is_some() {
+                hiding = Some(node.owner);
+            }
+            nodes.push(node);
         }
         nodes
     }
@@ -251,26 +259,19 @@ impl<'a> Tree<'a> {
         if encloser == name {
             return Lookup::Node(node);
         }
-        if node.redirects {
-            return Lookup::Elsewhere;
+        let wildcard = [b"\x01*", encloser].concat();
+        match self.node(&wildcard).filter(|wildcard| !wildcard.occluded) {
+            Some(node) => Lookup::Node(node),
+            None if self.dname(node).is_some() => Lookup::Elsewhere,
+            None => Lookup::Missing,
         }
-        self.node(&[b"\x01*", encloser].concat()).map_or(Lookup::Missing, Lookup::Node)
     }
 }
 
 impl<'a> Node<'a> {
     fn empty(owner: &'a [u8]) -> Self {
-        let [occluded, is_cut, is_child, redirects] = [false; 4];
-        Self {
-            owner,
-            first: 0,
-            count: 0,
-            steered: NOT_STEERED,
-            occluded,
-            is_cut,
-            is_child,
-            redirects,
-        }
+        let [occluded, is_cut, is_child] = [false; 3];
+        Self { owner, first: 0, count: 0, steered: NOT_STEERED, occluded, is_cut, is_child }
     }
 }
 
@@ -343,7 +344,13 @@ mod tests {
                 SteeredSource { owner: owner.as_slice(), kind, id, records: &[] }
             });
             let (records, signing) = (records.clone(), Signing::Unsigned);
-            let zone = ZoneSource { apex: &apex, records, steered: steered.into(), signing };
+            let zone = ZoneSource {
+                apex: &apex,
+                records,
+                steered: steered.into(),
+                signing,
+                dnames_hide_names: false,
+            };
             let tree = Tree::new(&zone, &[&inner, &child]).unwrap();
             assert_eq!(describe(&tree), expected, "order {turn}");
             let twice = tree.rrset(tree.node(&owners[0]).unwrap(), rtype::A).unwrap();
@@ -362,7 +369,13 @@ mod tests {
         let (apex, owner) = (name("z"), name("y"));
         let record = RecordRef { owner: &owner, rtype: rtype::A, ttl: 60, rdata: &[1] };
         let (steered, signing) = (Vec::new(), Signing::Unsigned);
-        let zone = ZoneSource { apex: &apex, records: vec![record], steered, signing };
+        let zone = ZoneSource {
+            apex: &apex,
+            records: vec![record],
+            steered,
+            signing,
+            dnames_hide_names: false,
+        };
         assert_eq!(Tree::new(&zone, &[]).unwrap_err(), ZoneError::OutOfZone("y.".to_owned()));
     }
 }

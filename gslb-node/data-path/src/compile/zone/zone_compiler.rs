@@ -240,11 +240,14 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(Slot::Body(answer.store_own(builder, owner, rcode::NOERROR)?))
     }
 
-    /// Adds a wildcard-like entry that answers for all names below a DNAME record.
+    /// Adds a wildcard-like entry that answers for all names below a DNAME record. Names below the DNAME that are not
+    /// occluded keep their own answers.
     fn redirect(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<(), ZoneError> {
         let Some((ttl, target)) = self.tree.dname(node) else { return Ok(()) };
         let below = [b"\x01*", node.owner].concat();
-        if below.len() > name::MAX_LENGTH {
+        if self.tree.node(&below).is_some_and(|node| !node.occluded)
+            || below.len() > name::MAX_LENGTH
+        {
             return Ok(());
         }
         let owner_length = u8::try_from(node.owner.len()).map_err(|_| ZoneError::Full)?;

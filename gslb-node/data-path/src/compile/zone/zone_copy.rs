@@ -25,12 +25,14 @@ pub struct ZoneCopy {
 }
 
 impl ZoneCopy {
-    /// Builds the copy of a zone. `steered` holds the records of its steered names.
+    /// Builds the copy of a zone. `steered` holds the records of its steered names. If `dnames_hide_names` is set,
+    /// the names below a DNAME record are not signed.
     pub fn new(
         zone: &Zone,
         serial: u32,
         steered: &Records,
         key: Option<&ZoneKey>,
+        dnames_hide_names: bool,
     ) -> Result<Self, ZoneError> {
         let apex = zone.name.wire();
         // `zone` already includes its dynamic records, so pass an empty set.
@@ -41,8 +43,9 @@ impl ZoneCopy {
             dynamic: &dynamic,
             rules: RecordRules::Generation15,
         };
-        let inputs =
+        let mut inputs =
             ZoneInputs::new(served, Some(serial), key.map_or(Signing::Unsigned, Signing::Signed));
+        inputs.dnames_hide_names = dnames_hide_names;
         let (Some(soa), Some(rdata)) = (zone.soa(), inputs.soa.clone()) else {
             return Err(ZoneError::NoSoa(text(apex)));
         };
