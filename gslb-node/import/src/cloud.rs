@@ -3,6 +3,7 @@
 
 use crate::write::slug;
 use geo::Point;
+use std::collections::HashMap;
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,22 +40,54 @@ pub fn all() -> &'static [CloudRegion] {
 ///
 /// Two-letter region codes must be prefixed with their provider, because they look like country codes.
 pub fn find(name: &str) -> Option<&'static CloudRegion> {
-    static KEYS: LazyLock<Vec<[String; 3]>> = LazyLock::new(|| {
-        let keys = |region: &CloudRegion| {
-            let code = if region.code.len() > 2 { normalize(region.code) } else { String::new() };
-            [
-                code,
-                normalize(&format!("{}{}", region.provider, region.code)),
-                normalize(region.city),
-            ]
-        };
-        all().iter().map(keys).collect()
+    find_compact(&normalize(name))
+}
+
+/// Like [`find`], but for a name in lower case and without separators.
+pub(crate) fn find_compact(name: &str) -> Option<&'static CloudRegion> {
+    static BY_NAME: LazyLock<Index> = LazyLock::new(|| {
+        let mut index = index(|region| {
+            let code = (region.code.len() > 2).then(|| normalize(region.code));
+            let with_provider = normalize(&format!("{}{}", region.provider, region.code));
+            code.into_iter().chain([with_provider, normalize(region.city)]).collect()
+        });
+        for (code, city) in AIRPORTS.split(',').filter_map(|pair| pair.split_once(' ')) {
+            index.extend(index.get(&normalize(city)).map(|region| (code.to_owned(), *region)));
+        }
+        index
     });
-    let name = normalize(name);
-    let mut airports = AIRPORTS.split(',').filter_map(|pair| pair.split_once(' '));
-    let name = airports.find(|(code, _)| *code == name).map_or(name, |(_, city)| normalize(city));
-    let index = KEYS.iter().position(|keys| !name.is_empty() && keys.contains(&name))?;
-    all().get(index)
+    BY_NAME.get(name).copied()
+}
+
+/// Looks up a region of AWS, Azure or Google Cloud by its code in lower case and without separators. AWS regions also
+/// have short codes, such as `use1` and `apne1`.
+pub(crate) fn find_code(code: &str) -> Option<&'static CloudRegion> {
+    static BY_CODE: LazyLock<Index> = LazyLock::new(|| {
+        index(|region| {
+            match (region.provider, region.code.split('-').collect::<Vec<_>>().as_slice()) {
+                ("aws", [area, direction, number]) => {
+                    let initials = direction.replace("north", "N").replace("south", "S");
+                    let initials =
+                        initials.replace("east", "E").replace("west", "W").replace("central", "C");
+                    vec![normalize(region.code), normalize(&format!("{area}{initials}{number}"))]
+                }
+                ("hetzner" | "ovh" | "equinix", _) => Vec::new(),
+                _ => vec![normalize(region.code)],
+            }
+        })
+    });
+    BY_CODE.get(code).copied()
+}
+
+type Index = HashMap<String, &'static CloudRegion>;
+
+/// Indexes all regions by their `keys`. If several regions have a key, the first one keeps it.
+fn index(keys: impl Fn(&CloudRegion) -> Vec<String>) -> Index {
+    let pairs = all()
+        .iter()
+        .rev()
+        .flat_map(|region| keys(region).into_iter().map(move |key| (key, region)));
+    pairs.collect()
 }
 
 fn normalize(text: &str) -> String {

@@ -79,6 +79,6 @@ impl Format {
                 draft.notes.iter().map(|note| Fault::new(note.origin.to_string(), &note.text));
             return Err(Faults(notes.chain([nothing]).collect()));
         }
-        draft.finish(&format!("Imported from {} by gslbctl import.", self.product))
+        draft.finish_with_sites(&format!("Imported from {} by gslbctl import.", self.product))
     }
 }

@@ -1,6 +1,7 @@
 //! The input of an import: files, and the options that the operator specified.
 
 use crate::draft::Endpoint;
+use crate::sites::SiteFile;
 use gslb_model::document::input::decode_text;
 use gslb_model::{DnsName, Fault, Target};
 use std::net::IpAddr;
@@ -28,6 +29,8 @@ pub struct Options {
     pub zones: Vec<DnsName>,
     /// Name servers that replace the NS records at the apex of every zone.
     pub name_servers: Vec<NameServer>,
+    /// Corrections to the inferred sites.
+    pub sites: SiteFile,
 }
 
 /// A name server, written as `ns1.example.com` or `ns1.example.com=192.0.2.53,2001:db8::53`.

@@ -1,8 +1,8 @@
 //! Turns the configurations of other DNS traffic managers into a traffic file and zone files.
 //!
 //! ```text
-//! files --[a reader for each format]--> Draft --[write]--> traffic.toml, zone files, notes
-//!                                         ^                  |
+//! files --[a reader for each format]--> Draft --[sites, write]--> traffic.toml, zone files, site map, notes
+//!                                         ^                         |
 //!                                         +-- objects that `apply` would reject are removed and reported
 //! ```
 //!
@@ -15,6 +15,7 @@ pub mod draft;
 pub mod input;
 pub mod note;
 pub mod shorthand;
+pub mod sites;
 
 mod clients;
 mod daemon;

@@ -8,8 +8,6 @@ use crate::draft::{Endpoint, Filter, GeoRule, Steered};
 use geo::Selector;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-const SPLIT_SITE_NOTE: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
-                     (SITE-part-2 and so on): drain these together with the site";
 const SUBNET_TIES_NOTE: &str =
     "where a subnet has several equal choices, it prefers the one that other clients prefer";
 
@@ -104,21 +102,8 @@ impl Ranks {
             let Clients::Location(selector) = clients else { continue };
             let tiers =
                 leading_tiers(ranks, self.wider_than(clients).map_or(&[], |(_, wider)| wider));
-            let rule = |chosen: &[usize], is_order| GeoRule {
-                location: selector.clone(),
-                regions: region_names(chosen, regions),
-                is_order,
-            };
-            if let [only] = tiers.as_slice() {
-                rules.push(rule(only, false));
-                continue;
-            }
-            // If regions are tied, emit several rules for the location, because one `order` list cannot express a tie.
-            // Two regions count as tied if they have the same position in two rules for the same location.
-            for column in 0..tiers.iter().map(Vec::len).max().unwrap_or(0) {
-                let order = tiers.iter().filter_map(|tier| tier.get(column).or(tier.last()));
-                rules.push(rule(&order.copied().collect::<Vec<_>>(), true));
-            }
+            let tiers: Vec<_> = tiers.iter().map(|tier| region_names(tier, regions)).collect();
+            rules.extend(GeoRule::for_tiers(selector, &tiers));
         }
         if rules.iter().any(|rule| rule.location != Selector::Anywhere) {
             return Some(Filter::Geo(rules));
@@ -157,7 +142,6 @@ impl Layout {
             let Some(site) = members.first().map(|first| first.region.clone()) else { continue };
             let part = *parts.entry(site.clone()).and_modify(|part| *part += 1).or_insert(1);
             let region = if part == 1 { site } else { format!("{site}-part-{part}") };
-            guesses.extend((part == 2).then_some(SPLIT_SITE_NOTE));
             guesses.extend(Endpoint::rounding_note(&members));
             add_region(steered, &region, members);
             regions.insert(number.to_string(), region);

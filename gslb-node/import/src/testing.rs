@@ -1,5 +1,6 @@
 //! Test helpers that import texts and use the data path to compute the answers that clients get.
 
+use crate::sites::SiteFile;
 use crate::{Effect, FORMATS, Files, Imported, Input, NoteKind, Options};
 use geo::{Country, PlacePatch, PlaceTable, Point};
 use gslb_data_path::compile::explain::{Asker, Lookup, explain};
@@ -45,9 +46,18 @@ pub(crate) fn try_import(
     paths: &[&str],
     files: &[(&str, &str)],
 ) -> Result<Imported, Faults> {
+    try_import_with_sites(format, paths, files, SiteFile::default())
+}
+
+pub(crate) fn try_import_with_sites(
+    format: &str,
+    paths: &[&str],
+    files: &[(&str, &str)],
+    sites: SiteFile,
+) -> Result<Imported, Faults> {
     let paths: Vec<String> = paths.iter().map(|path| (*path).to_owned()).collect();
     let name_servers = vec!["ns1.example.net".parse().unwrap()];
-    let options = Options { name_servers, ..Options::default() };
+    let options = Options { name_servers, sites, ..Options::default() };
     let format = FORMATS.iter().find(|known| known.name == format).unwrap();
     format.import(&Input { paths: &paths, files: &MemoryFiles(files), options })
 }
@@ -73,15 +83,21 @@ impl Imported {
         self.answer_of(Kind::V6, name, client, down)
     }
 
-    fn answer_of(&self, kind: Kind, name: &str, client: &str, down: &[&str]) -> String {
+    /// Returns the state of a cluster in which the addresses and host names in `down` fail their health checks.
+    pub(crate) fn state(&self, down: &[&str]) -> State {
         let mut state = State { config: Arc::new(self.config.clone()), ..State::default() };
-        let shown = |target: &str| target.trim_end_matches('.').to_owned();
         for (pool, endpoint) in self.config.endpoints() {
             let up = !pool.is_monitored(endpoint)
-                || !down.contains(&&*shown(&endpoint.target.to_string()));
+                || !down.contains(&endpoint.target.to_string().trim_end_matches('.'));
             let committed = &mut Arc::make_mut(&mut state.health).agreed;
             committed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
         }
+        state
+    }
+
+    fn answer_of(&self, kind: Kind, name: &str, client: &str, down: &[&str]) -> String {
+        let state = self.state(down);
+        let shown = |target: &str| target.trim_end_matches('.').to_owned();
         let (address, geoip_table) = located(client);
         let asker = Asker::Source(address);
         let explained = explain(
@@ -203,7 +219,7 @@ pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     parts.iter().for_each(|part| assert!(text.contains(part), "{part} is not in:\n{text}"));
 }
 
-fn located(client: &str) -> (IpAddr, PlaceTable) {
+pub(crate) fn located(client: &str) -> (IpAddr, PlaceTable) {
     if let Ok(address) = client.parse() {
         return (address, PlaceTable::empty());
     }

@@ -95,6 +95,7 @@ impl New {
         let mut draft = Draft::new(Options {
             zones: vec![zone.clone()],
             name_servers: self.name_servers.clone(),
+            ..Options::default()
         });
         let mut steered = Steered {
             pool_name: Some("web".to_owned()),

@@ -2,6 +2,7 @@
 
 mod disk;
 mod report;
+mod sites;
 
 pub(crate) use disk::{refuse_existing, write_files};
 
@@ -9,6 +10,7 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use disk::Disk;
+use gslb_import::sites::SITE_FILE;
 use gslb_import::{FORMATS, Input, NameServer, Options};
 use gslb_model::DnsName;
 use report::Report;
@@ -21,9 +23,13 @@ The command writes traffic.toml and zone files that `apply` accepts. It lists ev
 to guess, starting with the differences that change what clients get. It adds the same notes to traffic.toml as \
 comments. It works offline.
 
+Each region is a site, so that one drain empties it. The command prints the sites that it inferred, and writes them \
+to sites.map. To correct them, edit that file and repeat the command with --sites.
+
 Examples:
   gslbctl import route53 records.json health-checks.json --out prod
   gslbctl import f5 bigip_gtm.conf --zone gslb.example.com
+  gslbctl import f5 bigip_gtm.conf --zone gslb.example.com --sites sites.map --force
   gslbctl import table names.csv --name-server ns1.example.com=192.0.2.53")]
 pub struct Import {
     /// The source format.
@@ -42,6 +48,9 @@ pub struct Import {
     /// zones.
     #[arg(long = "name-server", value_name = "NAME[=ADDRESS,..]")]
     name_servers: Vec<NameServer>,
+    /// A file that assigns addresses, prefixes and host names to sites, such as an edited sites.map.
+    #[arg(long, value_name = "FILE")]
+    sites: Option<String>,
     /// Overwrite existing files.
     #[arg(long)]
     force: bool,
@@ -58,9 +67,18 @@ impl Import {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let format = FORMATS.iter().find(|format| format.name.eq_ignore_ascii_case(&self.format));
         let format = format.ok_or_else(|| CtlError::Usage(format!("no format {}", self.format)))?;
-        let options = Options { zones: self.zones, name_servers: self.name_servers };
-        let input = Input { paths: &self.files, files: &Disk::default(), options };
-        let imported = format.import(&input).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
+        let options =
+            Options { zones: self.zones, name_servers: self.name_servers, ..Options::default() };
+        let mut input = Input { paths: &self.files, files: &Disk::default(), options };
+        if let Some(path) = &self.sites {
+            input.options.sites = sites::read(&input, path)?;
+        }
+        let mut imported =
+            format.import(&input).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
+        if self.sites.as_ref().is_some_and(|path| sites::is_output(&input, path, &self.out)) {
+            // Keep the operator's prefixes and comments.
+            imported.files.retain(|file| file.path != SITE_FILE);
+        }
         let files = write_files(&self.out, &imported.files, self.force)?;
         let report = Report::new(&imported, files);
         session.output.show(&report, |output| report.print(output))?;

@@ -2,6 +2,7 @@
 
 use crate::print::{Output, Tone, count, plural};
 use gslb_import::note::grouped;
+use gslb_import::sites::MappedSite;
 use gslb_import::{Effect, Imported, Note, NoteKind};
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -24,6 +25,7 @@ pub(super) struct Report<'a> {
     /// Number of notes about differences that change what clients get.
     changes_answers: usize,
     notes: &'a [Note],
+    sites: &'a [MappedSite],
 }
 
 impl<'a> Report<'a> {
@@ -38,6 +40,7 @@ impl<'a> Report<'a> {
             endpoints: config.endpoints().count(),
             changes_answers: with_effect(&imported.notes, Effect::ChangesAnswers).count(),
             notes: &imported.notes,
+            sites: &imported.sites,
         }
     }
 
@@ -48,6 +51,7 @@ impl<'a> Report<'a> {
 
     pub(super) fn print(&self, output: Output) {
         Effect::ALL.into_iter().for_each(|effect| print_notes(output, self.notes, effect));
+        super::sites::print(output, self.sites, &self.files);
         let file = self.files.first().map(|path| path.display().to_string()).unwrap_or_default();
         let written = format!(
             "Wrote {file} and {}: {} with {} in {}, and {}.",

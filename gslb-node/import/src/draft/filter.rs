@@ -54,6 +54,30 @@ pub struct GeoRule {
     pub is_order: bool,
 }
 
+impl GeoRule {
+    /// Returns each region with its position in the order. Where several rules have one location, the last rule that
+    /// lists a region applies.
+    pub(crate) fn positions(&self) -> impl Iterator<Item = (&str, u32)> {
+        let regions = self.regions.iter().zip(0..);
+        regions.map(|(region, at)| (region.as_str(), if self.is_order { at } else { 0 }))
+    }
+
+    /// Builds the rules that give a location these tiers of regions, best tier first.
+    pub(crate) fn for_tiers(location: &Selector, tiers: &[Vec<String>]) -> Vec<Self> {
+        let rule = |regions, is_order| Self { location: location.clone(), regions, is_order };
+        if let [only] = tiers {
+            return vec![rule(only.clone(), false)];
+        }
+        // If regions are tied, emit several rules for the location, because one `order` list cannot express a tie.
+        // Two regions count as tied if they have the same position in two rules for the same location.
+        let order = |column: usize| {
+            let regions = tiers.iter().filter_map(|tier| tier.get(column).or(tier.last()));
+            rule(regions.cloned().collect(), true)
+        };
+        (0..tiers.iter().map(Vec::len).max().unwrap_or(0)).map(order).collect()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Rule<Client: Eq, Choice = String> {
     pub clients: ClientList<Client>,
@@ -140,6 +164,11 @@ impl Filter {
 
     pub(crate) fn needs_locations(&self) -> bool {
         matches!(self, Self::Proximity | Self::Latency)
+    }
+
+    /// Returns whether the filter ranks regions by the client's location or network.
+    pub(crate) fn depends_on_client(&self) -> bool {
+        self.needs_locations() || matches!(self, Self::Geo(_) | Self::Subnet(_) | Self::Asn(_))
     }
 
     /// Returns whether the filter also affects regions that it does not list.

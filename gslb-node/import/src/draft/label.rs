@@ -1,13 +1,16 @@
 //! The source's name for a group of servers, and the value of that name as evidence for a site.
 
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
 /// Words that describe the function of a server. The same word refers to different sites in different names.
 const ROLES: &str = "a active all alt alternate b backup beta blue c canary catchall cold default dr failover fallback \
     first global green hot live main maintenance master new old other others passive prd pri primary prod production \
     red replica reserve rest row sec second secondary slave sorry spare stable staging standby tertiary third world";
 
 /// Words that describe the kind of an object in the source.
-const KINDS: &str = "aaaa cname failover geo group ip ipv4 ipv6 latency lb member node pool record server set share \
-    v4 v6 value values weight weighted";
+const KINDS: &str = "aaaa alb api app cname dualstack elb endpoint geo group host ip ipv4 ipv6 latency lb member nlb \
+    node origin pool record server set share srv v4 v6 value values vip web weight weighted www";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Label {
@@ -31,10 +34,16 @@ impl Label {
             false => Self::Site(name.to_owned()),
         }
     }
+
+    pub(crate) fn site(&self) -> Option<&str> {
+        if let Self::Site(name) = self { Some(name) } else { None }
+    }
 }
 
 /// Returns whether a word in lower case is a role or a kind of object, with or without a number at its end.
 pub(crate) fn is_role(word: &str) -> bool {
+    static WORDS: LazyLock<HashSet<&str>> =
+        LazyLock::new(|| ROLES.split(' ').chain(KINDS.split(' ')).collect());
     let stem = word.trim_end_matches(|c: char| c.is_ascii_digit());
-    ROLES.split(' ').chain(KINDS.split(' ')).any(|role| role == word || role == stem)
+    WORDS.contains(word) || WORDS.contains(stem)
 }

@@ -1,8 +1,8 @@
 //! The intermediate result of an import, which the format readers fill in.
 //!
-//! Readers describe each steered name separately and use the region names of the source. The writer then assigns
-//! identifiers, adds missing zones and scales the weights. It also lets names share identical pools, policies and
-//! monitors.
+//! Readers describe each steered name separately, and its regions are the groups of the source, such as record sets.
+//! [`crate::sites`] replaces these groups with sites. The writer then assigns identifiers, adds missing zones and
+//! scales the weights. It also lets names share identical pools, policies and monitors.
 
 mod aliases;
 mod filter;
@@ -13,9 +13,10 @@ mod zones;
 
 pub use filter::{ClientList, Filter, GeoRule, Rule, SubnetRule, Tier};
 pub use label::Label;
+pub(crate) use label::is_role;
 pub use monitor::Monitor;
+pub(crate) use steered::without_family_suffix;
 pub use steered::{AllDown, Endpoint, Steered};
-pub(crate) use steered::{V4_SUFFIX, V6_SUFFIX};
 
 use crate::{Effect, Note, NoteKind, Options, Origin};
 use aliases::Alias;
@@ -26,11 +27,20 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashSet};
 use zones::Zone;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Site {
     pub location: Option<Point>,
     /// Proximity bias in percent, from -99 to 99.
     pub bias: i8,
+}
+
+impl Site {
+    /// Returns whether the location is 0, 0 or the South Pole, which readers use where a distance filter needs a location
+    /// that the source does not have.
+    pub(crate) fn is_placeholder(self) -> bool {
+        self.location
+            .is_some_and(|point| point.lon_e4 == 0 && [0, -900_000].contains(&point.lat_e4))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -89,6 +99,11 @@ impl Draft {
             candidate = format!("{name}-{number}");
         }
         candidate
+    }
+
+    /// Returns the location and bias that [`Self::register_region`] recorded for a region.
+    pub(crate) fn registered_site(&self, region: &str) -> Site {
+        self.sites.get(without_family_suffix(region)).copied().unwrap_or_default()
     }
 
     /// Adds a steered name. The same name may be added twice: once with its IPv4 endpoints and once with its IPv6

@@ -77,7 +77,8 @@ pub enum AllDown {
     LastGood,
     Nodata,
     Servfail,
-    /// Fallback endpoints. They are written as `fallback` addresses if possible, otherwise as a fallback pool.
+    /// Fallback endpoints. They are written as a fallback pool, to which drains apply. A policy with a fence can only
+    /// have `fallback` addresses.
     Fallback(Vec<Endpoint>),
 }
 
@@ -132,6 +133,15 @@ impl Steered {
             AllDown::Fallback(endpoints) => endpoints,
             _ => &[],
         }
+    }
+
+    /// Returns the endpoints of the pool and of the fallback.
+    pub(crate) fn all_endpoints(&self) -> impl Iterator<Item = &Endpoint> {
+        self.endpoints.iter().chain(self.fallback())
+    }
+
+    pub(crate) fn has_fence(&self) -> bool {
+        self.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
     }
 
     /// Returns the regions of the name's pool, excluding fallback regions.
@@ -227,5 +237,9 @@ const FAMILIES_DIFFER_NOTE: &str =
 
 /// Suffixes for the regions that [`Steered::add_family`] creates for one address family. Such a region has the same
 /// location as the region whose name lacks the suffix.
-pub(crate) const V4_SUFFIX: &str = "-ipv4";
-pub(crate) const V6_SUFFIX: &str = "-ipv6";
+const V4_SUFFIX: &str = "-for-ipv4";
+const V6_SUFFIX: &str = "-for-ipv6";
+
+pub(crate) fn without_family_suffix(region: &str) -> &str {
+    region.strip_suffix(V4_SUFFIX).or(region.strip_suffix(V6_SUFFIX)).unwrap_or(region)
+}

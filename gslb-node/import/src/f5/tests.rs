@@ -91,7 +91,11 @@ fn global_availability_keeps_member_order() {
     );
     assert_eq!(imported.preference(WWW, "DE", 4), [FRA, IAD, FRA_2, "203.0.113.99"]);
     imported.assert_written(&["ttl = 45", "max_answers = 1", "probe = \"192.0.2.2:8443\""]);
-    imported.assert_guessed(&["SITE-part-2", "monitor bigip has no equivalent", "translation"]);
+    imported.assert_guessed(&[
+        "frankfurt-part-2",
+        "monitor bigip has no equivalent",
+        "translation",
+    ]);
 }
 
 #[test]

@@ -27,8 +27,8 @@ struct Level {
 struct TreePath {
     depth: usize,
     label: String,
-    /// The AWS region of a latency or geoproximity record on the path.
-    aws_region: Option<String>,
+    /// The AWS region of a latency or geoproximity record on the path, or else the set identifiers, innermost first.
+    site_label: Label,
     /// Location given by a latency or geoproximity record on the path.
     site: Option<Site>,
     /// Product of the shares of the weighted records on the path. `None` if the path has no weighted record.
@@ -60,7 +60,7 @@ pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
     let start = TreePath {
         depth: 0,
         label: String::new(),
-        aws_region: None,
+        site_label: Label::Role,
         site: None,
         share: None,
         weight: 0,
@@ -115,8 +115,7 @@ impl Flattener<'_> {
         let mut regions: Vec<(Vec<&Endpoint>, Vec<String>)> = Vec::new();
         for (id, answer) in firsts.chain(orders.iter().flatten()) {
             if !regions.iter().any(|(known, _)| *known == answer.endpoints()) {
-                let region =
-                    self.walk(answer, &TreePath { label: (*id).to_owned(), ..start.clone() });
+                let region = self.walk(answer, &start.named(id));
                 regions.push((answer.endpoints(), region));
             }
         }
@@ -166,7 +165,7 @@ impl Flattener<'_> {
         });
         self.steered.all_down = AllDown::Fallback(fallback.collect());
         self.steered.ttl = *ttl;
-        self.walk(&primary.tree, &TreePath { label: primary.id.clone(), ..start.clone() });
+        self.walk(&primary.tree, &start.named(&primary.id));
         true
     }
 
@@ -248,8 +247,8 @@ impl Flattener<'_> {
         if site.is_none() && self.is_by_distance {
             label.push_str("-anywhere");
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
-            let reason = "records mixed with latency or geoproximity routing became regions ending in -anywhere, located at \
-                 the South Pole so that distance does not affect the choice among them";
+            let reason = "records mixed with latency or geoproximity routing may get regions at the South Pole, so that \
+                 distance does not affect the choice among them";
             self.draft.guess(&self.steered.origin, reason);
         }
         let (mut region, mut number) = (label.clone(), 1);
@@ -264,7 +263,7 @@ impl Flattener<'_> {
             region = format!("{label}-{number}");
         }
         self.paths.insert(region.clone(), path.clone());
-        let label = path.aws_region.clone().map_or(Label::Free(path.label.clone()), Label::Site);
+        let label = &path.site_label;
         self.steered.endpoints.extend(endpoints.iter().map(|endpoint| Endpoint {
             region: region.clone(),
             label: label.clone(),
@@ -293,12 +292,24 @@ impl Flattener<'_> {
 }
 
 impl TreePath {
+    fn named(&self, id: &str) -> Self {
+        Self { label: id.to_owned(), site_label: Label::Free(id.to_owned()), ..self.clone() }
+    }
+
     fn extended(&self, branch: &Branch, all: &[Branch]) -> Self {
         let mut path = Self { depth: self.depth + 1, ..self.clone() };
         path.label = match (self.label.as_str(), branch.routings.first()) {
             ("", _) => branch.id.clone(),
             (parent, Some(Routing::Failover { is_primary: true })) => parent.to_owned(),
             (parent, _) => format!("{parent}-{}", branch.id),
+        };
+        path.site_label = match (&self.site_label, branch.routings.first()) {
+            // A secondary is usually in another site than the one that its parent record names.
+            (Label::Role, _) | (_, Some(Routing::Failover { is_primary: false })) => {
+                Label::Free(branch.id.clone())
+            }
+            (Label::Free(outer), _) => Label::Free(format!("{} {outer}", branch.id)),
+            (site, _) => site.clone(),
         };
         match branch.routings.first() {
             Some(Routing::Weighted(weight)) => {
@@ -318,11 +329,11 @@ impl TreePath {
                     bias: 0,
                 });
                 path.label.clone_from(region);
-                path.aws_region = Some(region.clone());
+                path.site_label = Label::Site(region.clone());
             }
             Some(Routing::Geoproximity { region, site }) => {
                 path.site = Some(*site);
-                path.aws_region.clone_from(region);
+                path.site_label = region.clone().map_or(path.site_label, Label::Site);
                 path.label = region.clone().unwrap_or(path.label);
                 if site.bias != 0 {
                     path.label = format!("{}-bias{}", path.label, site.bias);

@@ -95,7 +95,7 @@ fn routing_policies_match_route_53_documentation() {
         "path = \"/up\"",
         "verify = false",
         "need = \"2\"",
-        "order = [\"europe\", \"world\"]",
+        "order = [\"eu-central-1\", \"us-east-1\"]",
     ]);
 }
 
@@ -114,7 +114,8 @@ fn nested_weights_and_nested_failover() {
     ]);
     let result = imported(&Value::from(all).to_string());
     let pool = &result.config.pools["mix.example.com"];
-    assert_eq!(pool.weights.values().copied().collect::<Vec<_>>(), [375, 125, 500]);
+    assert_eq!(["eu-central-1", "us-east-1"].map(|id| pool.weights[id]), [375, 125]);
+    assert_eq!(pool.weights.values().sum::<u16>(), 1000);
     assert_eq!(result.answer("deep.example.com", "DE", &[]), "192.0.2.1");
     assert_eq!(result.answer("deep.example.com", "DE", &["192.0.2.1"]), "198.51.100.1");
 }
@@ -252,7 +253,7 @@ www 60 AWS ALIAS A fast $self true ; AWS routing="GEOLOCATION" countryCode="*" i
 #[test]
 fn each_health_check_sends_its_own_host() {
     let check = |id: &str| json!({"Id": id, "HealthCheckConfig": {"Type": "HTTPS", "IPAddress": "192.0.2.1", "FullyQualifiedDomainName": format!("{id}.example.net")}});
-    let set = |name: &str, id: &str| json!({"Name": name, "Type": "A", "SetIdentifier": id, "Weight": 1, "HealthCheckId": id, "ResourceRecords": ["192.0.2.1"]});
+    let set = |name: &str, id: &str| json!({"Name": name, "Type": "A", "SetIdentifier": id, "Weight": 1, "HealthCheckId": id, "ResourceRecords": [format!("2001:db8::{id}")]});
     let all = json!([
         check("a"),
         check("b"),

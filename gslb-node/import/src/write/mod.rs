@@ -2,7 +2,7 @@
 //! Rejected objects are removed from the draft, and the text is generated again.
 //!
 //! ```text
-//! draft -> aliases, zones, regions, monitors of each pool     -> text -> read as `apply` does
+//! draft -> aliases, zones, sites, monitors of each pool       -> text -> read as `apply` does
 //!                                        ^                                  |
 //!                                        +---- remove rejected objects -----+
 //! ```
@@ -15,9 +15,10 @@ mod regions;
 mod text;
 mod traffic;
 
-pub(crate) use text::{quoted, slug};
+pub(crate) use text::{Ids, comment, quoted, slug};
 
 use crate::draft::Filter;
+use crate::sites::{self, SITE_FILE, SiteMap, Sites};
 use crate::{Draft, Note};
 use gslb_model::limits::{ANSWERS_MAX, TTL_MAX, TTL_MIN};
 use gslb_model::{Config, DnsName, Faults, document, zone};
@@ -44,19 +45,43 @@ pub struct Imported {
     pub notes: Vec<Note>,
     /// The configuration that `apply` reads from the generated files.
     pub config: Config,
+    pub sites: SiteMap,
 }
 
 impl Draft {
-    /// Generates the output files. Each file starts with `heading` as a comment.
+    /// Generates the output files, with the regions as they are in the draft. Each file starts with `heading` as a comment.
     ///
     /// # Errors
     /// Returns the validation errors if removing single names or records cannot fix them, for example if there are too
     /// many endpoints.
     pub fn finish(mut self, heading: &str) -> Result<Imported, Faults> {
+        self.complete();
+        regions::assign_ids(&mut self);
+        self.generate(heading)
+    }
+
+    /// Like `finish`, but first replaces the regions of the draft with sites. The site file is the last output file.
+    pub(crate) fn finish_with_sites(mut self, heading: &str) -> Result<Imported, Faults> {
+        self.complete();
+        let sites = Sites::assign(&mut self);
+        regions::assign_ids(&mut self);
+        let sites = sites.into_map(&mut self);
+        let mut imported = self.generate(heading)?;
+        if !sites.is_empty() {
+            imported
+                .files
+                .push(OutputFile { path: SITE_FILE.to_owned(), text: sites::format_file(&sites) });
+        }
+        Ok(Imported { sites, ..imported })
+    }
+
+    fn complete(&mut self) {
         self.resolve_aliases();
         self.assign_zones();
         self.complete_zones();
-        regions::assign_ids(&mut self);
+    }
+
+    fn generate(mut self, heading: &str) -> Result<Imported, Faults> {
         monitors::unify(&mut self);
         self.fit_limits();
         let mut errors = Faults::default();
@@ -74,7 +99,12 @@ impl Draft {
                 Ok(read) if read.strict_errors.is_empty() => {
                     let first = OutputFile { path: TRAFFIC_FILE.to_owned(), text: traffic.text };
                     let files = [first].into_iter().chain(zones.into_values()).collect();
-                    return Ok(Imported { files, notes: self.notes, config: read.config });
+                    return Ok(Imported {
+                        files,
+                        notes: self.notes,
+                        config: read.config,
+                        sites: Vec::new(),
+                    });
                 }
                 Ok(read) => Faults(read.strict_errors),
                 Err(diagnostics) => diagnostics,
@@ -119,7 +149,7 @@ impl Draft {
     }
 
     fn zone_files(&self, heading: &str) -> BTreeMap<DnsName, OutputFile> {
-        let mut ids = text::Ids::default();
+        let mut ids = Ids::default();
         let mut files = BTreeMap::new();
         for (apex, records) in &self.zones {
             let mut text = format!("; {heading} Steered names are in {TRAFFIC_FILE}.\n");

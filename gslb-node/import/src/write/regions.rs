@@ -1,7 +1,7 @@
 //! Assigns identifiers and locations to regions, and keeps the number of regions within the limit.
 
 use super::text::{Ids, slug};
-use crate::draft::{Site, Steered, V4_SUFFIX, V6_SUFFIX};
+use crate::draft::{Site, Steered, without_family_suffix};
 use crate::{Draft, Origin, cloud};
 use gslb_model::limits::REGIONS_MAX;
 use std::cmp::Reverse;
@@ -21,12 +21,11 @@ pub(super) fn assign_ids(draft: &mut Draft) {
         spare = draft.names.values().map(|steered| regions_of(steered).len()).max().unwrap_or(0);
         regions.truncate(REGIONS_MAX.saturating_sub(spare));
         let reason = format!(
-            "the source has {} sites or record sets, but a cluster can have at most {REGIONS_MAX} regions: the \
-             least used are named group-1, group-2 and so on within each name. Answers are the same, but do not \
-             drain such a group",
+            "the source needs {} regions, but a cluster can have at most {REGIONS_MAX}: the least used are named \
+             group-1, group-2 and so on within each name. Drain their servers by address, or join sites with --sites",
             uses.len()
         );
-        draft.guess(&Origin::without_file("regions"), reason);
+        draft.harmless_guess(&Origin::without_file("regions"), reason);
     }
     let mut ids = Ids::default();
     let groups: Vec<String> = (1..=spare).map(|n| ids.new_id(&format!("group-{n}"), "")).collect();
@@ -58,13 +57,11 @@ pub(super) fn assign_ids(draft: &mut Draft) {
 }
 
 fn regions_of(steered: &Steered) -> BTreeSet<String> {
-    let all = steered.endpoints.iter().chain(steered.fallback());
-    all.map(|endpoint| endpoint.region.clone()).collect()
+    steered.all_endpoints().map(|endpoint| endpoint.region.clone()).collect()
 }
 
 fn site_of(draft: &Draft, name: &str) -> Site {
-    let name = name.strip_suffix(V4_SUFFIX).or(name.strip_suffix(V6_SUFFIX)).unwrap_or(name);
-    let site = draft.sites.get(name).copied().unwrap_or_default();
+    let (site, name) = (draft.registered_site(name), without_family_suffix(name));
     Site { location: site.location.or_else(|| Some(cloud::find(name)?.location)), ..site }
 }
 
@@ -80,7 +77,8 @@ fn drop_filters_without_locations(draft: &mut Draft) {
             .extract_if(.., |candidate| candidate.needs_locations() && !unlocated.is_empty())
         {
             let reason = format!(
-                "steering by {0}: the location of {unlocated} is not known. Set `location`, and add the `{0}` filter",
+                "steering by {0}: the location of {unlocated} is not known. Set `location`, and add the `{0}` filter; \
+                 or add the location to the site map, and import again with --sites",
                 filter.kind()
             );
             notes.push((steered.origin.clone(), reason));

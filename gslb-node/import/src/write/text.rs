@@ -22,7 +22,7 @@ pub(super) fn key(id: &str) -> String {
     if id.contains('.') { quoted(id) } else { id.to_owned() }
 }
 
-pub(super) fn comment(text: &str, out: &mut String) {
+pub(crate) fn comment(text: &str, out: &mut String) {
     let mut width = 0;
     out.push('#');
     for word in text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|w| !w.is_empty())
@@ -55,7 +55,7 @@ pub(crate) fn slug(name: &str) -> String {
 
 /// Generates unique identifiers.
 #[derive(Debug, Default)]
-pub(super) struct Ids {
+pub(crate) struct Ids {
     taken: HashSet<String>,
     /// For each base identifier, the last number that was appended to make it unique.
     numbers: HashMap<String, usize>,
@@ -63,7 +63,7 @@ pub(super) struct Ids {
 
 impl Ids {
     /// Returns a unique identifier derived from `name`. `unnamed` is used instead if `name` has no usable character.
-    pub(super) fn new_id(&mut self, name: &str, unnamed: &str) -> String {
+    pub(crate) fn new_id(&mut self, name: &str, unnamed: &str) -> String {
         let mut stem =
             Some(slug(name)).filter(|slugged| !slugged.is_empty()).unwrap_or(unnamed.to_owned());
         // Leave room for a suffix as long as `-1000000`.

@@ -151,13 +151,19 @@ impl<'d> Writer<'d> {
             AllDown::LastGood => writeln!(settings, "all_down = \"last_good\""),
             AllDown::Nodata => writeln!(settings, "all_down = \"nodata\""),
             AllDown::Servfail => writeln!(settings, "all_down = \"servfail\""),
-            AllDown::Fallback(endpoints) if are_plain_addresses(endpoints) => {
+            AllDown::Fallback(endpoints)
+                if steered.has_fence() && are_plain_addresses(endpoints) =>
+            {
                 let addresses: BTreeSet<String> =
                     endpoints.iter().map(|endpoint| endpoint.target.to_string()).collect();
                 writeln!(settings, "all_down = \"fallback\"\nfallback = {}", list(addresses))
             }
             AllDown::Fallback(endpoints) => {
-                let id = self.pool(&format!("{pool_name}-fallback"), endpoints, "");
+                let id = self.pool(
+                    &format!("{pool_name}-fallback"),
+                    endpoints,
+                    &fallback_weights(endpoints),
+                );
                 uses.push(format!("pools[{id}]"));
                 writeln!(settings, "all_down = \"fallback\"\nfallback_pool = \"{id}\"")
             }
@@ -265,12 +271,9 @@ impl<'d> Writer<'d> {
 fn pool_settings(steered: &Steered) -> String {
     let mut text = String::new();
     if let Some(largest) = steered.weights.values().max().copied() {
-        let pair = |region: &str| {
-            let weight = steered.weights.get(region).copied().unwrap_or(largest.max(1));
-            format!("{} = {}", key(region), scaled(weight, largest, WEIGHT_MAX))
-        };
-        let pairs: Vec<String> = steered.regions().into_iter().map(pair).collect();
-        let _ = writeln!(text, "weights = {{ {} }}", pairs.join(", "));
+        let weight =
+            |region| (region, steered.weights.get(region).copied().unwrap_or(largest.max(1)));
+        text = format_weights(steered.regions().into_iter().map(weight), largest);
     }
     if let Some(min_healthy) = &steered.min_healthy {
         let _ = writeln!(text, "min_healthy = {}", quoted(min_healthy));
@@ -288,6 +291,29 @@ fn pool_settings(steered: &Steered) -> String {
         text.push_str("brake = \"off\" # as in the source\n");
     }
     text
+}
+
+/// Formats the `weights` of a fallback pool, in which each region has the sum of the weights of its endpoints.
+fn fallback_weights(endpoints: &[Endpoint]) -> String {
+    let mut sums: BTreeMap<(&str, u16), u64> = BTreeMap::new();
+    for endpoint in endpoints {
+        *sums.entry((&endpoint.region, endpoint.rtype())).or_default() +=
+            endpoint.weight.unwrap_or(1);
+    }
+    // The IPv4 endpoints of a region determine its weight.
+    let weights: BTreeMap<&str, u64> =
+        sums.into_iter().rev().map(|((region, _), sum)| (region, sum)).collect();
+    let largest = weights.values().copied().max().unwrap_or(0);
+    if weights.values().all(|weight| *weight == largest) {
+        return String::new();
+    }
+    format_weights(weights.into_iter(), largest)
+}
+
+fn format_weights<'r>(weights: impl Iterator<Item = (&'r str, u64)>, largest: u64) -> String {
+    let pair =
+        |(region, weight)| format!("{} = {}", key(region), scaled(weight, largest, WEIGHT_MAX));
+    format!("weights = {{ {} }}\n", weights.map(pair).collect::<Vec<_>>().join(", "))
 }
 
 fn endpoint_fields(endpoint: &Endpoint, largest: u64) -> String {

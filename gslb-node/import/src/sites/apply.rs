@@ -1,0 +1,96 @@
+//! Applies a plan to a steered name, and reports the differences to the source.
+
+use super::regroup::{Difference, Member, Plan};
+use crate::draft::{AllDown, Endpoint, Steered};
+use gslb_model::Target;
+use std::collections::{BTreeMap, BTreeSet};
+
+const LAST_CHOICE_NOTE: &str = "its last choice is now a fallback pool, so that each site is one region: while all its \
+    servers are down, clients get the last choice instead of the first";
+const FALLBACK_SIZE_NOTE: &str = "its fallback has servers in several sites: each fallback answer now has the servers \
+    of one site, so that a drain applies to them";
+const FIXED_FALLBACK_NOTE: &str = "a policy with a fence cannot have a fallback pool: while its servers are down, \
+    clients get the fallback addresses even if their site is drained";
+const MONITORS_NOTE: &str = "a server is listed with different health checks, or once without: its first check now applies to all clients";
+
+fn note(difference: Difference) -> &'static str {
+    match difference {
+        Difference::AfterFailure => {
+            "after a failure, clients get the same sites as before, but the servers or shares within them may differ"
+        }
+        Difference::Threshold => {
+            "its minimum of healthy servers now applies to each site, not to each group of the source"
+        }
+        Difference::FailoverOrder => {
+            "a group has servers in several sites, and the order of these sites after a failure may differ"
+        }
+        Difference::AnswerSize => {
+            "a group has servers in several sites: each answer now has the servers of one site. To keep them \
+             together, put them into one site with --sites"
+        }
+        Difference::Shares => {
+            "a group has servers in several sites, and the weights of these sites only approximate its shares"
+        }
+        Difference::Servers => {
+            "its groups overlap in a way that regions cannot express: some clients get other servers"
+        }
+    }
+}
+
+/// Replaces the groups of a name with regions, and returns notes about the answers that change. `regions` maps the
+/// slots of the plan to regions, and `region_of` returns the region of a server in the fallback.
+pub(super) fn apply(
+    steered: &mut Steered,
+    plan: &Plan,
+    regions: &BTreeMap<String, String>,
+    region_of: &mut dyn FnMut(&Target) -> String,
+) -> Vec<&'static str> {
+    let mut notes: Vec<&str> = plan.differences.iter().rev().copied().map(note).collect();
+    let old = std::mem::take(&mut steered.endpoints);
+    let endpoint = |member: &Member| {
+        let own = old.get(member.endpoint)?.clone();
+        Some(Endpoint { region: member.group.clone(), weight: member.weight, ..own })
+    };
+    let shape = &plan.shape;
+    steered.endpoints = shape.members.iter().filter_map(endpoint).collect();
+    (steered.filters, steered.weights) = (shape.filters.clone(), shape.weights.clone());
+    (steered.records, steered.max_answers) = (shape.records.clone(), shape.max_answers);
+    steered.partial_weight = shape.partial_weight;
+    steered.rename_regions(&|group| regions.get(group).cloned().unwrap_or_default());
+    steered.weights.remove("");
+    if !plan.fallback.is_empty() {
+        steered.all_down = AllDown::Fallback(plan.fallback.iter().filter_map(endpoint).collect());
+        let is_checked = steered.fallback().iter().all(|spare| spare.monitor.is_some());
+        notes.extend(is_checked.then_some(LAST_CHOICE_NOTE));
+    }
+    if checks(old.iter())
+        > checks(
+            steered.endpoints.iter().chain(steered.fallback().iter().take(plan.fallback.len())),
+        )
+    {
+        notes.push(MONITORS_NOTE);
+    }
+    let has_fence = steered.has_fence();
+    if let AllDown::Fallback(spares) = &mut steered.all_down {
+        spares.iter_mut().for_each(|spare| spare.region = region_of(&spare.target));
+        let mut firsts = BTreeMap::new();
+        let is_spread =
+            spares.iter().any(|e| *firsts.entry(e.rtype()).or_insert(&e.region) != &e.region);
+        let has_addresses = spares.iter().any(|spare| matches!(spare.target, Target::Address(_)));
+        if is_spread && has_addresses && plan.fallback.is_empty() {
+            notes.push(if has_fence { FIXED_FALLBACK_NOTE } else { FALLBACK_SIZE_NOTE });
+        }
+    }
+    notes
+}
+
+/// Returns the number of distinct pairs of a server and a health check.
+fn checks<'e>(endpoints: impl Iterator<Item = &'e Endpoint>) -> usize {
+    let pairs = endpoints.map(|endpoint| {
+        (
+            &endpoint.target,
+            endpoint.monitor.as_ref().map(|own| (own.kind, &own.fields, &own.children)),
+        )
+    });
+    pairs.collect::<BTreeSet<_>>().len()
+}

@@ -1,0 +1,105 @@
+//! Tests of the file of `--sites`.
+
+use super::route53_export;
+use crate::sites::{SITE_FILE, SiteFile};
+use crate::testing::{assert_has, damaged, seeded, try_import_with_sites};
+use crate::{Imported, Text};
+use proptest::prelude::*;
+
+const RECORDS: [&str; 8] = [
+    "www primary primary 192.0.2.1",
+    "www secondary secondary 198.51.100.1",
+    "api blue 1 192.0.2.200",
+    "api green 1 203.0.113.1",
+    "lb blue 1 a.hall.example.net",
+    "lb green 1 d1.cloudfront.net",
+    "fast a eu-central-1 192.0.2.1",
+    "fast b us-east-1 198.51.100.1",
+];
+
+const SITES: &str = "# Corrected.\nsite,address\nMain Hall  192.0.2.0/24 *.hall.example.net # two entries\n\
+    \"192.0.2.200\";\"backup\"\nbackup: 203.0.113.1, 198.51.100.0/24\nbackup location = Ashburn\n";
+
+fn parse(text: &str) -> Result<SiteFile, String> {
+    SiteFile::parse(&Text { path: SITE_FILE.to_owned(), text: text.to_owned() })
+        .map_err(|errors| errors.to_string())
+}
+
+fn with_file(text: &str) -> Imported {
+    let files = [("records.json", &*route53_export(&RECORDS))];
+    try_import_with_sites("route53", &["records.json"], &files, parse(text).unwrap()).unwrap()
+}
+
+#[test]
+fn written_file_gives_the_same_traffic_file() {
+    let first = with_file("");
+    let map = first.files.last().unwrap();
+    assert_eq!(map.path, SITE_FILE);
+    assert_has(
+        &map.text,
+        &["eu-central-1  location 50.12 8.68\n", "192.0.2.1    # fast.example.com and 1 more\n"],
+    );
+    let second = with_file(&map.text);
+    assert_eq!(second.config, first.config);
+    assert!(second.notes.iter().all(|note| note.origin.file.as_deref() != Some(SITE_FILE)));
+}
+
+#[test]
+fn most_specific_entry_overrides_the_inference() {
+    let imported = with_file(SITES);
+    imported.assert_regions(&[
+        "backup: 192.0.2.200 198.51.100.1 203.0.113.1",
+        "cloudfront: d1.cloudfront.net",
+        "main-hall: 192.0.2.1 a.hall.example.net",
+    ]);
+    assert_eq!(imported.answer("fast.example.com", "39.0,-77.0", &[]), "198.51.100.1");
+}
+
+#[test]
+fn location_moves_a_site_and_enables_distance_filters() {
+    let imported = with_file("us-east-1 location 35.7 139.7");
+    assert_eq!(imported.answer("fast.example.com", "39.0,-77.0", &[]), "192.0.2.1");
+    let table = "name,region,address,policy\nwww.example.com,north,192.0.2.1,nearest\nwww.example.com,south,198.51.100.1,\n";
+    let file = parse("north location Helsinki\nsouth location -33.9, 18.4").unwrap();
+    let imported = try_import_with_sites("table", &["t.csv"], &[("t.csv", table)], file).unwrap();
+    assert_eq!(imported.answer("www.example.com", "-26.0,28.0", &[]), "198.51.100.1");
+}
+
+#[test]
+fn unused_entries_are_reported() {
+    with_file("fra 192.0.2.1 192.0.2.2\n\nams location Amsterdam").assert_harmless(&[
+        "the site of 192.0.2.2 (sites.map:1): this entry of the site file applies to nothing",
+        "the location of ams (sites.map:3)",
+    ]);
+}
+
+#[test]
+fn every_error_has_its_line() {
+    let text = "fra 192.0.2.1\niad 192.0.2.1\nfra\nfra 192.0.2.1/24\nfra 192.0.2.300\nfra location Atlantis\n\
+        192.0.2.7 192.0.2.8\nfra location 91 0\nsite 192.0.2.9 lb";
+    let errors = parse(text).unwrap_err();
+    assert_has(
+        &errors,
+        &[
+            "sites.map:2: the site of 192.0.2.1 is different in line 1",
+            "sites.map:3: expected a site and its servers",
+            "sites.map:4: 192.0.2.1/24: ",
+            "sites.map:5: \"192.0.2.300\" is not an address",
+            "sites.map:6: \"Atlantis\" is not a known city",
+            "sites.map:7: \"192.0.2.7\" is not a site",
+            "sites.map:8: ",
+            "sites.map:9: \"lb\" is not",
+        ],
+    );
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, ..seeded() })]
+
+    #[test]
+    fn damaged_file_is_refused_or_keeps_every_name(text in damaged(SITES)) {
+        if parse(&text).is_ok() {
+            prop_assert_eq!(with_file(&text).config.names.len(), 4);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Tests that names keep their answers when their groups become sites.
+
+use super::{Query, route53, www};
+use crate::testing::import;
+use crate::{Effect, Imported};
+
+/// A name that makes `fra`, `iad` and `sin` known sites.
+const SITES: [&str; 3] = ["all fra 1 192.0.2.1", "all iad 1 198.51.100.1", "all sin 1 203.0.113.1"];
+
+fn with_sites(lines: &[&str]) -> Imported {
+    route53(&[&SITES, lines].concat())
+}
+
+fn region_ids(imported: &Imported) -> String {
+    Vec::from_iter(imported.regions().into_keys()).join(" ")
+}
+
+#[test]
+fn weighted_groups_of_one_site_become_weighted_endpoints() {
+    let imported = with_sites(&[
+        "www blue 50 192.0.2.1",
+        "www green 30 192.0.2.2",
+        "www spare 20 198.51.100.1",
+    ]);
+    assert_eq!(region_ids(&imported), "fra iad sin");
+    assert_eq!(imported.shares(www()), "192.0.2.1 50%, 192.0.2.2 30%, 198.51.100.1 20%");
+    assert_eq!(
+        imported.shares(Query { down: &["192.0.2.1"], ..www() }),
+        "192.0.2.2 60%, 198.51.100.1 40%"
+    );
+    assert_eq!(imported.shares(Query { drained: Some("fra"), ..www() }), "198.51.100.1 100%");
+    assert_eq!(imported.noted_with(Effect::ChangesAnswers), "");
+}
+
+#[test]
+fn standby_in_the_same_site_gets_weight_zero() {
+    let imported =
+        with_sites(&["www primary primary 192.0.2.2", "www secondary secondary 192.0.2.1"]);
+    assert_eq!(region_ids(&imported), "fra iad sin");
+    assert_eq!(imported.preference("www.example.com", "DE", 2), ["192.0.2.2", "192.0.2.1"]);
+    assert_eq!(imported.noted_with(Effect::ChangesAnswers), "");
+}
+
+#[test]
+fn last_choice_in_the_first_site_becomes_a_fallback_pool() {
+    let table = "name,region,address,priority,check\nwww.example.com,primary,192.0.2.1,1,tcp:443\n\
+        www.example.com,secondary,198.51.100.1,2,\nwww.example.com,sorry,192.0.2.2,3,\n";
+    let imported = import("table", &[("names.csv", table)]);
+    imported.assert_regions(&[
+        "site-192-0-2-1: 192.0.2.1 192.0.2.2",
+        "site-198-51-100-1: 198.51.100.1",
+    ]);
+    assert_eq!(
+        imported.preference("www.example.com", "DE", 3),
+        ["192.0.2.1", "198.51.100.1", "192.0.2.2"]
+    );
+    imported.assert_changes_answers(&["its last choice is now a fallback pool"]);
+}
+
+#[test]
+fn site_is_split_if_clients_get_different_servers_of_it() {
+    let lines = [
+        "www a DE 192.0.2.1",
+        "www b FR 192.0.2.2",
+        "www c * 198.51.100.1",
+        "api a 1 192.0.2.2",
+        "api b 3 198.51.100.1",
+    ];
+    let imported = with_sites(&lines);
+    imported.assert_regions(&[
+        "fra: 192.0.2.1",
+        "fra-part-2: 192.0.2.2",
+        "iad: 198.51.100.1",
+        "sin: 203.0.113.1",
+    ]);
+    assert_eq!(
+        ["DE", "FR"].map(|client| imported.answer("www.example.com", client, &[])),
+        ["192.0.2.1", "192.0.2.2"]
+    );
+    imported.assert_harmless(&[
+        "regions fra, fra-part-2. To empty the site, run: gslbctl drain 192.0.2.0/30 --for 1h",
+    ]);
+    let imported = with_sites(&[&lines[..], &["six fra 1 2001:db8::1"]].concat());
+    imported
+        .assert_harmless(&["run: gslbctl drain fra --for 1h && gslbctl drain fra-part-2 --for 1h"]);
+}
+
+#[test]
+fn group_in_several_sites_keeps_its_answer_or_is_reported() {
+    let imported = with_sites(&[
+        "www primary primary 192.0.2.1 198.51.100.1",
+        "www secondary secondary 203.0.113.1",
+    ]);
+    assert_eq!(imported.shares(www()), "192.0.2.1 198.51.100.1 100%");
+    assert_eq!(imported.shares(Query { drained: Some("fra"), ..www() }), "198.51.100.1 100%");
+    assert!(!imported.noted_with(Effect::ChangesAnswers).contains("sites"));
+    let imported = with_sites(&["www blue 4 192.0.2.1 198.51.100.1", "www green 1 203.0.113.1"]);
+    assert_eq!(imported.shares(www()), "192.0.2.1 40%, 198.51.100.1 40%, 203.0.113.1 20%");
+    imported.assert_changes_answers(&["each answer now has the servers of one site"]);
+}
+
+#[test]
+fn drain_applies_to_a_static_fallback() {
+    let imported = with_sites(&[
+        "www primary primary 203.0.113.1",
+        "www secondary secondary 192.0.2.9 198.51.100.9 !",
+    ]);
+    let query = Query { down: &["203.0.113.1"], drained: Some("fra"), ..www() };
+    assert_eq!(imported.shares(query), "198.51.100.9 100%");
+}
+
+#[test]
+fn default_values_of_octodns_are_in_their_sites() {
+    let record = "www: {type: A, values: [192.0.2.1, 198.51.100.1], dynamic: {rules: [{geos: [EU], pool: fra}, {pool: iad}], \
+        pools: {fra: {values: [{value: 192.0.2.1}, {value: 192.0.2.2}]}, iad: {values: [{value: 198.51.100.1}, {value: 198.51.100.2}]}}}}";
+    let imported = import("octodns", &[("example.com.yaml", record)]);
+    imported.assert_regions(&["fra: 192.0.2.1 192.0.2.2", "iad: 198.51.100.1 198.51.100.2"]);
+    let query = Query { client: "US", drained: Some("iad"), ..www() };
+    assert_eq!(imported.shares(query), "192.0.2.1 50%, 192.0.2.2 50%");
+    imported.assert_changes_answers(&["after a failure, clients get the same sites"]);
+}
+
+#[test]
+fn families_share_regions_unless_they_are_steered_differently() {
+    let v4 = ["www fra primary 192.0.2.1", "www iad secondary 198.51.100.1"];
+    let same = with_sites(
+        &[&v4[..], &["www fra-v6 primary 2001:db8:1::1", "www iad-v6 secondary 2001:db8:2::1"]]
+            .concat(),
+    );
+    assert_eq!(region_ids(&same), "fra iad sin");
+    let other = with_sites(
+        &[&v4[..], &["www iad primary 2001:db8:2::1", "www fra secondary 2001:db8:1::1"]].concat(),
+    );
+    assert_eq!(
+        [other.shares(www()), other.shares(Query { is_aaaa: true, ..www() })],
+        ["192.0.2.1 100%", "2001:db8:2::1 100%"]
+    );
+    assert_eq!(other.regions().len(), 4, "{}", other.files[0].text);
+}
+
+#[test]
+fn secondaries_below_latency_records_stay_in_their_own_sites() {
+    let lines = [
+        "www eu eu-central-1 @eu",
+        "www us us-east-1 @us",
+        "eu primary primary 192.0.2.1",
+        "eu secondary secondary 198.51.100.1",
+        "us primary primary 198.51.100.1",
+        "us secondary secondary 192.0.2.1",
+    ];
+    let imported = route53(&lines);
+    imported.assert_regions(&["eu-central-1: 192.0.2.1", "us-east-1: 198.51.100.1"]);
+    assert_eq!(
+        imported.preference("www.example.com", "39.0,-77.0", 2),
+        ["198.51.100.1", "192.0.2.1"]
+    );
+}
+
+#[test]
+fn server_for_two_latency_regions_keeps_the_clients_of_both() {
+    let imported = route53(&[
+        "www a us-east-1 198.51.100.1",
+        "www b ap-southeast-1 198.51.100.1",
+        "www c eu-central-1 192.0.2.1",
+        "api a us-east-1 198.51.100.2",
+    ]);
+    assert_eq!(imported.answer("www.example.com", "1.3,103.8", &[]), "198.51.100.1");
+    assert_eq!(region_ids(&imported), "eu-central-1 us-east-1 us-east-1-part-2");
+}
+
+#[test]
+fn records_by_region_follow_their_servers() {
+    let config = "mod-geoip:\n  - id: geo\n    config-file: geo.conf\n    mode: geodb\n    geodb-key: country/iso_code\n\
+        zone:\n  - domain: example.com\n    file: zone\n    module: mod-geoip/geo\n";
+    let views = "www.example.com:\n  - geo: DE\n    A: 192.0.2.1\n    TXT: de\n  - geo: FR\n    A: 192.0.2.1\n    TXT: fr\n  \
+        - geo: \"*\"\n    A: 198.51.100.1\n    TXT: other\n";
+    let files = [("knot.conf", config), ("geo.conf", views), ("zone", "@ SOA ns1 host 1 2 3 4 5")];
+    let imported = crate::testing::try_import("knot", &["knot.conf"], &files).unwrap();
+    imported.assert_written(&["site-192-0-2-1 = [\"de", "site-192-0-2-1-part-2 = [\"fr"]);
+    assert_eq!(imported.sites[0].drain, ["gslbctl drain 192.0.2.1/32 --for 1h"]);
+}
