@@ -45,6 +45,14 @@ impl Map {
         Self { datacenters, orders, ..Self::default() }
     }
 
+    /// Returns whether any client can get a data centre.
+    pub(super) fn uses(&self, datacenter: &str) -> bool {
+        self.orders.values().any(|order| match order {
+            Order::Listed(names) => names.iter().any(|name| name == datacenter),
+            Order::Auto => self.coordinates.contains_key(datacenter),
+        })
+    }
+
     /// Reads a geoip map. `main` is the path of the `config` file. Files that the map refers to are in the `geoip/`
     /// directory next to that file.
     pub(super) fn read(

@@ -2,7 +2,6 @@
 
 use super::services::Service;
 use crate::Draft;
-use crate::clients::Clients;
 use crate::daemon::{Networks, Rules, add_filters};
 use crate::draft::{Endpoint, Filter, Label, Site, Steered};
 use geo::Point;

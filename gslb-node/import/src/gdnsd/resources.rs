@@ -244,12 +244,7 @@ impl<'c> Walk<'_, 'c> {
         within: Option<&str>,
     ) -> Result<Rules, String> {
         let is_used = |name: &&String| {
-            let has = |order: &Order| match order {
-                Order::Listed(names) => names.contains(name),
-                Order::Auto => map.coordinates.contains_key(*name),
-            };
-            settings.get("dcmap").is_some_and(|all| all.get(name).is_some())
-                && map.orders.values().any(has)
+            settings.get("dcmap").is_some_and(|all| all.get(name).is_some()) && map.uses(name)
         };
         let has_auto = map.orders.values().any(|order| *order == Order::Auto);
         let mut inner: BTreeMap<&str, Rules> = BTreeMap::new();
