@@ -126,15 +126,7 @@ impl ClusterView<'_> {
                 certificates::warnings::certificate_warnings(nodes, state, now_ms),
             ),
         ];
-        let coded = groups
-            .into_iter()
-            .flat_map(|(code, texts)| texts.into_iter().map(move |text| (code.clone(), text)));
-        let lacks_quorum = is_stale && !features.context.was_removed();
-        let coded = coded.map(|(code, text)| {
-            let must_wait = lacks_quorum && ADVISING_A_CHANGE.contains(&code);
-            (code, if must_wait { defer_advice(&text) } else { text })
-        });
-        (is_stale, coded.collect())
+        (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
     }
 
     /// Returns the alarms about members, and a flag that is true if this node's state is stale. The state is stale if
@@ -154,6 +146,21 @@ impl ClusterView<'_> {
             Members { nodes: self.members, former_names: &former_names, raft, timers, when_stale };
         (members.alarms(self.revision, self.state.generation), has_lost_quorum(raft))
     }
+}
+
+/// Pairs each warning with the code of its group.
+fn flatten(
+    groups: impl IntoIterator<Item = (WarningCode, Vec<String>)>,
+    lacks_quorum: bool,
+) -> Vec<(WarningCode, String)> {
+    let coded = groups
+        .into_iter()
+        .flat_map(|(code, texts)| texts.into_iter().map(move |text| (code.clone(), text)));
+    let coded = coded.map(|(code, text)| {
+        let must_wait = lacks_quorum && ADVISING_A_CHANGE.contains(&code);
+        (code, if must_wait { defer_advice(&text) } else { text })
+    });
+    coded.collect()
 }
 
 /// Adds to a warning that its command has to wait for a quorum.
