@@ -137,7 +137,10 @@ impl Linker<'_> {
         pairs.sort_by_key(|(_, count)| Reverse(*count));
         let evidence = Evidence::new(EvidenceKind::Twins, "");
         for ((v4, v6), _) in pairs {
-            self.clusters.link(v4, v6, Link::Weak, &evidence);
+            // A single IPv6 address cannot bridge two sites, so it may be an alternative to others of its twin's site.
+            let is_single = self.clusters.get(v6).is_some_and(|cluster| cluster.size == 1);
+            let link = if is_single { Link::Likely } else { Link::Weak };
+            self.clusters.link(v4, v6, link, &evidence);
         }
     }
 

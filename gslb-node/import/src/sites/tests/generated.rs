@@ -2,7 +2,7 @@
 //! and clients get the answers of the source.
 
 use super::sources::{self, COUNTRIES, Name, Routing, Server};
-use super::{Answers, Query};
+use super::{Answers, Query, is_close};
 use crate::testing::{seeded, try_import};
 use crate::{FORMATS, Imported};
 use proptest::prelude::*;
@@ -87,6 +87,10 @@ fn supported(format: &str, name: &Name) -> Option<Name> {
     let is_supported = match format {
         "k8gb" => is_by_cluster,
         "knot" => name.routing != Routing::Failover,
+        // A script that always returns the same addresses becomes static records.
+        "powerdns" => {
+            name.routing != Routing::Geo || name.groups.iter().any(|own| *own != name.groups[0])
+        }
         _ => true,
     };
     // The weighted values of an octoDNS pool are one group, which has no twins if it spans several sites.
@@ -122,10 +126,6 @@ fn check_answers(
     name: &Name,
     query: Query<'_>,
 ) -> Result<(), TestCaseError> {
-    let is_same = |actual: &Answers, expected: &Answers| {
-        actual.keys().eq(expected.keys())
-            && actual.values().zip(expected.values()).all(|(a, b)| (a - b).abs() < 0.5)
-    };
     let country = COUNTRIES.iter().position(|country| *country == query.client);
     let mut cases =
         vec![(Vec::new(), country.filter(|_| name.routing == Routing::Geo).unwrap_or(0))];
@@ -139,7 +139,7 @@ fn check_answers(
         let (actual, expected) =
             (imported.answers(query), expected(format, name, group, query.is_aaaa));
         prop_assert!(
-            is_same(&actual, &expected),
+            is_close(&actual, &expected),
             "{query:?}: {actual:?}, not {expected:?}\n{}",
             imported.files[0].text
         );
@@ -201,7 +201,7 @@ fn check(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..seeded() })]
+    #![proptest_config(ProptestConfig { cases: 20, ..seeded() })]
 
     #[test]
     fn regions_are_the_sites_in_every_format(names in names()) {

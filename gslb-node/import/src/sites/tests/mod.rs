@@ -2,6 +2,7 @@
 
 mod generated;
 mod inference;
+mod regrouped;
 mod site_file;
 mod sources;
 mod steering;
@@ -19,6 +20,10 @@ use std::sync::Arc;
 
 /// Each possible answer, with its share of the queries in percent.
 type Answers = BTreeMap<BTreeSet<String>, f64>;
+
+fn is_close(a: &Answers, b: &Answers) -> bool {
+    a.keys().eq(b.keys()) && a.values().zip(b.values()).all(|(a, b)| (a - b).abs() < 0.5)
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Query<'q> {
