@@ -1,1 +1,2 @@
 mod daemons;
+mod sites;

@@ -7,6 +7,7 @@ use super::words::{Token, TokenKind};
 use crate::sites::file::Lookup;
 use crate::sites::map::{Evidence, EvidenceKind};
 use geo::Prefix;
+use gslb_model::Target;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The site of the servers that the source lists in several sites.
@@ -43,6 +44,15 @@ fn verdict(server: &Server<'_>, nearby: &BTreeSet<(Prefix, &str)>) -> Option<Ver
     let is_declared = source == Source::Declared && server.strong_labels().len() == 1;
     if let Some(provider) = cdn::provider_of(&server.target).filter(|_| !is_declared) {
         return Some(Verdict::shared(provider, EvidenceKind::Cdn));
+    }
+    match &server.target {
+        Target::Alias(host) if server.is_called_shared && source <= Source::FreeLabel => {
+            return Some(Verdict::shared(&host.to_string(), EvidenceKind::Cdn));
+        }
+        Target::Address(_) if server.is_called_shared && source <= Source::FreeLabel => {
+            return Some(Verdict::shared(SHARED_SITE, EvidenceKind::SeveralSites));
+        }
+        _ => {}
     }
     let is_disputed = tokens.len() > 1;
     if is_disputed {

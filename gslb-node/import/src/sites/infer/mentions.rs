@@ -62,6 +62,12 @@ impl Survey<'_> {
         }
         let (own_words, mut unknown) = (words(&steered.name.to_string()), Vec::new());
         for (number, source, mut words, votes) in texts {
+            if let Some(server) = self.servers.get_mut(number) {
+                let is_host = matches!(server.target, Target::Alias(_));
+                let is_hint = |word: &String| word == "anycast" || (is_host && word == "cdn");
+                server.is_called_shared |=
+                    words.iter().any(|word| is_hint(word) && !own_words.contains(word));
+            }
             // A word that the steered name has too, such as `phoenix`, names the service rather than a city.
             let is_site = |token: &Token| token.is_strong() || !own_words.contains(&token.text);
             if let Some(token) = find_token(&words, &self.declared).filter(is_site) {

@@ -51,6 +51,8 @@ pub(super) struct Server<'d> {
     pub(super) has_several_companies: bool,
     /// Whether the server is in a group that lies within one network.
     pub(super) is_ever_alone: bool,
+    /// Whether a label or the host name calls the server an anycast address or a CDN.
+    pub(super) is_called_shared: bool,
     /// The locations of the server's groups, each with its votes.
     pub(super) locations: Vec<(Site, usize)>,
 }
@@ -127,6 +129,7 @@ impl<'d> Survey<'d> {
             contests: BTreeMap::new(),
             has_several_companies: false,
             is_ever_alone: false,
+            is_called_shared: false,
             locations: Vec::new(),
         });
         self.servers.len() - 1

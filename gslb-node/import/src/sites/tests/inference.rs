@@ -89,6 +89,8 @@ fn cdn_names_and_anycast_addresses_merge_no_sites() {
         "b iad-cdn 1 d1.cloudfront.net",
         "c fra DE 192.0.2.1 203.0.113.53",
         "c iad * 198.51.100.1 203.0.113.53",
+        "e fra-edge 1 shop.cdn.example.org",
+        "e anycast 1 192.0.2.53",
         "d blue DE 192.0.2.2 198.18.0.53",
         "d green * 198.51.100.2 198.18.0.53",
     ]);
@@ -96,7 +98,8 @@ fn cdn_names_and_anycast_addresses_merge_no_sites() {
         "cloudfront: d1.cloudfront.net",
         "fra: 192.0.2.1 192.0.2.2 lb.fra.example.net",
         "iad: 198.51.100.1 198.51.100.2 lb.iad.example.net",
-        "shared: 198.18.0.53 203.0.113.53",
+        "shared: 192.0.2.53 198.18.0.53 203.0.113.53",
+        "shop.cdn.example.org: shop.cdn.example.org",
     ]);
     imported.assert_harmless(&[
         "d1.cloudfront.net: it is a CDN",
