@@ -193,8 +193,9 @@ fn precondition_compares_the_newest_override() {
     bench.done(expecting(LastChange::NotSet));
     let first = bench.state.revision();
     bench.done(drain(endpoint("w1")));
+    let second = bench.state.revision();
     bench.refused_because(expecting(LastChange::At(first)), RefusalCode::Conflict, "last changed");
-    bench.done(expecting(LastChange::At(bench.state.revision())));
+    bench.done(expecting(LastChange::At(second)));
 }
 
 #[test]
