@@ -22,10 +22,12 @@ pub(crate) fn address_notes(state: &State, command: &Command) -> Vec<String> {
     let endpoints = change.endpoints(state);
     let mut notes = Vec::from_iter(endpoint_list(state, &endpoints));
     let own = endpoints.iter().filter_map(|id| Some((id, own_override(state, id)?)));
-    let verb = if change.action == AddressAction::Clear { "ends" } else { "replaces" };
+    let is_clear = change.action == AddressAction::Clear;
+    let verb = if is_clear { "ends" } else { "replaces" };
     notes.extend(by_override(own).map(|text| format!("this {verb} {text}")));
-    if !shared.is_empty() {
-        let ids: Vec<&EndpointId> = shared.iter().map(|found| &found.endpoint.id).collect();
+    let mut ids: Vec<&EndpointId> = shared.iter().map(|found| &found.endpoint.id).collect();
+    ids.retain(|id| !is_clear || own_override(state, id).is_some());
+    if !ids.is_empty() {
         notes.push(format!(
             "not covered, because the host name also has other addresses: {}. To change the override \
              of all its addresses, name the endpoint",

@@ -86,11 +86,17 @@ impl Changes {
             let cells = measured.unwrap_or_else(|| uniform.cells(&now));
             let shift = cells.shift(&now, &after);
             let (failing, failing_note) = failing_after([&now, &after], &cells);
-            let Some(region) = region else { return overall_effect(&shift, assumed, failing) };
+            if matches!(command, Command::AcceptBrake(_)) {
+                return brake_effect(&shift, assumed, failing);
+            }
             // The state has the time of the previous change, which may be hours ago. An expiry starts now.
             let after = State { time_ms: now_ms(&after), ..after };
-            let mut effect =
-                effect(&now, &after, &region, &command, &shift, assumed, keeps_clients);
+            let mut effect = match &region {
+                Some(region) => {
+                    effect(&now, &after, region, &command, &shift, assumed, keeps_clients)
+                }
+                None => overall_effect(&shift, assumed),
+            };
             effect.failing = failing;
             if let Some(note) = failing_note {
                 effect.summary.push_str(&format!("; then {note}"));
@@ -160,18 +166,25 @@ fn effect(
     Effect { summary, moved, failing: 0.0, assumed, shares }
 }
 
-/// Builds the effect of a command that concerns several regions: a release of the mass-failure brake, or an override of
-/// an address range.
-fn overall_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
+/// Builds the effect of a command that concerns several regions.
+fn overall_effect(shift: &Shift, assumed: bool) -> Effect {
     let moved = shift.moved / shift.queries.max(f64::MIN_POSITIVE);
-    let mut summary = match moved < NEGLIGIBLE_SHARE {
+    let summary = match moved < NEGLIGIBLE_SHARE {
         true => "no traffic moves".to_owned(),
         false => format!("{} of all traffic moves", percent(moved)),
     };
+    Effect { summary, moved, failing: 0.0, assumed, shares: BTreeMap::new() }
+}
+
+/// Builds the effect of releasing the mass-failure brake. The release applies the health results that the brake had
+/// held back for a pool.
+fn brake_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
+    let mut effect = Effect { failing, ..overall_effect(shift, assumed) };
     if failing >= NEGLIGIBLE_SHARE {
-        summary += &format!("; {} of clients still have no healthy endpoint", percent(failing));
+        effect.summary +=
+            &format!("; {} of clients still have no healthy endpoint", percent(failing));
     }
-    Effect { summary, moved, failing, assumed, shares: BTreeMap::new() }
+    effect
 }
 
 /// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
