@@ -108,6 +108,7 @@ fn hidden_names_are_reported_and_an_expired_zone_is_taken_over() {
     wait_for_serial(&cluster, APEX, 2);
     assert!(!traffic::www().ask(node).authoritative);
     operator.wait_for("status", "hides the steered name www.shop.example.");
+    operator.wait_for("names --wide", "hidden by the delegation of www.shop.example.");
     let explained = operator.json("explain www.shop.example --client DE");
     let is_hidden = explained["summary"].as_str().unwrap().contains("hidden by the delegation");
     assert!(is_hidden && explained["decision"].is_null(), "{explained}");

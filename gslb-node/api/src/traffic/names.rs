@@ -84,7 +84,8 @@ pub struct PoolLine {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct AnswerStatus {
     /// The worst answer that clients get: `servfail`, `nodata`, `failing` (endpoints that fail their health checks),
-    /// `fallback`, `degraded` (healthy endpoints, while others are down or out of service) or `ok`.
+    /// `fallback`, `degraded` (healthy endpoints while others are down or out of service, or a name that its secondary
+    /// zone hides) or `ok`.
     pub state: AnswerState,
     /// A description of the problem; null if the state is `ok`.
     pub problem: Option<String>,

@@ -62,7 +62,10 @@ impl Inputs<'_> {
                         let problem = format!("zone {zone} answers {}", describe_servfail(reason));
                         status = servfail_status(problem, AnswerStatus::default());
                     }
-                    None => is_served = true,
+                    None => match self.hidden_status(zone, name) {
+                        Some(hidden) => status = hidden,
+                        None => is_served = true,
+                    },
                 }
                 if let Some(failure) = seen.filter(|_| status.state != AnswerState::Servfail) {
                     status = servfail_status(format!("clients get {}", failure.describe()), status);
@@ -81,6 +84,14 @@ impl Inputs<'_> {
             }
         }
         Statuses { names, pools: pools.into_values().map(PoolSum::finish).collect() }
+    }
+
+    /// Returns the status of a name that its secondary zone hides, or `None` if the name is steered.
+    fn hidden_status(&self, apex: &DnsName, name: &DnsName) -> Option<AnswerStatus> {
+        let zone = self.state.secondary_zones.get(apex)?.zone.as_ref()?;
+        let problem = format!("not steered: hidden by {}", self.state.occluder_of(zone, name)?);
+        let state = AnswerState::Degraded;
+        Some(AnswerStatus { state, problem: Some(problem), ..AnswerStatus::default() })
     }
 
     fn pool_sum(&self, pool: &Pool) -> PoolSum {

@@ -76,8 +76,8 @@ impl HiddenReport {
         listed(&all, &more_hidden("steered names"), |(apex, HiddenNames { by, steered, .. })| {
             let noun = if steered.len() == 1 { "name" } else { "names" };
             format!(
-                "{by} in secondary zone {apex} hides the steered {noun} {}, so no drain or failover reaches these \
-                 clients. Remove it at the primary",
+                "{by} in secondary zone {apex} hides the steered {noun} {}, so drains and failover have no \
+                 effect there. Correct the zone at the primary",
                 list(steered)
             )
         })
@@ -92,7 +92,7 @@ impl HiddenReport {
         let all: Vec<_> = entries(&self.pending).collect();
         listed(&all, &more_hidden("names soon"), |(apex, HiddenNames { by, steered, others })| {
             format!(
-                "from the next transfer of secondary zone {apex}, {by} will hide {}. Move these names, or correct \
+                "from the next transfer of secondary zone {apex}, {by} will hide {}: move these names, or correct \
                  the zone at the primary",
                 list(&[steered.as_slice(), others.as_slice()].concat())
             )
@@ -141,7 +141,7 @@ mod tests {
         let state = serving(&[zone("a.example.", &hosts(5))]);
         let mut report = HiddenReport::new(&state);
         let expected = "the delegation of lb.a.example. in secondary zone a.example. hides the steered name \
-                        lb.a.example., so no drain or failover reaches these clients. Remove it at the primary";
+                        lb.a.example., so drains and failover have no effect there. Correct the zone at the primary";
         assert_eq!(report.steered_warnings(), [expected]);
         assert!(report.record_warnings()[0].contains("h5.lb.a.example., which"));
 
