@@ -22,9 +22,8 @@ fn wait_for_region(server: &NameServer, region: usize) {
     www().until(server.address, |answer| answer.data() == [REGIONS[region].v4()]);
 }
 
-/// Restores `backup` on the only node, and returns the serial with which the node starts.
+/// Restores `backup` on the only node, which must be stopped, and returns the serial with which the node starts.
 fn restore(cluster: &mut Cluster, backup: &str) -> u32 {
-    cluster.nodes[0].stop();
     let config = cluster.nodes[0].config().display().to_string();
     cluster
         .operator
@@ -61,6 +60,7 @@ fn bind_follows_after_restores_and_its_old_key_is_reported() {
 
     // The data directory shows the serial of the edit, which no estimate reaches.
     let lost = serial(node);
+    cluster.nodes[0].stop();
     let restored = restore(&mut cluster, &backup);
     assert!(restored > lost, "{restored} after {lost}");
     cluster.operator.retry("drain fra --for 1h --reason test --wait", &[]);

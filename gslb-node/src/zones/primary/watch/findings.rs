@@ -106,7 +106,9 @@ fn describe(
         (ProblemKind::Key, Some(theirs)) if theirs != *own => {
             format!("rejects the TSIG key, and has serial {theirs} of {zone} instead of {own}")
         }
-        (ProblemKind::Key, _) => format!("rejects the TSIG key, and gets no changes of {zone}"),
+        (ProblemKind::Key, _) => {
+            format!("rejects the TSIG key, so changes of {zone} cannot reach it")
+        }
         (ProblemKind::Ahead, Some(theirs)) => {
             format!("ignores changes of {zone}, because its serial {theirs} is ahead of {own}")
         }
@@ -120,7 +122,7 @@ fn describe(
             "Check that it has no other primary, and force a full transfer there, such as with rndc retransfer"
                 .to_owned()
         }
-        (ProblemKind::Behind, Some(request)) => own_refusal(request),
+        (ProblemKind::Behind, Some(request)) if problem.notify != Some(Response::NotAuth) => own_refusal(request),
         _ => notify_advice(problem.notify),
     };
     format!("secondary {}{at} {state}{more}. {advice}", server.name)
@@ -129,10 +131,14 @@ fn describe(
 /// Explains a request of the secondary that this node refused.
 fn own_refusal(request: RefusedRequest) -> String {
     let (source, reason) = (request.source, request.cause.description());
-    let remedy = if request.has_wrong_key && request.cause != Cause::BadTime {
-        INSTALL_KEY
-    } else {
-        "Compare its key, address and clock with gslbctl secondary list and this node's log"
+    let remedy = match request.cause {
+        Cause::BadKey | Cause::BadSignature => INSTALL_KEY,
+        Cause::BadTime => "Synchronize the clocks",
+        Cause::NotAllowed => {
+            "Compare its key and address with KEY and FROM in gslbctl secondary list"
+        }
+        Cause::NeedsTls => "Enable TLS for transfers on the secondary",
+        _ => "Check the log of this node",
     };
     format!("This node refused its request from {source}, because {reason}. {remedy}")
 }

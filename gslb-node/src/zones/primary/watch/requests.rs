@@ -69,10 +69,12 @@ impl SecondaryRequests {
         if cause == Cause::NoZone {
             return;
         }
+        // Secondaries may share an address, so a key in the request selects among them.
+        let is_key_in_use = key.is_some() && all.values().any(|known| known.key.as_ref() == key);
         for (name, secondary) in all {
-            if self.is_address_of(name, secondary, source) {
-                let has_wrong_key =
-                    cause.is_key_error() && key.is_some() && key == secondary.key.as_ref();
+            let has_key = is_key_in_use && key == secondary.key.as_ref();
+            if (has_key || !is_key_in_use) && self.is_address_of(name, secondary, source) {
+                let has_wrong_key = has_key && cause.is_key_error();
                 let refused = RefusedRequest { cause, source, has_wrong_key, at };
                 self.0.entry(name.clone()).or_default().refused = Some(refused);
             }
@@ -119,5 +121,18 @@ mod tests {
 
         requests.note_refused(&all, None, address(1), Cause::NotAllowed, now);
         assert!(!requests.last_refused("ns2", now).unwrap().has_wrong_key);
+    }
+
+    #[test]
+    fn key_selects_among_secondaries_with_the_same_address() {
+        let (key, now): (DnsName, _) = ("k.".parse().unwrap(), Instant::now());
+        let plain =
+            Secondary { from: vec!["192.0.2.0/24".parse().unwrap()], ..Secondary::default() };
+        let keyed = Secondary { key: Some(key.clone()), ..plain.clone() };
+        let all = Secondaries::from([("keyed".to_owned(), keyed), ("plain".to_owned(), plain)]);
+        let mut requests = SecondaryRequests::default();
+        requests.note_refused(&all, Some(&key), [192, 0, 2, 1].into(), Cause::NeedsTls, now);
+        assert!(requests.last_refused("keyed", now).is_some());
+        assert_eq!(requests.last_refused("plain", now), None);
     }
 }
