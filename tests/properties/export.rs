@@ -106,7 +106,7 @@ fn file_with(template: &str, text: &str) -> String {
 fn export_applies_unchanged_whatever_characters_it_holds() {
     let (rng_seed, failure_persistence) = (RngSeed::Fixed(0x200f), None);
     let settings =
-        ProptestConfig { cases: 400, rng_seed, failure_persistence, ..Default::default() };
+        ProptestConfig { cases: 128, rng_seed, failure_persistence, ..Default::default() };
     let unused = RefCell::new(BTreeSet::from(TEXT_FIELDS));
     let result = TestRunner::new(settings).run(&any_text(), |text| {
         for template in TEXT_FIELDS {

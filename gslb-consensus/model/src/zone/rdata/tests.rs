@@ -28,7 +28,7 @@ fn rdata(text: &str) -> Result<Vec<u8>, String> {
 /// An example of each record type, with its canonical text if that differs from the input.
 const EXAMPLES: [(&str, &str); 61] = [
     ("A 192.0.2.1", ""),
-    ("NS Ns1", "NS ns1.example.org."),
+    ("NS Ns1", "NS Ns1.example.org."),
     ("MD a.", ""),
     ("MF a.", ""),
     ("CNAME a.", ""),

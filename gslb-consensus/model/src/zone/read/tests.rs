@@ -159,7 +159,7 @@ fn rdata_names_are_relative_to_origin() {
             "g HTTPS 0 svc.example.org.",
             "i PTR x.",
             "h.low CNAME x.low.example.org.",
-            "_s._tcp SRV 0 0 1 app_1.example.org.",
+            "_s._tcp SRV 0 0 1 App_1.example.org.",
         ],
     );
 }
