@@ -36,8 +36,11 @@ pub(super) enum TokenKind {
 impl Token {
     /// Builds the token for the name of a site in the source or in a site file.
     pub(super) fn declared(name: &str) -> Self {
-        let known = cloud::find(name);
-        if let Some(token) = cloud_region(&words(name).concat()) {
+        let compact = words(name).concat();
+        let region = cloud_region(&compact);
+        let known = cloud::find(name).or_else(|| region.as_ref()?.known);
+        // Availability zones that the source declares separately are separate sites.
+        if let Some(token) = region.filter(|token| token.key.replace('-', "") == compact) {
             return Self { text: name.to_owned(), ..token };
         }
         let lower_case = name.to_lowercase();

@@ -65,12 +65,15 @@ fn static_records_link_host_names_and_both_families() {
 fn different_strong_labels_never_merge() {
     let table = "name,region,address,priority\nwww.example.com,hall-1,192.0.2.1,1\nwww.example.com,hall-2,192.0.2.101,2\n\
         api.example.com,primary,192.0.2.100,1\napi.example.com,backup,192.0.2.2,2\n\
-        db.example.com,fra,198.51.100.1,1\ndb.example.com,Frankfurt,198.51.100.2,2\n";
+        db.example.com,fra,198.51.100.1,1\ndb.example.com,Frankfurt,198.51.100.2,2\n\
+        az.example.com,us-east-1a,203.0.113.1,1\naz.example.com,us-east-1b,203.0.113.2,2\n";
     import("table", &[("names.csv", table)]).assert_regions(&[
         "fra: 198.51.100.1",
         "frankfurt: 198.51.100.2",
         "hall-1: 192.0.2.1 192.0.2.2",
         "hall-2: 192.0.2.100 192.0.2.101",
+        "us-east-1a: 203.0.113.1",
+        "us-east-1b: 203.0.113.2",
     ]);
 }
 
