@@ -91,6 +91,12 @@ impl Module {
         zone.filter_map(with_wildcard).collect()
     }
 
+    /// Returns whether a view has a code in lower case. Knot compares bytes, and GeoIP databases use upper case.
+    fn never_matches(&self, view: &Item) -> bool {
+        let mut values = self.keys.iter().zip(view.get("geo").unwrap_or_default().split(';'));
+        values.any(|(key, value)| key.ends_with("code") && value.contains(char::is_lowercase))
+    }
+
     fn clients(&self, view: &Item) -> Result<Clients, String> {
         if self.mode == Mode::Subnet {
             return Clients::network(
@@ -103,10 +109,6 @@ impl Module {
         for (key, value) in self.keys.iter().zip(values).filter(|pair| !["*", ""].contains(&pair.1))
         {
             let unknown = || format!("{value:?} is not a known value of {key}");
-            // Knot compares bytes, and GeoIP databases have codes in upper case.
-            if key.ends_with("code") && value.contains(char::is_lowercase) {
-                return Err(format!("{}: Knot matches codes only in upper case", unknown()));
-            }
             match key.as_str() {
                 "continent/code" => continent = Some(value.parse().map_err(|_| unknown())?),
                 "country/iso_code" | "country/names/en" | "registered_country/iso_code" => {
@@ -159,7 +161,7 @@ pub(super) fn add_names(apex: &DnsName, modules: &[&Module], draft: &mut Draft) 
                 let weight = view.get("weight").and_then(|text| text.parse::<u32>().ok());
                 weight.map(u64::from).ok_or("`weight` is missing".to_owned())
             };
-            let mut answers = answers(name, section, weight, draft);
+            let mut answers = answers(name, &section.items, weight, draft);
             answers.retain(|(weight, _)| *weight > 0);
             take_from_zone(name, answers.iter_mut().map(|(_, answer)| answer).collect(), draft);
             steer_by_weight(draft, steered, answers);
@@ -192,7 +194,13 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
                 "several modules define this name: the most specific view wins, regardless of module order",
             );
         }
-        for (clients, answer) in answers(name, section, |view| module.clients(view), draft) {
+        let (unused, used): (Vec<&Item>, Vec<&Item>) =
+            section.items.iter().partition(|view| module.never_matches(view));
+        for view in unused {
+            let message = "it matches no client, because Knot matches codes only in upper case";
+            draft.harmless_left_out(&view.at.origin(format!("a view of {name}")), message);
+        }
+        for (clients, answer) in answers(name, used, |view| module.clients(view), draft) {
             views.entry(clients).or_insert(answer);
         }
     }
@@ -220,14 +228,14 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
 }
 
 /// Returns a pair for each view of a name: the result of `key` for the view, and the view's answer.
-fn answers<K>(
+fn answers<'v, K>(
     name: &DnsName,
-    section: &Section,
+    views: impl IntoIterator<Item = &'v Item>,
     key: impl Fn(&Item) -> Result<K, String>,
     draft: &mut Draft,
 ) -> Vec<(K, Answer)> {
     let mut answers = Vec::new();
-    for view in &section.items {
+    for view in views {
         let records =
             view.values.iter().skip(1).map(|(type_name, data)| (type_name.as_str(), data.as_str()));
         match key(view).and_then(|key| Ok((key, answer(name, records)?))) {

@@ -67,6 +67,7 @@ fn unsupported_scripts_are_left_out_with_cause() {
     for (text, reason) in [
         (";for i=1,2 do end".to_owned(), "Lua token `for`"),
         ("createForward()".to_owned(), "createForward() has no equivalent"),
+        ("countryCode() .. '.example.net'".to_owned(), "is used as a string"),
         ("bestwho:toString()".to_owned(), "the variable bestwho"),
         (
             "pickrandom({'2001:db8::1', '192.0.2.1'})".to_owned(),

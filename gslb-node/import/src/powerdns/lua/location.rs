@@ -88,16 +88,16 @@ impl<'l> Location<'l> {
         self.matches(code.attribute, code.unknown, text)
     }
 
-    /// Returns the text of a code. The script is then evaluated for every continent, or for every country.
+    /// Returns the text of a continent code. The script is then evaluated for every continent. Other codes have more
+    /// values than a cluster has regions.
     pub(super) fn text(&self, code: Code) -> Result<String, String> {
-        let place = &self.client.place;
-        let known = match code.attribute {
-            Attribute::Continent => place.continent.map(|continent| continent.to_string()),
-            Attribute::Country => place.country.map(|country| country.to_string()),
-            _ => return Err("the subdivision, city or AS of the client is used as a string".into()),
+        if code.attribute != Attribute::Continent {
+            return Err("the location of the client is used as a string".to_owned());
+        }
+        let text = match (self.client.lacks(code.attribute), self.client.place.continent) {
+            (false, Some(continent)) => continent.as_str(),
+            _ => code.unknown,
         };
-        let known = if self.client.lacks(code.attribute) { None } else { known };
-        let text = known.unwrap_or_else(|| code.unknown.to_owned());
         Ok(if code.is_upper_case { text.to_ascii_uppercase() } else { text.to_ascii_lowercase() })
     }
 
