@@ -209,7 +209,8 @@ impl<'v> Regions<'v> {
             }
         }
         let (origin, name) = (&steered.origin, &steered.name);
-        if kinds.len() > 1 && kinds.iter().any(|kinds| kinds.contains(&rtype::CNAME)) {
+        let has_alias = kinds.iter().any(|kinds| kinds.contains(&rtype::CNAME));
+        if kinds.len() > 1 && has_alias {
             draft.guess(
                 origin,
                 "a CNAME that is mixed with addresses is answered with the addresses of its target",
@@ -217,12 +218,17 @@ impl<'v> Regions<'v> {
         }
         for (type_name, by_region) in std::mem::take(&mut steered.records) {
             let different: BTreeSet<&Vec<String>> = by_region.values().collect();
-            if by_region.len() < self.all.len() {
-                draft.left_out(
-                    origin,
-                    format!("its {type_name} records: only some clients had any"),
-                );
+            let is_partial = by_region.len() < self.all.len();
+            if is_partial && (different.len() > 1 || has_alias) {
+                let message = format!("its {type_name} records: only some clients had any");
+                draft.left_out(origin, message);
             } else if let (1, Some(apex)) = (different.len(), draft.zone_of(name)) {
+                if is_partial {
+                    let message = format!(
+                        "its {type_name} records: only some clients had any, and now all get them"
+                    );
+                    draft.guess(origin, message);
+                }
                 for data in different.into_iter().flatten() {
                     draft.add_record_text(
                         origin,

@@ -59,6 +59,7 @@ fn imports_copied_configuration_with_zone_as_default() {
     );
     assert_eq!(imported.answer("cdn.example.com", "DE", &[]), "de.cdn.example.com");
     assert_eq!(imported.records("text.example.com"), ["3600 TXT \"hello\""]);
+    assert_eq!(imported.records("www.example.com"), ["60 MX 10 mail.example.net."]);
     assert_eq!(imported.records("h2.example.com"), ["3600 A 192.0.2.2"]);
     assert_eq!(imported.config.names.len(), 2);
     imported.assert_noted(&[

@@ -74,7 +74,7 @@ pub(super) fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut D
             steered.all_down = AllDown::Nodata;
             return;
         }
-        Some(Backup::First) if first <= 1 => return,
+        Some(Backup::First(count)) if first == count || (is_only_set && first < count) => return,
         Some(Backup::Among(backup)) if is_only_set && (first <= 1 || backup == picked.selector) => {
             return;
         }

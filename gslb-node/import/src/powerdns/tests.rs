@@ -240,13 +240,27 @@ fn results_can_be_selected_from_again() {
     assert_eq!(script(&format!("all({list})[2]")).records("www.example.com"), ["3600 A 192.0.2.2"]);
     let up = format!("ifportup(80, {list}, {{selector='all', backupSelector='empty'}})");
     for (text, reason) in [
-        (format!("{up}[2]"), "it takes address 2"),
+        (format!("{up}[2]"), "it takes a later one"),
         (format!("#{up} > 1 and '192.0.2.1'"), "it counts the addresses"),
         (format!("{up}[1] and '192.0.2.9'"), "the health of other addresses"),
         (format!("{up}[1] == '192.0.2.1' and '192.0.2.9'"), "it computes with the result"),
     ] {
         script(&text).assert_left_out(&[reason]);
     }
+}
+
+#[test]
+fn leading_items_of_a_result_form_one_answer() {
+    let first = |sets: &str| {
+        let options = "{selector='all', backupSelector='all'}";
+        script(&format!(";local x = ifportup(80, {sets}, {options}) return {{x[1], x[2]}}"))
+    };
+    let all = first("{{'192.0.2.1', '192.0.2.2'}, {'198.51.100.1'}}");
+    assert_eq!(all.preference("www.example.com", "DE", 2), ["192.0.2.1 192.0.2.2", "198.51.100.1"]);
+    assert_eq!(all.noted_with(Effect::ChangesAnswers), "");
+    let some = first("{'192.0.2.1', '192.0.2.2', '192.0.2.3'}");
+    some.assert_written(&["max_answers = 2"]);
+    some.assert_changes_answers(&["the first few"]);
 }
 
 #[test]

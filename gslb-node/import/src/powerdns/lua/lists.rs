@@ -4,9 +4,10 @@
 use super::functions::items;
 use super::value::{Backup, Picked, Selector, Value};
 use std::ops::RangeInclusive;
+use std::rc::Rc;
 
 /// Evaluates `list[key]`.
-pub(super) fn index(list: &Picked, key: &Value) -> Result<Value, String> {
+pub(super) fn index(list: &Rc<Picked>, key: &Value) -> Result<Value, String> {
     let picked = match key {
         Value::Random(1, None) => select_again(list, Selector::Random(1))?,
         _ => match (list.selector, key.number::<usize>()?) {
@@ -14,25 +15,41 @@ pub(super) fn index(list: &Picked, key: &Value) -> Result<Value, String> {
             // The first of all healthy items: the items form a failover order.
             (Selector::All, 1) => {
                 let sets = list.items().map(|item| vec![item.clone()]).collect();
-                Picked { sets, selector: Selector::All, backup: first_of(list.backup) }
+                Picked { sets, selector: Selector::All, backup: first_of(list.backup, 1) }
             }
             (Selector::Random(_), position) if position == 1 || list.backup.is_none() => {
-                let backup = first_of(list.backup);
-                Picked { selector: Selector::Random(1), backup, ..list.clone() }
+                let backup = first_of(list.backup, 1);
+                Picked { selector: Selector::Random(1), backup, ..Picked::clone(list) }
             }
-            (_, 1) => Picked { backup: first_of(list.backup), ..list.clone() },
-            (_, position) => {
-                return Err(format!(
-                    "it takes address {position} of those that are up: only the first has an equivalent"
-                ));
-            }
+            (_, 1) => Picked { backup: first_of(list.backup, 1), ..Picked::clone(list) },
+            (_, position) => return Ok(Value::LaterItem(Rc::clone(list), position)),
         },
     };
     Ok(Value::PickedOne(picked.into()))
 }
 
-fn first_of(backup: Option<Backup>) -> Option<Backup> {
-    backup.map(|backup| if backup == Backup::Among(Selector::All) { Backup::First } else { backup })
+fn first_of(backup: Option<Backup>, count: usize) -> Option<Backup> {
+    let is_all = backup == Some(Backup::Among(Selector::All));
+    if is_all { Some(Backup::First(count)) } else { backup }
+}
+
+/// Recognizes a table such as `{list[1], list[2], list[3]}`, and returns the selection that it stands for. Returns
+/// `None` for any other values.
+pub(super) fn leading_items(values: &[Value]) -> Option<Picked> {
+    let [first, later @ ..] = values else { return None };
+    let Value::LaterItem(list, _) = later.first()? else { return None };
+    let expected = (2..=values.len()).map(|position| Value::LaterItem(Rc::clone(list), position));
+    let is_first = index(list, &Value::Text("1".into())).as_ref() == Ok(first);
+    let selector = match lengths(list).contains(&(values.len() + 1)) {
+        true => Selector::Random(u32::try_from(values.len()).ok()?),
+        false => list.selector,
+    };
+    let backup = first_of(list.backup, values.len());
+    (is_first && expected.eq(later.iter().cloned())).then(|| Picked {
+        sets: list.sets.clone(),
+        selector,
+        backup,
+    })
 }
 
 /// Evaluates `values[math.random(first, last)]`.

@@ -21,6 +21,8 @@ pub(super) enum Finding {
     WrongCase,
     /// The script selects its fallback addresses by another method than its first addresses.
     SeveralSelectors,
+    /// The script returns only the first few of the addresses that are up.
+    LeadingItems,
 }
 
 pub(super) struct Location<'l> {

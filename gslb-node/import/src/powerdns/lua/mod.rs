@@ -33,6 +33,7 @@ const ASSUMED_COUNTRY_NOTE: &str =
     "region() without country(): the region is assumed to be a US state";
 pub(super) const SEVERAL_SELECTORS_NOTE: &str =
     "it selects addresses in several different ways: the first method is used for all clients";
+const LEADING_ITEMS_NOTE: &str = "it returns the first few of the addresses that are up: clients now get as many, picked at random";
 const WRONG_CASE_NOTE: &str = "it compares a location code with text in the other letter case, which matches no client: \
      PowerDNS returns codes in lower case";
 
@@ -119,6 +120,7 @@ impl Scripts {
                 match finding {
                     Finding::AssumedCountry => draft.guess(origin, ASSUMED_COUNTRY_NOTE),
                     Finding::SeveralSelectors => draft.guess(origin, SEVERAL_SELECTORS_NOTE),
+                    Finding::LeadingItems => draft.guess(origin, LEADING_ITEMS_NOTE),
                     Finding::WrongCase => draft.harmless_guess(origin, WRONG_CASE_NOTE),
                 }
             }

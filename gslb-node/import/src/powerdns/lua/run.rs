@@ -2,8 +2,8 @@
 //! candidates instead of choosing one.
 
 use super::functions::{items, pick};
-use super::lists::{index, index_at_random, lengths, random};
-use super::location::Location;
+use super::lists::{index, index_at_random, leading_items, lengths, random};
+use super::location::{Finding, Location};
 use super::syntax::{Expression, Statement};
 use super::value::{Backup, Item, Picked, Selector, Table, Value};
 use crate::powerdns::branches::Client;
@@ -43,10 +43,17 @@ impl<'r> Run<'r> {
 
     pub(super) fn answer(&mut self, script: &[Statement]) -> Result<Picked, String> {
         let value = self.block(script)?.unwrap_or_default();
-        let picked = match value.list() {
-            [] | [Value::Nil] => Picked::default(),
-            [Value::PickedOne(picked) | Value::PickedList(picked)] => Picked::clone(picked),
-            values => Picked::among(items(values)?, Selector::All),
+        let values: Vec<Value> =
+            value.list().iter().filter(|value| **value != Value::Nil).cloned().collect();
+        let picked = match (values.as_slice(), leading_items(&values)) {
+            ([_, Value::LaterItem(list, _), ..], Some(picked)) => {
+                let is_cut = list.selector == Selector::All && picked.selector != Selector::All;
+                self.location.findings.extend(is_cut.then_some(Finding::LeadingItems));
+                picked
+            }
+            ([], _) => Picked::default(),
+            ([Value::PickedOne(picked) | Value::PickedList(picked)], _) => Picked::clone(picked),
+            (values, _) => Picked::among(items(values)?, Selector::All),
         };
         if self.tested.iter().any(|tested| !tested.items().eq(picked.items())) {
             return Err("its answer depends on the health of other addresses".to_owned());
@@ -153,8 +160,10 @@ impl<'r> Run<'r> {
     }
 
     fn is_true(&mut self, value: &Value) -> bool {
-        if let Value::PickedOne(picked) = value {
-            self.record_test(picked);
+        match value {
+            Value::PickedOne(picked) => self.record_test(picked),
+            Value::LaterItem(list, _) => self.tested.push(Rc::clone(list)),
+            _ => {}
         }
         !matches!(value, Value::Nil | Value::Flag(false))
     }

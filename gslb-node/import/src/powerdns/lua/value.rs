@@ -18,6 +18,8 @@ pub(super) enum Value {
     PickedOne(Rc<Picked>),
     /// A list that depends on health checks or chance, such as the result of `ifportup()`. It is never empty.
     PickedList(Rc<Picked>),
+    /// An item of a `PickedList` other than the first, by its position. It is `nil` if too few items are up.
+    LaterItem(Rc<Picked>, usize),
     /// The length of a `PickedList`.
     Length(Rc<Picked>),
     /// The result of `math.random()`: the lowest and highest number. `None` stands for the length of a `PickedList`.
@@ -74,8 +76,8 @@ pub(in crate::powerdns) enum Selector {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(in crate::powerdns) enum Backup {
     Empty,
-    /// The first item. This is the result of indexing the list of all items with `[1]`.
-    First,
+    /// A number of items from the start. This is the result of indexing the list of all items.
+    First(usize),
     Among(Selector),
 }
 
@@ -119,6 +121,9 @@ impl Value {
     pub(super) fn text(&self) -> Result<&str, String> {
         let reason = match self {
             Self::Text(text) => return Ok(text),
+            Self::LaterItem(..) => {
+                "it takes a later one of the addresses that are up, without those before it"
+            }
             Self::Code(_) => "the location of the client is used as a string",
             Self::ClientAddress => "the variable bestwho is supported only in geoiplookup()",
             Self::Nil => "a value is missing, or a variable is not set",
