@@ -17,6 +17,10 @@ pub(crate) struct Node {
     size: usize,
     depth: usize,
     value: Value,
+    /// Whether the node is a scalar without quotes.
+    is_plain: bool,
+    /// Whether the node is the value of a key without quotes.
+    pub(crate) has_plain_key: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -64,10 +68,10 @@ pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlE
                 (Node { line, ..include(&value).map_err(error)? }, anchor_id)
             }
             Event::Scalar { value, style, anchor_id, .. } => {
-                let is_null = matches!(style, ScalarStyle::Plain { .. })
-                    && matches!(&*value, "" | "~" | "null");
+                let is_plain = matches!(style, ScalarStyle::Plain { .. });
+                let is_null = is_plain && matches!(&*value, "" | "~" | "null");
                 let value = if is_null { Value::Null } else { Value::Text(value.into()) };
-                (Node { line, size: 1, depth: 0, value }, anchor_id)
+                (Node { line, value, is_plain, ..Node::NULL }, anchor_id)
             }
             Event::Alias { anchor_id, .. } => {
                 let node: &Node = (anchors.get(&anchor_id))
@@ -111,12 +115,19 @@ impl OpenCollection {
             return Err(YamlError { line, message: format!("nested more than {DEPTH_MAX} deep") });
         }
         if !self.is_map {
-            return Ok(Node { line, size, depth, value: Value::List(self.nodes.into()) });
+            return Ok(Node {
+                line,
+                size,
+                depth,
+                value: Value::List(self.nodes.into()),
+                ..Node::NULL
+            });
         }
         let (mut entries, mut merged, mut keys) = (Vec::new(), Vec::new(), HashSet::new());
         let mut nodes = self.nodes.into_iter();
         while let (Some(key), Some(value)) = (nodes.next(), nodes.next()) {
             let error = |message: String| Err(YamlError { line: key.line, message });
+            let value = Node { has_plain_key: key.is_plain, ..value };
             match &key.value {
                 Value::Text(text) if &**text == "<<" => merged.push(value),
                 Value::Text(text) if !keys.insert(Rc::clone(text)) => {
@@ -137,12 +148,19 @@ impl OpenCollection {
                     .extend(others.iter().filter(|(key, _)| keys.insert(Rc::clone(key))).cloned());
             }
         }
-        Ok(Node { line, size, depth, value: Value::Map(entries.into()) })
+        Ok(Node { line, size, depth, value: Value::Map(entries.into()), ..Node::NULL })
     }
 }
 
 impl Node {
-    pub(crate) const NULL: Self = Self { line: 0, size: 1, depth: 0, value: Value::Null };
+    pub(crate) const NULL: Self = Self {
+        line: 0,
+        size: 1,
+        depth: 0,
+        value: Value::Null,
+        is_plain: false,
+        has_plain_key: false,
+    };
 
     pub(crate) fn is_map(&self) -> bool {
         matches!(self.value, Value::Map(_))

@@ -53,7 +53,14 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
                 "expected names with their records, such as `www: {type: A, value: 192.0.2.1}`";
             return Err(crate::input::error_in(&source.path, Some(file.line), message));
         }
-        for (label, all) in file.entries() {
+        for (key, all) in file.entries() {
+            let label = label_of(key, all);
+            if label != key {
+                let reason = format!(
+                    "octoDNS reads this key without quotes as `{label}`, so that name is imported"
+                );
+                draft.harmless_guess(&Origin::new(&source.path, Some(all.line), key), reason);
+            }
             for data in all.list() {
                 let Some(record) = record(source, label, data, draft) else { continue };
                 let key = (source.zone.clone(), record.owner.clone(), record.kind.clone());
@@ -72,11 +79,24 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     Ok(())
 }
 
+/// Returns the label that octoDNS publishes for a key. In YAML 1.1, some words without quotes are not strings, and
+/// octoDNS uses the Python spelling of their values.
+fn label_of<'k>(key: &'k str, value: &Node) -> &'k str {
+    match key.to_lowercase().as_str() {
+        _ if !value.has_plain_key => key,
+        "null" => "none",
+        "yes" | "on" => "true",
+        "no" | "off" => "false",
+        _ => key,
+    }
+}
+
 fn record(source: &sources::Source, label: &str, data: &Node, draft: &mut Draft) -> Option<Record> {
     let zone = source.zone.to_string();
     let name = if matches!(label, "" | "@") { zone } else { format!("{label}.{zone}") };
-    let kind = data.text("type").unwrap_or_default().to_uppercase();
-    let object = format!("{} {kind}", name.trim_end_matches('.'));
+    let written = data.text("type").unwrap_or_default();
+    let kind = written.to_uppercase();
+    let object = format!("{} {written}", name.trim_end_matches('.'));
     let origin = Origin::new(&source.path, Some(data.line), object.trim_end());
     let ttl = data.text("ttl").map_or(Ok(source.default_ttl), str::parse);
     let reason = match (name.parse::<DnsName>(), ttl) {

@@ -1,4 +1,5 @@
-use crate::NoteKind::{Guess, LeftOut};
+use crate::Effect;
+use crate::NoteKind::LeftOut;
 use crate::testing::{assert_has, damaged, import, seeded, try_import};
 use proptest::prelude::*;
 
@@ -8,7 +9,8 @@ const STATIC: &str = r#"---
   - {type: CAA, ttl: 60, value: {tag: issue, value: 'ca.example.net; account=1'}}
   - {type: TXT, values: ['v=DKIM1\; k="rsa"', "two\nlines"]}
 '010': &host {type: A, value: 192.0.2.10}
-no:
+off: {type: A, value: 192.0.2.13}
+'no':
   <<: *host
   ttl: 5
 bücher: {type: CNAME, value: www.example.com.}
@@ -30,7 +32,7 @@ bad: {type: A, values: [192.0.2.300, 192.0.2.1 0]}
 fn ordinary_records_keep_their_data() {
     let long = format!("{STATIC}long: {{type: TXT, value: {}}}\n", "x".repeat(256));
     let imported = import("octodns", &[("zones/example.com.yaml", &long)]);
-    let cases: [(&str, &[&str]); 11] = [
+    let cases: [(&str, &[&str]); 12] = [
         (
             "",
             &[
@@ -42,6 +44,7 @@ fn ordinary_records_keep_their_data() {
         ("", &[r#"TXT "v=DKIM1; k=\"rsa\"""#, r#"TXT "two\010lines""#]),
         ("010.", &["3600 A 192.0.2.10"]),
         ("no.", &["5 A 192.0.2.10"]),
+        ("false.", &["3600 A 192.0.2.13"]),
         ("xn--bcher-kva.", &["CNAME www.example.com."]),
         ("_sip._tcp.", &["SRV 1 2 5060 sip.example.com."]),
         ("ssh.", &["SSHFP 1 1 01234567890123456789"]),
@@ -54,7 +57,7 @@ fn ordinary_records_keep_their_data() {
         assert_has(&imported.records(&format!("{label}example.com")).join("\n"), expected);
     }
     imported.assert_left_out(&[
-        "go.example.com URLFWD (zones/example.com.yaml:19)",
+        "go.example.com URLFWD (zones/example.com.yaml:20)",
         "skip.",
         "cdn.example.com A",
         "bad.",
@@ -286,7 +289,7 @@ fn main_configuration_sets_ttl_shared_files_and_aliases() {
     assert_eq!(imported.records("www.sub.example.com"), ["300 A 192.0.2.2"]);
     assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
     imported.assert_left_out(&["source cloud"]);
-    assert_eq!(imported.noted(Guess), "");
+    assert_eq!(imported.noted_with(Effect::ChangesAnswers).lines().count(), 1);
     let main = DIRECTORY[0].1.replace("./zones", "./");
     let files = [
         ("d/main.yaml", &*main),
