@@ -119,6 +119,9 @@ fn steer(
             if clusters.len() == 1 {
                 draft.guess(origin, "it has no cluster to fail over to: export the others too");
             }
+            if strategy.primary.is_none() {
+                draft.guess(origin, "it has no primary geo tag, so all clusters answer together");
+            }
             let (first, rest) = tags().partition(|tag| Some(&**tag) == strategy.primary);
             steered.filters = vec![Filter::tiers([first, rest]), Filter::All];
         }

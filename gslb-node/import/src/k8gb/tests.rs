@@ -79,6 +79,11 @@ fn failover_uses_all_standby_clusters() {
 }
 
 #[test]
+fn failover_without_primary_is_reported() {
+    three_clusters("{type: failover}").assert_changes_answers(&["no primary geo tag"]);
+}
+
+#[test]
 fn geoip_becomes_the_nearest_cluster() {
     let imported = three_clusters("{type: geoip}");
     assert_eq!(imported.preference(APP, "48.9,2.4", 2), ["192.0.2.1 192.0.2.2", "198.51.100.1"]);
