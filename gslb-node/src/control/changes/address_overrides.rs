@@ -1,6 +1,6 @@
 //! Notes for the caller that drains, forces or clears an address or prefix.
 
-use gslb_model::{AllDown, Endpoint, EndpointId, Fallback, Pool, PoolId, Target};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, Target};
 use gslb_state::command::{AddressAction, OverrideAddresses};
 use gslb_state::{
     AddressMatch, Command, EndpointState, Override, OverrideKind, OverrideTarget, State,
@@ -159,13 +159,8 @@ fn last_of_family(
 
 /// Returns a note about the policies whose `fallback` has an address within the range.
 fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<String> {
-    let policies = state.config.policies.values().filter(|policy| match &policy.all_down {
-        AllDown::Fallback(Fallback::Addresses(all)) => {
-            all.iter().any(|address| change.range.contains(*address))
-        }
-        _ => false,
-    });
-    let policies: Vec<String> = policies.map(|policy| format!("policy {}", policy.id)).collect();
+    let policies = state.fallbacks_at(change.range).into_iter();
+    let policies: Vec<String> = policies.map(|id| format!("policy {id}")).collect();
     (!policies.is_empty()).then(|| {
         format!(
             "{} also matches the `fallback` of {}. A fallback address is not an endpoint, so it is still \

@@ -217,6 +217,13 @@ impl OverrideAddresses {
         }
         let (target, found) = (self.describe_target(), self.matches(state));
         if found.is_empty() {
+            if let Some(policy) = state.fallbacks_at(self.range).first() {
+                refuse!(
+                    NotFound,
+                    "no endpoint matches {target}. To remove it from the `fallback` of policy {policy}, edit the \
+                     traffic file"
+                );
+            }
             refuse!(NotFound, "no endpoint matches {target}: see gslbctl health");
         }
         if found.iter().any(AddressMatch::is_covered) {

@@ -4,7 +4,7 @@ use crate::State;
 use geo::Prefix;
 use gslb_model::document::input::Address;
 use gslb_model::filter::as_ipv4;
-use gslb_model::{Endpoint, Pool, PoolId, Target};
+use gslb_model::{AllDown, Endpoint, Fallback, PolicyId, Pool, PoolId, Target};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::IpAddr;
@@ -70,6 +70,15 @@ impl AddressMatch<'_> {
 }
 
 impl State {
+    /// Returns the policies whose `fallback` has an address within `range`. No override applies to such an address.
+    pub fn fallbacks_at(&self, range: AddressRange) -> Vec<&PolicyId> {
+        let policies = self.config.policies.values().filter(|policy| match &policy.all_down {
+            AllDown::Fallback(Fallback::Addresses(all)) => all.iter().any(|it| range.contains(*it)),
+            _ => false,
+        });
+        policies.map(|policy| &policy.id).collect()
+    }
+
     /// Returns the endpoints that have an address within `range`, in one pool or in all pools. A host name has the
     /// addresses that are committed for it.
     pub fn endpoints_at(

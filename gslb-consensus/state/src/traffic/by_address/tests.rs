@@ -12,6 +12,7 @@ use gslb_model::limits::OVERRIDES_MAX;
 const DOCUMENT: &str = r#"
 regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
 names = [{ name = "www.a.example", pool = "web" }, { name = "api.a.example", pool = "api" }]
+policies = [{ id = "sorry", all_down = "fallback", fallback = ["192.0.2.77"] }]
 [[zones]]
 name = "a.example"
 records = """
@@ -100,6 +101,7 @@ fn range_without_an_endpoint_is_refused() {
         (at("10.0.0.0/8", AddressAction::Clear), "no endpoint matches prefix 10.0.0.0/8"),
         (in_pool("192.0.2.2", Some("api"), DRAIN), "matches address 192.0.2.2 in pool api"),
         (in_pool("192.0.2.2", Some("nope"), DRAIN), "there is no pool nope"),
+        (at("192.0.2.77", DRAIN), "the `fallback` of policy sorry"),
         (at("203.0.113.2", DRAIN), "name the endpoint instead: h2"),
         (at("192.0.2.1", AddressAction::Clear), "there is no override on address 192.0.2.1"),
     ] {
