@@ -23,7 +23,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "Traffic control",
         &[
-            ("drain, force", "Drain a region, endpoint or address; force it up or down"),
+            ("drain, force", "Drain or force a region, endpoint or address"),
             ("set-weight", "Change the share of traffic that a region gets"),
             ("clear, failback", "End a drain or forced state; fail back to a region"),
             ("overrides, weights", "List drains and forced states; list runtime weights"),
