@@ -211,7 +211,7 @@ mod tests {
     /// where the type allows them.
     const SAMPLES: [(u16, &[u8], &str); 8] = [
         (1, b"\xc0\0\x02\x01", "192.0.2.1"),
-        (5, b"\x01X\xc0\x0c", "x.a.example."),
+        (5, b"\x01X\xc0\x0c", "X.a.example."),
         (15, b"\0\x0a\xc0\x0c", "10 a.example."),
         (16, b"\x02\xc0\x0c\0", "\"\\192\\012\" \"\""),
         (17, b"\x01m\xc0\x0c\xc0\x0e", "m.a.example. example."),
