@@ -29,7 +29,7 @@ to sites.map. To correct them, edit that file and repeat the command with --site
 Examples:
   gslbctl import route53 records.json health-checks.json --out prod
   gslbctl import f5 bigip_gtm.conf --zone gslb.example.com
-  gslbctl import f5 bigip_gtm.conf --zone gslb.example.com --sites sites.map --force
+  gslbctl import route53 records.json --sites sites.map --force
   gslbctl import table names.csv --name-server ns1.example.com=192.0.2.53")]
 pub struct Import {
     /// The source format.
