@@ -33,6 +33,8 @@ impl Files for Disk {
         self.bytes_read.set(self.bytes_read.get() + bytes.len() as u64);
         match bytes.as_slice() {
             [0x1f, 0x8b, ..] => Err("this file is compressed: unpack it first".to_owned()),
+            // The first entry of a saved Terraform plan has this name. The Route 53 reader has advice for such a file.
+            [b'P', b'K', 3, 4, ..] if bytes.get(30..36) == Some(b"tfplan".as_slice()) => Ok(bytes),
             [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
                 Err("this is a workbook or an archive: save the sheet as CSV, or unpack it"
                     .to_owned())

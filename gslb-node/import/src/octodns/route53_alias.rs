@@ -3,15 +3,12 @@
 
 use super::{Record, Records, add_as, rdata};
 use crate::Draft;
-use crate::route53::{ALIAS_TTL, COPY_NOTE, ONE_FAMILY_NOTE};
+use crate::route53::{ALIAS_TTL, COPY_NOTE, DEPTH_MAX, ONE_FAMILY_NOTE};
 use crate::yaml::Node;
 use gslb_model::DnsName;
 
 /// The type of the record, in upper case.
 pub(super) const KIND: &str = "ROUTE53PROVIDER/ALIAS";
-
-/// Maximum length of an alias chain. A longer chain is treated as a loop.
-const CHAIN_MAX: usize = 10;
 
 /// The end of an alias chain.
 enum End<'r> {
@@ -71,7 +68,7 @@ fn follow<'r>(
     if kind.is_empty() {
         return Err("a value without `type`".to_owned());
     }
-    for _ in 0..CHAIN_MAX {
+    for _ in 0..DEPTH_MAX {
         let target = target_of(zone, value)?;
         let find = |kind: &str| records.get(&(zone.clone(), target.clone(), kind.to_owned()));
         let next = find(KIND).and_then(|alias| alias.values().find(|it| kind_of(it) == kind));

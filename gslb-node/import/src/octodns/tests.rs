@@ -176,6 +176,17 @@ fn route53_aliases_follow_their_targets() {
 }
 
 #[test]
+fn route53_alias_chain_has_at_most_ten_links() {
+    let link = |n: usize| {
+        format!("n{n}: {{type: Route53Provider/ALIAS, value: {{name: n{}, type: A}}}}\n", n - 1)
+    };
+    let text = (1..=11).map(link).collect::<String>() + "n0: {type: A, value: 192.0.2.1}";
+    let imported = import("octodns", &[("example.com.yaml", &text)]);
+    assert_eq!(imported.records("n10.example.com"), ["3600 A 192.0.2.1"]);
+    imported.assert_left_out(&["n11.example.com Route53Provider/ALIAS"]);
+}
+
+#[test]
 fn cname_beside_other_records_becomes_alias() {
     let text = "
 '': {type: CNAME, value: via.example.com.}

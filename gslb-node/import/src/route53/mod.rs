@@ -14,6 +14,7 @@ mod terraform;
 mod tree;
 
 pub(crate) use record_set::{ALIAS_TTL, COPY_NOTE, ONE_FAMILY_NOTE};
+pub(crate) use tree::DEPTH_MAX;
 
 use crate::draft::ClientList;
 use crate::input::error_in;
@@ -244,7 +245,7 @@ impl Account {
             Data::Alias { target, .. } => self.simple(target, &set.rtype),
             Data::Values(_) => None,
         };
-        let chain = std::iter::successors(Some(set), next).take(tree::DEPTH_MAX);
+        let chain = std::iter::successors(Some(set), next).take(DEPTH_MAX);
         chain
             .take_while(|link| link.routing == Routing::Simple)
             .find(|link| matches!(link.data, Data::Values(_)))

@@ -10,7 +10,7 @@ use gslb_model::limits::REGIONS_MAX;
 use gslb_model::{DnsName, Target};
 
 /// Maximum length of an alias chain. A longer chain is treated as a loop.
-pub(super) const DEPTH_MAX: usize = 10;
+pub(crate) const DEPTH_MAX: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Tree {

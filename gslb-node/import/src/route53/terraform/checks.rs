@@ -49,6 +49,14 @@ pub(super) fn add(resource: &Resource, account: &mut Account, draft: &mut Draft)
         );
         draft.guess(&resource.origin(), reason);
     }
+    for (attribute, name) in [("ip_address", "IPAddress"), ("fqdn", "FullyQualifiedDomainName")] {
+        if resource.sensitive.contains(attribute) && config.remove(name).is_some() {
+            let reason = format!(
+                "its `{attribute}` is marked as sensitive and is not copied: check the probe's target"
+            );
+            draft.guess(&resource.origin(), reason);
+        }
+    }
     let needed = [
         "type",
         "ip_address",

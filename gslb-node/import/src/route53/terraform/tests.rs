@@ -64,6 +64,11 @@ fn secrets_stay_out_of_the_output() {
     let result = imported(&text);
     result.assert_guessed(&["`resource_path` is marked as sensitive"]);
     assert!(result.files.iter().all(|file| !file.text.contains("hunter2")));
+    let text =
+        STATE.replace("\"sensitive_attributes\": []", &marks.replace("resource_path", "fqdn"));
+    let result = imported(&text.replace("\"fqdn\": \"\"", "\"fqdn\": \"hunter2.example.net\""));
+    result.assert_guessed(&["`fqdn` is marked as sensitive"]);
+    assert!(result.files.iter().all(|file| !file.text.contains("hunter2")));
 }
 
 #[test]
