@@ -69,7 +69,8 @@ impl<'f> Recorder<'f> {
             Some(_) => self.files.canonical(path),
             None => self.files.canonical(directory_of(path)),
         };
-        let roots: BTreeSet<PathBuf> = specified.iter().map(root).collect();
+        let roots: BTreeSet<PathBuf> =
+            specified.iter().chain(&draft.own_directories).map(root).collect();
         let mut paths = self.paths.take();
         for path in specified {
             paths.remove(path);

@@ -51,6 +51,8 @@ pub struct Draft {
     pub(crate) sites: BTreeMap<String, Site>,
     pub(crate) notes: Vec<Note>,
     pub(crate) generate_budget: GenerateBudget,
+    /// Directories that belong to the imported files, although they lie beside the specified ones.
+    pub(crate) own_directories: Vec<String>,
     aliases: BTreeMap<DnsName, Alias>,
     noted: HashSet<Note>,
 }

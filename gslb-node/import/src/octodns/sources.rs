@@ -131,6 +131,8 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
         .entries_of("providers")
         .map(|(id, provider_settings)| (id, Provider::new(input, path, provider_settings)))
         .collect();
+    let own = providers.values().flatten().filter(|provider| provider.is_in_project);
+    draft.own_directories.extend(own.map(|provider| provider.directory.clone()));
     let mut sources = Vec::new();
     for (name, settings) in main.entries_of("zones") {
         let origin = Origin::new(path, Some(settings.line), format!("zone {name}"));
@@ -189,6 +191,8 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
 struct Provider<'p> {
     settings: &'p Node,
     directory: String,
+    /// Whether the directory is relative to the parent of the configuration's directory, as in the usual layout.
+    is_in_project: bool,
     paths: BTreeSet<String>,
     /// Suffix of the directory names of split zones.
     split: Option<&'p str>,
@@ -203,14 +207,16 @@ impl<'p> Provider<'p> {
         let named = settings.text("directory").ok_or("it has no `directory`")?;
         let named = named.trim_end_matches('/').trim_start_matches("./");
         let mut directories = candidates(input.files, main, main, named);
-        directories.extend([sibling_path(parts(main).0, named), named.to_owned()]);
+        let in_project = sibling_path(parts(main).0, named);
+        directories.extend([in_project.clone(), named.to_owned()]);
         let old =
             class.ends_with("SplitYamlProvider").then(|| settings.text("extension").unwrap_or("."));
         let split =
             settings.text("split_extension").filter(|extension| *extension != "false").or(old);
         let open_directory = |directory: String| {
             let paths = input.files.list(&directory)?.into_iter().collect();
-            Some(Self { settings, directory, paths, split })
+            let is_in_project = directory == in_project && !named.starts_with('/');
+            Some(Self { settings, directory, is_in_project, paths, split })
         };
         // Prefer the first candidate directory that contains zones. Existence is not enough, because a path such as `.`
         // exists relative to every base directory.

@@ -301,6 +301,7 @@ fn main_configuration_sets_ttl_shared_files_and_aliases() {
     assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
     imported.assert_left_out(&["source cloud"]);
     assert_eq!(imported.noted_with(Effect::ChangesAnswers).lines().count(), 1);
+    assert!(!imported.noted_with(Effect::Harmless).contains("outside"));
     let main = DIRECTORY[0].1.replace("./zones", "./");
     let files = [
         ("d/main.yaml", &*main),

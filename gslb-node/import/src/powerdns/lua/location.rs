@@ -53,13 +53,14 @@ impl<'l> Location<'l> {
             ("continentCode", _) => code(Attribute::Continent, UNKNOWN_CODE),
             ("countryCode", _) => code(Attribute::Country, UNKNOWN_CODE),
             ("regionCode", _) => code(Attribute::Region, UNKNOWN_CODE),
+            // Older versions of PowerDNS have no names for the attributes, only numbers.
             ("geoiplookup", [Value::ClientAddress, Value::Text(name)]) => match &**name {
-                "Continent" => code(Attribute::Continent, UNKNOWN),
-                "Country" | "Country2" => code(Attribute::Country, UNKNOWN),
-                "Region" => code(Attribute::Region, UNKNOWN),
-                "City" => code(Attribute::City, UNKNOWN),
-                "ASn" => code(Attribute::Asn, UNKNOWN),
-                _ => return Err(format!("the nodes cannot match clients by {name}")),
+                "Continent" | "2" => code(Attribute::Continent, UNKNOWN),
+                "Country" | "Country2" | "3" | "4" => code(Attribute::Country, UNKNOWN),
+                "Region" | "6" => code(Attribute::Region, UNKNOWN),
+                "City" | "1" => code(Attribute::City, UNKNOWN),
+                "ASn" | "0" => code(Attribute::Asn, UNKNOWN),
+                _ => return Err(format!("the nodes cannot match clients by the attribute {name}")),
             },
             ("string.toString", [Value::ClientAddress]) => Value::ClientAddress,
             ("string.upper" | "string.lower", [Value::Code(code)]) => {
