@@ -164,6 +164,7 @@ fn route53_aliases_follow_their_targets() {
     let imported = import("octodns", &[("example.com.yaml", ROUTE53_ALIASES)]);
     imported.assert_written(&["alias = \"d1.cloudfront.net\"", "name = \"example.com\""]);
     assert_eq!(imported.answer("chain.example.com", "DE", &[]), "d1.cloudfront.net");
+    imported.assert_harmless(&[":7): an alias is answered with a CNAME"]);
     assert_eq!(
         imported.records("copy.example.com"),
         ["7 A 192.0.2.1", "7 A 192.0.2.2", "3600 TXT \"apex\""]

@@ -249,7 +249,7 @@ impl Flattener<'_> {
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
             let reason = "records mixed with latency or geoproximity routing may get regions at the South Pole, so that \
                  distance does not affect the choice among them";
-            self.draft.guess(&self.steered.origin, reason);
+            self.draft.harmless_guess(&self.steered.origin, reason);
         }
         let (mut region, mut number) = (label.clone(), 1);
         loop {

@@ -13,7 +13,7 @@ mod record_set;
 mod terraform;
 mod tree;
 
-pub(crate) use record_set::{ALIAS_TTL, COPY_NOTE, ONE_FAMILY_NOTE};
+pub(crate) use record_set::{ALIAS_TTL, CNAME_NOTE, COPY_NOTE, ONE_FAMILY_NOTE};
 pub(crate) use tree::DEPTH_MAX;
 
 use crate::draft::ClientList;
@@ -193,7 +193,7 @@ impl Account {
         if ["A", "AAAA", "CNAME"].contains(&first.rtype.as_str()) {
             return match tree::Tree::build(self, sets, draft) {
                 Ok(tree) => {
-                    self.note_single_family(first, &tree, draft);
+                    self.note_outside_aliases(first, &tree, draft);
                     flatten::add(&tree, first, draft);
                 }
                 Err(reason) => draft.left_out(&first.origin, reason),
@@ -222,7 +222,7 @@ impl Account {
         }
     }
 
-    fn note_single_family(&self, set: &RecordSet, tree: &tree::Tree, draft: &mut Draft) {
+    fn note_outside_aliases(&self, set: &RecordSet, tree: &tree::Tree, draft: &mut Draft) {
         let other = match set.rtype.as_str() {
             "A" => "AAAA",
             "AAAA" => "A",
@@ -231,6 +231,15 @@ impl Account {
         let has_alias = tree.endpoints().iter().any(|it| matches!(it.target, Target::Alias(_)));
         if has_alias && self.simple(&set.name, other).is_none() {
             draft.harmless_guess(&set.origin, ONE_FAMILY_NOTE);
+        }
+        let from_name = self.sets.range((set.name.clone(), String::new())..);
+        let mut at_name = from_name.take_while(|((name, _), _)| *name == set.name);
+        let is_alone = at_name.all(|((_, rtype), sets)| {
+            let are_aliases = sets.iter().all(|it| matches!(it.data, Data::Alias { .. }));
+            *rtype == set.rtype || (rtype == other && are_aliases)
+        }) && draft.zone_of(&set.name).as_ref() != Some(&set.name);
+        if is_alone && tree.endpoints().iter().all(|it| matches!(it.target, Target::Alias(_))) {
+            draft.harmless_guess(&set.origin, CNAME_NOTE);
         }
     }
 

@@ -13,6 +13,10 @@ pub(crate) const ALIAS_TTL: u32 = 60;
 pub(crate) const ONE_FAMILY_NOTE: &str = "an alias for one address family also serves the other family, \
      if its target has such addresses";
 
+/// The note for an alias to a host name, at a name that has no other records.
+pub(crate) const CNAME_NOTE: &str =
+    "an alias is answered with a CNAME record for its target instead of the addresses";
+
 /// The note for an alias whose target has static records.
 pub(crate) const COPY_NOTE: &str =
     "an alias of plain records became a copy: update both from now on";

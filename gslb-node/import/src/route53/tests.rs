@@ -267,6 +267,23 @@ fn each_health_check_sends_its_own_host() {
 }
 
 #[test]
+fn error_page_in_region_of_primary_stays_last_choice() {
+    let records = r#"
+www 60 A 192.0.2.1 ; AWS routing="LATENCY" region="eu-central-1" healthCheckId="fra" identifier="a"
+www 60 A 198.51.100.1 ; AWS routing="LATENCY" region="us-east-1" healthCheckId="iad" identifier="b"
+app 60 AWS ALIAS A www $self true ; AWS routing="FAILOVER" failover="PRIMARY" identifier="p"
+app 60 AWS ALIAS A s3-website.eu-central-1.amazonaws.com. Z1 false ; AWS routing="FAILOVER" failover="SECONDARY" identifier="s"
+cdn 60 AWS ALIAS A d1.cloudfront.net. Z2 false
+"#;
+    let result = imported(&cli53("example.com", "a.example.org", records));
+    assert_eq!(result.noted(NoteKind::LeftOut), "");
+    assert_eq!(result.answer("app.example.com", "DE", &[]), "192.0.2.1");
+    assert_eq!(result.answer("app.example.com", "DE", &["192.0.2.1"]), "198.51.100.1");
+    result.assert_written(&["amazonaws.com\", monitor = false }"]);
+    result.assert_harmless(&["cdn (records:9): an alias is answered with a CNAME"]);
+}
+
+#[test]
 fn record_without_health_check_is_always_up() {
     let records = r#"
 www 60 A 192.0.2.1 ; AWS routing="FAILOVER" failover="PRIMARY" healthCheckId="fra" identifier="main"

@@ -101,6 +101,11 @@ fn with_fallback(source: &Source<'_>) -> Option<Plan> {
     let is_last = |member: &Member| last.shares.contains_key(&member.server);
     let (mut fallback, members): (Vec<_>, Vec<_>) =
         shape.members.iter().cloned().partition(is_last);
+    // The record types of a name cannot depend on health, so host names cannot be the fallback of addresses.
+    let types = |all: &[Member]| all.iter().map(|member| member.rtype).collect::<BTreeSet<_>>();
+    if types(&fallback) != types(&members) && types(&members).len() == 1 {
+        return None;
+    }
     fallback.retain(|member| member.endpoint == member.server);
     let weights = whole_weights([last.shares.clone()].into_iter());
     let is_even = weights.values().min() == weights.values().max();
