@@ -67,7 +67,7 @@ metafo => { resources => { last => {
 weighted => {
   drawn => { service_types => web, up_thresh => 0.1, a => [<fra>, 1], b => [<iad>, 6], c => [<sin>, 1] }
   names => { a => [a.example.net., 30000], b => [b.example.net., 10000] }
-  groups => { one => { a => [192.0.2.1, 3], b => [192.0.2.2, 3] }, two => { a => [192.0.2.3, 2] } }
+  groups => { one => { a => [203.0.113.1, 3], b => [203.0.113.2, 3] }, two => { a => [198.51.100.3, 2] } }
 }";
 
 const ZONE: &str = "
