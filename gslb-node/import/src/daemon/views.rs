@@ -1,7 +1,7 @@
 //! Converts the answer of each client group into regions. Knot and PowerDNS have no regions, so each region is named
 //! after the first client group that uses it.
 
-use super::{Rules, Tiers, add_filters};
+use super::{MISSING_FAMILY_NOTE, Rules, Tiers, add_filters};
 use crate::Draft;
 use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, Site, Steered};
@@ -49,8 +49,7 @@ pub(crate) fn steer_views(
     };
     let types: BTreeSet<BTreeSet<u16>> = views.values().map(types).collect();
     if types.len() > 1 && !types.iter().any(|types| types.contains(&rtype::CNAME)) {
-        let message = "some clients had only A or only AAAA records: they now get the other type from the next region";
-        draft.guess(&steered.origin, message);
+        draft.guess(&steered.origin, MISSING_FAMILY_NOTE);
     }
     match pick {
         Pick::All => {}

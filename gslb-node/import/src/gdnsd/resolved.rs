@@ -61,6 +61,21 @@ impl Resolved {
         self.guesses.insert(message.to_owned());
     }
 
+    /// Returns whether the first choice of some clients lacks an address family that other regions have. gdnsd returns
+    /// no address of that family to these clients.
+    fn lacks_a_family(&self, rules: &Rules) -> bool {
+        let families = |regions: Option<&Vec<String>>| -> BTreeSet<u16> {
+            let is_listed = |endpoint: &&Endpoint| {
+                regions.is_none_or(|regions| regions.contains(&endpoint.region))
+            };
+            self.endpoints.iter().filter(is_listed).map(Endpoint::rtype).collect()
+        };
+        let all = families(None);
+        let first_choices: BTreeSet<&Vec<String>> =
+            rules.values().filter_map(|tiers| tiers.first()).collect();
+        first_choices.into_iter().any(|regions| families(Some(regions)) != all)
+    }
+
     pub(super) fn finish(
         mut self,
         mut steered: Steered,
@@ -89,6 +104,9 @@ impl Resolved {
             self.guess(
                 "a CNAME that is mixed with addresses is answered with the addresses of its target",
             );
+        }
+        if aliases == 0 && self.lacks_a_family(&rules) {
+            self.guess(MISSING_FAMILY_NOTE);
         }
         steered.max_answers = self.sizes.iter().flatten().next().copied();
         steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));

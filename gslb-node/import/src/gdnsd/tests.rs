@@ -190,6 +190,14 @@ fn clients_without_a_location_follow_the_default_order() {
     imported.assert_harmless(&["TR in map listed (etc/config:4): GeoIP databases list"]);
 }
 
+#[test]
+fn missing_address_family_is_reported() {
+    let config = "plugins => { metafo => { resources => {
+        old => { datacenters => [a, b], dcmap => { a => 192.0.2.1, b => 2001:db8::2 } } } } }";
+    let imported = import(config, &format!("{HEAD}old DYNA metafo!old"), &[]).unwrap();
+    imported.assert_changes_answers(&["only A or only AAAA"]);
+}
+
 proptest! {
     #![proptest_config(seeded())]
 

@@ -19,7 +19,8 @@ fn note(difference: Difference) -> &'static str {
             "after a failure, clients get the same sites as before, but the servers or shares within them may differ"
         }
         Difference::Threshold => {
-            "its minimum of healthy servers now applies to each site, not to each group of the source"
+            "its minimum of healthy servers (up_thresh in gdnsd) now applies to each site, not to each group of the \
+             source: clients keep getting the sites that are up, even if most of the group is down"
         }
         Difference::FailoverOrder => {
             "a group has servers in several sites, and the order of these sites after a failure may differ"
