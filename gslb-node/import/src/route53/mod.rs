@@ -58,6 +58,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         |text: &Text| terraform::is_configuration(&text.path) && !input.paths.contains(&text.path);
     let (skipped, texts): (Vec<_>, Vec<_>) =
         input.texts(&suffixes)?.into_iter().partition(is_skipped);
+    let mut states = Vec::new();
     for text in &texts {
         terraform::refuse_other_text(text)?;
         let Some(documents) = json::documents(text)? else {
@@ -68,7 +69,10 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         let is_empty = documents.is_empty();
         for document in documents {
             match terraform::resources(text, &document)? {
-                Some(found) => resources.extend(found),
+                Some(found) => {
+                    resources.extend(found);
+                    states.push(text);
+                }
                 None => exports.push(document),
             }
         }
@@ -79,6 +83,9 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let mut exported = terraform::convert(&resources, &mut account, &mut sets, draft)?;
     if sets.is_empty() {
         // Without zones, the import fails and prints its notes.
+        if let Some(state) = states.first().filter(|_| draft.notes.is_empty()) {
+            return Err(state.error(None, terraform::EMPTY_HINT));
+        }
         return skipped
             .first()
             .map_or(Ok(()), |text| Err(text.error(None, terraform::CONFIGURATION_HINT)));

@@ -16,7 +16,7 @@ mod unreadable;
 mod zones;
 
 pub(super) use resource::Resource;
-pub(super) use unreadable::{CONFIGURATION_HINT, is_configuration};
+pub(super) use unreadable::{CONFIGURATION_HINT, EMPTY_HINT, is_configuration};
 
 use super::Account;
 use super::json::Object;

@@ -180,7 +180,7 @@ fn files_without_records_are_refused_with_advice() {
             "terraform state pull",
         ),
         ("terraform.tfstate", r#"{"serial": 1, "encrypted_data": "x"}"#, "tofu show -json"),
-        ("empty.json", r#"{"format_version": "1.0"}"#, "nothing to import"),
+        ("empty.json", r#"{"format_version": "1.0"}"#, "has no Route 53 records"),
         ("export.json", r#"{"ResourceRecordSets": []}"#, "nothing to import"),
         ("terraform.tfstate", zone_only.as_str(), "nothing to import"),
     ] {

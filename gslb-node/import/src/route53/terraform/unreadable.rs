@@ -7,6 +7,9 @@ pub(in crate::route53) const CONFIGURATION_HINT: &str = "this is Terraform confi
      Terraform can compute: in its directory, run `terraform show -json > state.json` or `terraform state pull > \
      state.json`, and import that file";
 
+pub(in crate::route53) const EMPTY_HINT: &str = "nothing to import: this state or plan has no Route 53 records. \
+     Run `terraform show -json > state.json` in the directory and workspace that manage the records";
+
 const PLAN_HINT: &str = "this plan is not in the format of `terraform show -json`: save it with `terraform plan -out \
      PLAN`, run `terraform show -json PLAN > plan.json`, and import that file";
 
