@@ -432,6 +432,10 @@ fn query(params: &impl Serialize) -> Result<Vec<(String, String)>> {
 
 /// Builds the URL of `path` on `server`, escaping each path segment.
 fn url(server: &str, path: &str, query: &[(String, String)]) -> Result<Url> {
+    // The URL parser drops these characters, so the request would act on an object with another name.
+    if path.contains(['\n', '\r', '\t']) {
+        return Err(CtlError::Usage("a name cannot contain a line break or a tab".to_owned()));
+    }
     let mut url = Url::parse(server).map_err(|e| CtlError::Context(format!("{server}: {e}")))?;
     if let Ok(mut segments) = url.path_segments_mut() {
         segments.clear().extend(path.split('/').skip(1));
@@ -483,6 +487,11 @@ mod tests {
         failed.record_refusal(503, body("no_quorum"));
         assert_eq!(failed.into_error().body().code, ErrorCode::UnknownOutcome);
         assert_eq!(Failures::default().into_error().body().code, ErrorCode::Unreachable);
+    }
+
+    #[test]
+    fn name_with_a_line_break_is_refused() {
+        assert!(matches!(url("https://h:1", "/v1/keys/n\nl", &[]), Err(CtlError::Usage(_))));
     }
 
     #[test]
