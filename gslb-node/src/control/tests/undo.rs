@@ -117,3 +117,15 @@ async fn preview_reports_reverted_changes_of_others() {
         "the file contains the same change"
     );
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_names_the_owner_of_a_restored_override() {
+    let node = TestNode::start().await;
+    node.apply().await;
+    let drain = json!({ "target": "fra", "kind": "drain", "reason": "CHG-1", "for": "1h" });
+    node.request_ok("POST", "/v1/overrides", &drain.to_string()).await;
+    let cleared = node.request_ok("DELETE", "/v1/overrides/fra", "").await;
+    let path = format!("/v1/history/{}/undo", text(&cleared["revision"]));
+    let undone = node.request_ok("POST", &path, "").await;
+    assert!(text(&undone["changes"][0]["lines"][1]).contains("by ann: "), "{undone}");
+}

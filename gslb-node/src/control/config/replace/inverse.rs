@@ -33,7 +33,7 @@ pub(super) async fn undo_change(
 ) -> Result<Json<ConfigApplied>> {
     tsig::keys::check_decryptable(&changes.context.identity, &inverse.command)?;
     before.check_something_moves(&proposal)?;
-    let after = before.without_freezes().dry_run(&proposal)?;
+    let after = before.without_freezes().dry_run_as(&operator.principal.name, &proposal)?;
     let (old, new) = inverse.command.before_and_after(&before, &after);
     let change = ObjectChange {
         change: ChangeKind::Changed,
