@@ -249,8 +249,8 @@ async fn refresh_and_commit(
 ) -> Finished {
     let zones = committer.zones;
     let state = zones.context.cluster.state();
-    let removed = |apex| Finished { apex, confirmed_ms: None, queries: None };
-    let Some(known) = state.secondary_zones.get(&apex) else { return removed(apex) };
+    let abandoned = |apex| Finished { apex, confirmed_ms: None, queries: None };
+    let Some(known) = state.secondary_zones.get(&apex) else { return abandoned(apex) };
     // Do not fetch a zone that was recently refused as too large, because it would be refused again. A NOTIFY or an
     // operator's request still triggers the fetch.
     let is_too_large =
@@ -263,13 +263,20 @@ async fn refresh_and_commit(
     // A held version is released once its safety rule has been removed.
     let released = known.held.as_ref().filter(|_| failure.is_none() && !holds_transfers(&state));
     if let Some(zone) = zone.map(Arc::new).or_else(|| Some(Arc::clone(&released?.zone))) {
-        failure = committer.commit(known.clone(), zone).await.err().or(failure);
+        let error = committer.commit(known.clone(), zone).await.err();
+        let index = zones.context.cluster.state().secondary_zones.get(&apex).map(|now| now.index);
+        // An operator's change during the transfer refuses its commit, and starts the next refresh. Reporting that as a
+        // failure could expire a zone whose primary has just answered.
+        if error.is_some() && index != Some(known.index) {
+            return abandoned(apex);
+        }
+        failure = error.or(failure);
     }
     let failure = failure.map(|reason| reason.chars().take(REASON_LEN_MAX).collect::<String>());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
     let confirmed_ms =
         (failure.is_none() || (has_answered && known.held.is_some())).then_some(now_ms);
-    let Some(known) = state.secondary_zones.get(&apex) else { return removed(apex) };
+    let Some(known) = state.secondary_zones.get(&apex) else { return abandoned(apex) };
     let is_due = known.expires_ms().is_some_and(|expires_ms| match confirmed_ms {
         None => expires_ms <= now_ms,
         Some(_) => {
