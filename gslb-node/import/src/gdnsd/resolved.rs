@@ -2,7 +2,7 @@
 
 use super::services::Service;
 use crate::Draft;
-use crate::daemon::{Networks, Rules, add_filters};
+use crate::daemon::{MISSING_FAMILY_NOTE, Networks, Rules, add_filters};
 use crate::draft::{Endpoint, Filter, Label, Site, Steered};
 use geo::Point;
 use gslb_model::Target;
