@@ -78,6 +78,7 @@ fn bind_follows_after_restores_and_its_old_key_is_reported() {
     cluster.operator.run("key add xfr --import", &[&other]);
     cluster.operator.run("drain fra --for 1h --reason test --wait", &[]);
     cluster.operator.wait_for("status", "(BADSIG)");
+    cluster.operator.wait_for("secondary list", "gslbctl status shows the cause");
     let metrics = cluster.nodes[0].get("/metrics").1;
     assert!(metrics.contains("gslb_secondaries_failing{problem=\"key\"} 1"), "{metrics}");
     cluster.operator.run("key add xfr --import", &[&cluster.write("xfr.key", key_file())]);

@@ -4,7 +4,7 @@ use crate::print::{Table, ago, now_ms};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::SecondariesReply;
+use gslb_api::{SecondariesReply, TransferLine};
 
 /// List the secondary servers, and the serials that they last transferred.
 #[derive(Debug, Args)]
@@ -27,6 +27,9 @@ impl List {
             if !reply.secondaries.is_empty() {
                 o.line("");
                 o.table(&transfers(&reply));
+            }
+            if reply.transfers.iter().any(|transfer| newer_serial(&reply, transfer).is_some()) {
+                o.line("If a secondary stays behind, gslbctl status shows the cause.");
             }
             print_staleness(o, reply.revision, &reply.read);
         })
@@ -65,8 +68,7 @@ fn transfers(reply: &SecondariesReply) -> Table {
     let headings = ["SECONDARY", "ADDRESS", "ZONE", "SERIAL", "TRANSFERRED", "BY"];
     let mut table = Table::new(&headings).if_empty("no transfers yet");
     for transfer in &reply.transfers {
-        let serial = match reply.serials.get(&transfer.zone).filter(|now| **now != transfer.serial)
-        {
+        let serial = match newer_serial(reply, transfer) {
             Some(now) => format!("{}, behind {now}", transfer.serial),
             None => transfer.serial.to_string(),
         };
@@ -74,4 +76,9 @@ fn transfers(reply: &SecondariesReply) -> Table {
         table.row(&[&transfer.secondary, &address, &transfer.zone, &serial, &when, &transfer.node]);
     }
     table
+}
+
+/// Returns the current serial of the zone, or `None` if `transfer` had that serial.
+fn newer_serial(reply: &SecondariesReply, transfer: &TransferLine) -> Option<u32> {
+    reply.serials.get(&transfer.zone).copied().filter(|now| *now != transfer.serial)
 }
