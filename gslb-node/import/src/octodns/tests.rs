@@ -1,5 +1,4 @@
-use crate::Effect;
-use crate::NoteKind::LeftOut;
+use crate::NoteKind::{Guess, LeftOut};
 use crate::testing::{assert_has, damaged, import, seeded, try_import};
 use proptest::prelude::*;
 
@@ -301,8 +300,7 @@ fn main_configuration_sets_ttl_shared_files_and_aliases() {
     assert_eq!(imported.records("www.sub.example.com"), ["300 A 192.0.2.2"]);
     assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
     imported.assert_left_out(&["source cloud"]);
-    assert_eq!(imported.noted_with(Effect::ChangesAnswers).lines().count(), 1);
-    assert!(!imported.noted_with(Effect::Harmless).contains("outside"));
+    assert_eq!(imported.noted(Guess), "");
     let main = DIRECTORY[0].1.replace("./zones", "./");
     let files = [
         ("d/main.yaml", &*main),
