@@ -58,7 +58,7 @@ const OTHERS: &str = "
 simplefo => { service_types => open, pair => { primary => <iad>, secondary => <fra2> } }
 multifo => {
   service_types => web
-  half => [<fra>, <fra2>, <iad>]
+  half => [<h1>, <h2>, <h3>]
   any => { up_thresh => 0.1, a => <fra>, b => <fra2>, c => <iad> }
   slow => { service_types => slow, a => <spare> }
 }
@@ -100,7 +100,7 @@ $INCLUDE parts/shop shop
 #[test]
 fn imported_config_answers_like_gdnsd() {
     let Some(()) = programs::need(&["gdnsd"]) else { return };
-    let mut pair = Pair::new(&["fra", "fra2", "iad", "sin", "spare"]);
+    let mut pair = Pair::new(&["fra", "fra2", "iad", "sin", "spare", "h1", "h2", "h3"]);
     let shop = format!(
         "$ORIGIN eu\n* DYNA geoip!both\n$ORIGIN @F\nlong TXT \"{}\"\n",
         "text; ".repeat(70)
@@ -132,7 +132,7 @@ fn imported_config_answers_like_gdnsd() {
     pair.same_shares("names", "A", 2);
     pair.same_shares("groups", "A", 2);
 
-    pair.set_down(&["iad", "fra2"]);
+    pair.set_down(&["iad", "fra2", "h2", "h3"]);
     pair.expect("any", FRANKFURT, &["<fra>"]);
     same(&pair);
     pair.same_everywhere(&["www"], &["A"]);
@@ -143,7 +143,7 @@ fn imported_config_answers_like_gdnsd() {
     same(&pair);
     pair.same_everywhere(&["www"], &["A"]);
 
-    pair.set_down(&["fra"]);
+    pair.set_down(&["fra", "h1"]);
     pair.expect("kept", FRANKFURT, &["<sin>"]);
     same(&pair);
     pair.same_everywhere(&["www"], &["A"]);
