@@ -26,11 +26,10 @@ fn note(difference: Difference) -> &'static str {
             "a group has servers in several sites, and the order of these sites after a failure may differ"
         }
         Difference::AnswerSize => {
-            "a group has servers in several sites: each answer now has the servers of one site. To keep them \
-             together, put them into one site with --sites"
+            "its groups overlap in a way that regions cannot express: answers have fewer or more servers"
         }
         Difference::Shares => {
-            "a group has servers in several sites, and the weights of these sites only approximate its shares"
+            "its groups overlap, and the weights of its regions only approximate their shares"
         }
         Difference::Servers => {
             "its groups overlap in a way that regions cannot express: some clients get other servers"

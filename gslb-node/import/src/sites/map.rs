@@ -10,7 +10,7 @@ pub type SiteMap = Vec<MappedSite>;
 #[derive(Clone, Debug, Serialize)]
 pub struct MappedSite {
     pub name: String,
-    /// The regions of the site. A site has several regions only if its steering requires that.
+    /// The regions with servers of the site. There are several only if the answers require that.
     pub regions: Vec<String>,
     /// Whether the servers are not in one physical location, like the host names of a CDN.
     #[serde(rename = "shared")]
@@ -101,6 +101,11 @@ impl fmt::Display for Evidence {
 }
 
 impl MappedSite {
+    /// Returns whether the site has a region besides the one with its name, so that a drain of that name is not enough.
+    pub fn needs_own_drain(&self) -> bool {
+        self.regions.iter().any(|region| *region != self.name)
+    }
+
     /// Formats the strongest `count` pieces of evidence.
     pub fn evidence_text(&self, count: usize) -> String {
         let shown: Vec<String> =

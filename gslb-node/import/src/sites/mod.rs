@@ -9,6 +9,7 @@
 mod apply;
 mod file;
 mod infer;
+mod joint;
 mod map;
 mod parts;
 mod regroup;
@@ -17,13 +18,14 @@ pub(crate) use file::format as format_file;
 pub use file::{SITE_FILE, SiteFile};
 pub use map::{Evidence, EvidenceKind, Location, MappedServer, MappedSite, SiteMap};
 
-use crate::draft::{Filter, Steered};
+use crate::draft::{Endpoint, Filter, Steered};
 use crate::write::Ids;
 use crate::{Draft, Origin};
 use file::Lookup;
 use geo::Prefix;
 use gslb_model::Target;
 use infer::Inferred;
+use joint::{JointServers, spanning_groups};
 use parts::{Conflicts, Parts};
 use regroup::{Home, Plan, Planner, Shape};
 use std::collections::BTreeMap;
@@ -34,7 +36,7 @@ use std::rc::Rc;
 const DRAIN_LENGTHS_MIN: (u8, u8) = (16, 32);
 
 /// The sites of a draft whose regions are sites.
-pub(crate) struct Sites(Inferred);
+pub(crate) struct Sites(Inferred, JointServers);
 
 impl Sites {
     /// Infers the sites of a draft, and makes them its regions.
@@ -59,8 +61,9 @@ impl Sites {
         let server_parts = conflicts.parts();
         let mut parts = Parts::new(&inferred.sites, ids);
         regrouper.parts = server_parts;
+        let mut joint_servers = JointServers::default();
         for steered in names.values_mut() {
-            let plan = regrouper.plan(steered, draft);
+            let plan = regrouper.final_plan(steered, draft, &mut parts);
             let regions =
                 parts.regions_of(&plan, plan.shape.filters.iter().any(Filter::needs_locations));
             let mut region_of = |target: &Target| {
@@ -70,6 +73,7 @@ impl Sites {
             for note in apply::apply(steered, &plan, &regions, &mut region_of) {
                 draft.guess(&steered.origin, note);
             }
+            joint_servers.add(steered, &inferred.site_of);
         }
         let regions = parts.into_regions();
         draft.names = names;
@@ -81,35 +85,41 @@ impl Sites {
                 .into_iter()
                 .for_each(|found| found.mapped.regions.push(id.clone()));
         }
-        Self(inferred)
+        Self(inferred, joint_servers)
     }
 
     /// Returns the site map, and adds a note for each site that has several regions. `draft` must have its final regions.
     pub(crate) fn into_map(self, draft: &mut Draft) -> SiteMap {
-        let Inferred { sites, site_of, .. } = self.0;
+        let Self(Inferred { sites, site_of, .. }, mut joint_servers) = self;
         let mut targets: Vec<Vec<&Target>> = vec![Vec::new(); sites.len()];
         for (target, site) in &site_of {
             targets.get_mut(*site).into_iter().for_each(|own| own.push(target));
         }
         let mut map = Vec::new();
-        for (found, targets) in sites.into_iter().zip(targets) {
+        for (number, (found, targets)) in sites.into_iter().zip(targets).enumerate() {
             let mut site = found.mapped;
+            let (joint_regions, joint_subjects) = joint_servers.take(number);
+            let mut subjects = [site.regions.clone(), Vec::from_iter(joint_subjects)].concat();
+            site.regions.extend(joint_regions);
             let count = site.regions.len();
             site.regions.retain(|id| draft.sites.contains_key(id));
-            let subjects = match (count == site.regions.len(), exclusive_prefix(&targets, &site_of))
-            {
-                (true, Some(prefix)) if count > 1 => vec![prefix.to_string()],
-                (true, _) => site.regions.clone(),
-                (false, Some(prefix)) => vec![prefix.to_string()],
-                (false, None) => addresses(&targets).map(|address| address.to_string()).collect(),
-            };
+            let is_renamed = site.regions.len() < count;
+            match exclusive_prefix(&targets, &site_of) {
+                Some(prefix) if is_renamed || subjects.len() > 1 => {
+                    subjects = vec![prefix.to_string()]
+                }
+                None if is_renamed => {
+                    subjects = addresses(&targets).map(|own| own.to_string()).collect()
+                }
+                _ => {}
+            }
             site.drain = subjects
                 .iter()
                 .map(|subject| format!("gslbctl drain {subject} --for 1h"))
                 .collect();
-            if site.regions.len() > 1 {
+            if site.needs_own_drain() {
                 let text = format!(
-                    "some names steer its servers differently, so it has the regions {}. To empty the site, run: {}",
+                    "to keep the answers of some names, its servers are in the regions {}. To empty the site, run: {}",
                     site.regions.join(", "),
                     site.drain.join(" && ")
                 );
@@ -141,13 +151,29 @@ impl Regrouper<'_> {
     /// Returns the plan of a name. The name ignores the parts that other names need only if they change its answers.
     fn plan(&mut self, steered: &Steered, draft: &Draft) -> Rc<Plan> {
         let place_of = |group: &str| draft.registered_site(group);
-        let shape = Shape::new(steered, &|target| self.home_of(target), &place_of);
+        let shape = Shape::new(steered, &|own| self.home_of(&own.target), &place_of);
         let plan = self.planner.plan(shape);
         if plan.cost() == 0 {
             return plan;
         }
         let shape =
-            Shape::new(steered, &|target| Home { part: 0, ..self.home_of(target) }, &place_of);
+            Shape::new(steered, &|own| Home { part: 0, ..self.home_of(&own.target) }, &place_of);
+        std::cmp::min_by_key(plan, self.planner.plan(shape), |plan| plan.cost())
+    }
+
+    /// Like `plan`, but keeps the groups that span several sites together if the answers need that.
+    fn final_plan(&mut self, steered: &Steered, draft: &Draft, parts: &mut Parts) -> Rc<Plan> {
+        let plan = self.plan(steered, draft);
+        if !plan.differs_when_up() {
+            return plan;
+        }
+        let groups = spanning_groups(steered, &self.inferred.site_of).into_iter();
+        let homes: BTreeMap<&str, Home> =
+            groups.map(|(group, sites)| (group, parts.joint_home(&sites))).collect();
+        let home_of = |own: &Endpoint| {
+            homes.get(own.region.as_str()).copied().unwrap_or_else(|| self.home_of(&own.target))
+        };
+        let shape = Shape::new(steered, &home_of, &|group| draft.registered_site(group));
         std::cmp::min_by_key(plan, self.planner.plan(shape), |plan| plan.cost())
     }
 }

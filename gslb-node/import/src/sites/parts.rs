@@ -1,6 +1,6 @@
 //! The regions of each site. A site has further regions, its parts, if some name cannot be steered with one region.
 
-use super::infer::FoundSite;
+use super::infer::{FoundSite, NAME_LEN_MAX};
 use super::regroup::{Home, Plan};
 use crate::draft::{Site, Steered};
 use crate::write::Ids;
@@ -72,23 +72,39 @@ struct Part {
 }
 
 /// The regions in use, by site and part.
-pub(super) struct Parts<'s> {
-    sites: &'s [FoundSite],
+pub(super) struct Parts {
+    /// The name and the location of each site, followed by those of the combinations of sites.
+    sites: Vec<(String, Site)>,
+    combinations: BTreeMap<BTreeSet<usize>, usize>,
     ids: Ids,
     parts: BTreeMap<(usize, usize), Part>,
 }
 
-impl<'s> Parts<'s> {
-    pub(super) fn new(sites: &'s [FoundSite], ids: Ids) -> Self {
-        Self { sites, ids, parts: BTreeMap::new() }
+impl Parts {
+    pub(super) fn new(sites: &[FoundSite], ids: Ids) -> Self {
+        let sites = sites.iter().map(|found| (found.mapped.name.clone(), found.place)).collect();
+        Self { sites, combinations: BTreeMap::new(), ids, parts: BTreeMap::new() }
+    }
+
+    /// Returns the home for a group that stays together although its servers are in several `sites`.
+    pub(super) fn joint_home(&mut self, sites: &BTreeSet<usize>) -> Home {
+        let site = *self.combinations.entry(sites.clone()).or_insert_with(|| {
+            let members = || sites.iter().filter_map(|site| self.sites.get(*site));
+            let name = members().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join("-and-");
+            let place = members().map(|(_, place)| *place).next().unwrap_or_default();
+            let name: String = name.chars().take(NAME_LEN_MAX).collect();
+            self.sites.push((self.ids.new_id(&name, ""), place));
+            self.sites.len() - 1
+        });
+        let place = self.sites.get(site).map(|(_, place)| *place).unwrap_or_default();
+        Home { site, part: 0, place, is_moved: false }
     }
 
     /// Returns the identifier of a region, and registers the region.
     pub(super) fn id_of(&mut self, site: usize, part: usize) -> String {
-        let Some(found) = self.sites.get(site) else { return String::new() };
-        let name = &found.mapped.name;
+        let Some((name, place)) = self.sites.get(site) else { return String::new() };
         let part = self.parts.entry((site, part)).or_insert_with(|| match part {
-            0 => Part { id: name.clone(), place: Some(found.place) },
+            0 => Part { id: name.clone(), place: Some(*place) },
             _ => {
                 Part { id: self.ids.new_id(&format!("{name}-part-{}", part + 1), ""), place: None }
             }
@@ -110,7 +126,7 @@ impl<'s> Parts<'s> {
         let (mut taken, mut regions) = (BTreeSet::new(), BTreeMap::new());
         for (group, slot) in slots {
             let Home { site, part: own, .. } = slot.home;
-            let own_place = self.sites.get(site).map(|found| found.place);
+            let own_place = self.sites.get(site).map(|(_, place)| *place);
             let fits = |part: &usize| {
                 let known = self.parts.get(&(site, *part)).and_then(|known| known.place);
                 let place = if *part == 0 { own_place } else { known };
@@ -131,7 +147,7 @@ impl<'s> Parts<'s> {
     /// Returns each region with the position of its site and its location.
     pub(super) fn into_regions(self) -> Vec<(usize, String, Site)> {
         let region = |((site, _), part): ((usize, usize), Part)| {
-            let place = part.place.or_else(|| Some(self.sites.get(site)?.place));
+            let place = part.place.or_else(|| Some(self.sites.get(site)?.1));
             (site, part.id, place.unwrap_or_default())
         };
         self.parts.into_iter().map(region).collect()

@@ -69,7 +69,7 @@ fn bad_rows_are_reported_and_skipped() {
 #[test]
 fn rows_without_region_keep_their_settings() {
     let text = "name,ip,weight,role,clients,policy,check\n\
-        w.example.com,192.0.2.11,3\n,192.0.2.12\n,192.0.2.3,1\n\
+        w.example.com,192.0.2.1,3\n,192.0.2.2\n,192.0.2.3,1\n\
         p.example.com,192.0.2.1,,standby,,,ping\n,192.0.2.2,,primary\n\
         c.example.com,192.0.2.1,,,DE\n,192.0.2.2,,,*\n\
         f.example.com,192.0.2.1,,,,failover,ping\n,192.0.2.2\n\
@@ -82,7 +82,7 @@ fn rows_without_region_keep_their_settings() {
             &[]
         )),
         [
-            "192.0.2.11 192.0.2.12 75%, 192.0.2.3 25%",
+            "192.0.2.1 192.0.2.2 75%, 192.0.2.3 25%",
             "192.0.2.2",
             "192.0.2.1",
             "192.0.2.1",

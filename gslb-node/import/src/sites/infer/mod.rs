@@ -30,7 +30,7 @@ use words::Token;
 /// The site of the host names that have no alternative in any steered name, and no known location.
 const ALIAS_SITE: &str = "aliases";
 /// Maximum length of a site's name. The identifiers of its regions and endpoints are longer.
-const NAME_LEN_MAX: usize = 40;
+pub(super) const NAME_LEN_MAX: usize = 40;
 
 pub(super) struct Inferred {
     pub(super) sites: Vec<FoundSite>,

@@ -36,6 +36,11 @@ impl Plan {
         self.differences.iter().map(|difference| 1 << *difference as u32).sum()
     }
 
+    /// Returns whether clients get other answers even while all servers are up.
+    pub(in crate::sites) fn differs_when_up(&self) -> bool {
+        self.differences.last().is_some_and(|worst| *worst >= Difference::AnswerSize)
+    }
+
     /// Like `severity`, but ignores [`Difference::AfterFailure`], which does not justify splitting a site.
     pub(in crate::sites) fn cost(&self) -> u32 {
         self.severity() >> 1

@@ -7,7 +7,7 @@
 //! 2. As before, with the last choice of all clients in a fallback pool.
 //! 3. Sites are split into as few regions as the answers need.
 //!
-//! A server is never put into the region of another site. If no candidate is exact, the closest one is used.
+//! If no candidate is exact, the closest one is returned with its differences.
 
 mod clients;
 mod filters;

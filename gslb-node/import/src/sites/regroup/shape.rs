@@ -1,8 +1,7 @@
 //! The steering of a name without its addresses. Names with the same shape are regrouped once.
 
-use crate::draft::{AllDown, Filter, Site, Steered};
+use crate::draft::{AllDown, Endpoint, Filter, Site, Steered};
 use geo::distance::km;
-use gslb_model::Target;
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::record::rtype;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,13 +51,13 @@ impl Shape {
     /// Builds the shape of a name. `place_of` returns the location of a group in the source.
     pub(in crate::sites) fn new(
         steered: &Steered,
-        home_of: &dyn Fn(&Target) -> Home,
+        home_of: &dyn Fn(&Endpoint) -> Home,
         place_of: &dyn Fn(&str) -> Site,
     ) -> Self {
         let is_by_distance = steered.filters.iter().any(Filter::needs_locations);
         let (mut servers, mut members) = (BTreeMap::new(), Vec::new());
         for (position, endpoint) in steered.endpoints.iter().enumerate() {
-            let mut home = home_of(&endpoint.target);
+            let mut home = home_of(endpoint);
             let mut place = place_of(&endpoint.region);
             let distance = place.location.zip(home.place.location).map(|(a, b)| km(a, b));
             if place.location.is_none() {

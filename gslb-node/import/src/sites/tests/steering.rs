@@ -86,7 +86,7 @@ fn site_is_split_if_clients_get_different_servers_of_it() {
 }
 
 #[test]
-fn group_in_several_sites_keeps_its_answer_or_is_reported() {
+fn group_in_several_sites_keeps_its_answer() {
     let imported = with_sites(&[
         "www primary primary 192.0.2.1 198.51.100.1",
         "www secondary secondary 203.0.113.1",
@@ -95,8 +95,11 @@ fn group_in_several_sites_keeps_its_answer_or_is_reported() {
     assert_eq!(imported.shares(Query { drained: Some("fra"), ..www() }), "198.51.100.1 100%");
     assert!(!imported.noted_with(Effect::ChangesAnswers).contains("sites"));
     let imported = with_sites(&["www blue 4 192.0.2.1 198.51.100.1", "www green 1 203.0.113.1"]);
-    assert_eq!(imported.shares(www()), "192.0.2.1 40%, 198.51.100.1 40%, 203.0.113.1 20%");
-    imported.assert_changes_answers(&["each answer now has the servers of one site"]);
+    assert_eq!(imported.shares(www()), "192.0.2.1 198.51.100.1 80%, 203.0.113.1 20%");
+    imported.assert_harmless(&[
+        "regions fra, fra-and-iad. To empty the site, run: gslbctl drain 192.0.2.1/32 --for 1h",
+    ]);
+    assert_eq!(imported.noted_with(Effect::ChangesAnswers), "");
 }
 
 #[test]
