@@ -25,6 +25,9 @@ const AIRPORTS: &str = "ams Amsterdam,arn Stockholm,atl Atlanta,bom Mumbai,cdg P
     muc Munich,mxp Milan,nrt Tokyo,nyc New York,ord Chicago,phx Phoenix,sea Seattle,sfo San Francisco,sjc San Jose,\
     tyo Tokyo,yul Montreal,yyz Toronto,zrh Zurich";
 
+/// The states and countries after which AWS names regions, with the cities of those regions.
+const AREAS: &str = "virginia Ashburn,ohio Columbus,oregon Boardman,ireland Dublin";
+
 fn parse_row(line: &'static str) -> Option<CloudRegion> {
     let cells: Vec<&str> = line.split(',').collect();
     let [provider, code, city, country, lat, lon] = cells[..] else { return None };
@@ -51,7 +54,9 @@ pub(crate) fn find_compact(name: &str) -> Option<&'static CloudRegion> {
             let with_provider = normalize(&format!("{}{}", region.provider, region.code));
             code.into_iter().chain([with_provider, normalize(region.city)]).collect()
         });
-        for (code, city) in AIRPORTS.split(',').filter_map(|pair| pair.split_once(' ')) {
+        for (code, city) in
+            AIRPORTS.split(',').chain(AREAS.split(',')).filter_map(|pair| pair.split_once(' '))
+        {
             index.extend(index.get(&normalize(city)).map(|region| (code.to_owned(), *region)));
         }
         index
@@ -105,6 +110,7 @@ mod tests {
         for name in ["eu-central-1", "EU_CENTRAL_1", "Germany West Central", "equinix:FR", "fra"] {
             assert_eq!(city(name), Some("Frankfurt"), "{name}");
         }
+        assert_eq!(city("Virginia"), city("us-east-1"));
         assert_eq!(city("sao paulo"), Some("São Paulo"));
         assert_eq!([city("de"), city(""), city("blue")], [None; 3]);
         for airport in AIRPORTS.split(',') {

@@ -43,11 +43,11 @@ pub(super) fn print(output: Output, sites: &[MappedSite], files: &[PathBuf]) {
     if sites.len() > rows {
         output.line(&format!("{} more: use --wide", count(sites.len() - rows)));
     }
-    for site in sites.iter().take(rows).filter(|site| site.needs_own_drain()) {
-        let (regions, commands) = (site.regions.join(", "), site.drain.join(" && "));
+    for site in sites.iter().take(rows).filter(|site| site.regions.len() > 1) {
+        let (regions, commands) = (site.regions.len(), site.drain.join(" && "));
         output.styled_line(
             Tone::Warn,
-            &format!("! {} is in the regions {regions}. To empty it: {commands}", site.name),
+            &format!("! {} has {regions} regions. To empty it: {commands}", site.name),
         );
     }
     if let Some(file) = files.iter().find(|file| file.ends_with(SITE_FILE)) {
@@ -96,7 +96,7 @@ mod tests {
         let text = printed(&[fra, site("iad", ITEMS_SHOWN)]);
         for part in [
             "192.0.2.2 and 1 more  label fra\n",
-            "! fra is in the regions fra, fra-part-2. To empty it: gslbctl drain 192.0.2.0/30 --for 1h\n",
+            "! fra has 2 regions. To empty it: gslbctl drain 192.0.2.0/30 --for 1h\n",
             "--sites new/sites.map --force",
         ] {
             assert!(text.contains(part), "{text}");

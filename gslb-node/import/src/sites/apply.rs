@@ -1,7 +1,7 @@
 //! Applies a plan to a steered name, and reports the differences to the source.
 
 use super::regroup::{Difference, Member, Plan};
-use crate::draft::{AllDown, Endpoint, Steered};
+use crate::draft::{AllDown, Endpoint, Filter, Steered};
 use gslb_model::Target;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,6 +58,7 @@ pub(super) fn apply(
     steered.partial_weight = shape.partial_weight;
     steered.rename_regions(&|group| regions.get(group).cloned().unwrap_or_default());
     steered.weights.remove("");
+    rank_standby_regions(steered);
     if !plan.fallback.is_empty() {
         steered.all_down = AllDown::Fallback(plan.fallback.iter().filter_map(endpoint).collect());
         let is_checked = steered.fallback().iter().all(|spare| spare.monitor.is_some());
@@ -82,6 +83,19 @@ pub(super) fn apply(
         }
     }
     notes
+}
+
+/// Replaces the weight 0 of regions with a last failover tier, which gives the same answers. A drain is refused if it
+/// would leave a pool only regions of weight 0.
+fn rank_standby_regions(steered: &mut Steered) {
+    let regions = steered.regions().into_iter().map(str::to_owned);
+    let (standby, active): (Vec<_>, Vec<_>) =
+        regions.partition(|region| steered.weights.get(region) == Some(&0));
+    if standby.is_empty() || active.is_empty() || steered.partial_weight {
+        return;
+    }
+    steered.weights.values_mut().for_each(|weight| *weight = (*weight).max(1));
+    steered.filters.insert(0, Filter::tiers([active, standby]));
 }
 
 /// Returns the number of distinct pairs of a server and a health check.

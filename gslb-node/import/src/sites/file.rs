@@ -16,6 +16,10 @@ pub const SITE_FILE: &str = "sites.map";
 /// Maximum number of pieces of evidence in the comment above a site.
 const EVIDENCE_SHOWN: usize = 8;
 
+/// Words by which the row of column headings in a CSV file is recognized.
+const HEADINGS: [&str; 8] =
+    ["address", "datacenter", "host", "ip", "network", "region", "server", "site"];
+
 const HEADING: &str = "\
 # The site of each server. Each site is a region in traffic.toml.
 # To correct the map, edit this file and repeat the import with: --sites sites.map --force
@@ -108,8 +112,7 @@ fn parse_line(line: &str) -> Result<Vec<(Key, Value)>, String> {
     }
     let length = words.iter().skip(1).position(|word| is_server(word) || is_location(word));
     let (site, rest) = words.split_at(length.map_or(words.len(), |length| length + 1));
-    let is_heading =
-        ["site", "region", "address", "server"].contains(&&*slug(words.first().unwrap_or(&"")));
+    let is_heading = words.iter().any(|word| HEADINGS.contains(&&*slug(word)));
     let (written, site) = (site.join(" "), slug(&site.join(" ")));
     match rest {
         [] if words.is_empty() => Ok(Vec::new()),

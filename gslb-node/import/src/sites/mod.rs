@@ -23,7 +23,7 @@ use crate::write::Ids;
 use crate::{Draft, Origin};
 use file::Lookup;
 use geo::Prefix;
-use gslb_model::Target;
+use gslb_model::{DnsName, Target};
 use infer::Inferred;
 use joint::{JointServers, spanning_groups};
 use parts::{Conflicts, Parts};
@@ -36,7 +36,12 @@ use std::rc::Rc;
 const DRAIN_LENGTHS_MIN: (u8, u8) = (16, 32);
 
 /// The sites of a draft whose regions are sites.
-pub(crate) struct Sites(Inferred, JointServers);
+pub(crate) struct Sites {
+    inferred: Inferred,
+    joint_servers: JointServers,
+    /// For each site, the first name that needs a further region.
+    causes: BTreeMap<usize, DnsName>,
+}
 
 impl Sites {
     /// Infers the sites of a draft, and makes them its regions.
@@ -58,6 +63,7 @@ impl Sites {
             Regrouper { inferred: &inferred, planner: Planner::default(), parts: BTreeMap::new() };
         let mut conflicts = Conflicts::default();
         names.values().for_each(|name| conflicts.add(name, &regrouper.plan(name, draft)));
+        let causes = std::mem::take(&mut conflicts.causes);
         let server_parts = conflicts.parts();
         let mut parts = Parts::new(&inferred.sites, ids);
         regrouper.parts = server_parts;
@@ -85,12 +91,12 @@ impl Sites {
                 .into_iter()
                 .for_each(|found| found.mapped.regions.push(id.clone()));
         }
-        Self(inferred, joint_servers)
+        Self { inferred, joint_servers, causes }
     }
 
     /// Returns the site map, and adds a note for each site that has several regions. `draft` must have its final regions.
     pub(crate) fn into_map(self, draft: &mut Draft) -> SiteMap {
-        let Self(Inferred { sites, site_of, .. }, mut joint_servers) = self;
+        let Self { inferred: Inferred { sites, site_of, .. }, mut joint_servers, causes } = self;
         let mut targets: Vec<Vec<&Target>> = vec![Vec::new(); sites.len()];
         for (target, site) in &site_of {
             targets.get_mut(*site).into_iter().for_each(|own| own.push(target));
@@ -118,8 +124,11 @@ impl Sites {
                 .map(|subject| format!("gslbctl drain {subject} --for 1h"))
                 .collect();
             if site.needs_own_drain() {
+                let cause = causes.get(&number).map(ToString::to_string);
+                let cause =
+                    cause.as_deref().map_or("some names", |name| name.trim_end_matches('.'));
                 let text = format!(
-                    "to keep the answers of some names, its servers are in the regions {}. To empty the site, run: {}",
+                    "to keep the answers of {cause}, its servers are in the regions {}. To empty the site, run: {}",
                     site.regions.join(", "),
                     site.drain.join(" && ")
                 );

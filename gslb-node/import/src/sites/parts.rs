@@ -4,7 +4,7 @@ use super::infer::{FoundSite, NAME_LEN_MAX};
 use super::regroup::{Home, Plan};
 use crate::draft::{Site, Steered};
 use crate::write::Ids;
-use gslb_model::Target;
+use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The pairs of servers that must be in different parts of their site.
@@ -13,6 +13,8 @@ pub(super) struct Conflicts {
     /// For each server: the splits that it occurs in, each with the position of the server's region in that split.
     servers: BTreeMap<Target, Vec<(usize, usize)>>,
     splits: usize,
+    /// The first name that splits each site.
+    pub(super) causes: BTreeMap<usize, DnsName>,
 }
 
 impl Conflicts {
@@ -23,7 +25,8 @@ impl Conflicts {
             sites.entry(slot.home.site).or_default().insert(slot);
         }
         let mut positions = BTreeMap::new();
-        for slots in sites.into_values().filter(|slots| slots.len() > 1) {
+        for (site, slots) in sites.into_iter().filter(|(_, slots)| slots.len() > 1) {
+            self.causes.entry(site).or_insert_with(|| steered.name.clone());
             positions
                 .extend(slots.into_iter().enumerate().map(|(at, slot)| (slot, (self.splits, at))));
             self.splits += 1;

@@ -24,14 +24,14 @@ pub(super) enum Link {
     Faint,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Cluster {
     pub(super) token: Option<Token>,
     /// Whether the servers answer from many sites, like a CDN. Such a cluster is never joined with another one.
     pub(super) is_shared: bool,
     pub(super) size: usize,
     pub(super) evidence: BTreeSet<Evidence>,
-    contests: BTreeMap<Contest, Vec<u64>>,
+    pub(super) contests: BTreeMap<Contest, Vec<u64>>,
 }
 
 impl Cluster {

@@ -1,10 +1,9 @@
-//! Puts the servers with the same label into one cluster. The site file takes precedence over the source.
+//! Puts the servers with the same label into one cluster.
 
 use super::cdn;
 use super::clusters::Clusters;
 use super::survey::{Server, Source, Survey, network};
 use super::words::{Token, TokenKind};
-use crate::sites::file::Lookup;
 use crate::sites::map::{Evidence, EvidenceKind};
 use geo::Prefix;
 use gslb_model::Target;
@@ -67,7 +66,7 @@ fn verdict(server: &Server<'_>, nearby: &BTreeSet<(Prefix, &str)>) -> Option<Ver
     is_shared.then(|| Verdict::shared(SHARED_SITE, EvidenceKind::SeveralSites))
 }
 
-pub(super) fn join_by_label(survey: &Survey<'_>, file: &mut Lookup<'_>, clusters: &mut Clusters) {
+pub(super) fn join_by_label(survey: &Survey<'_>, clusters: &mut Clusters) {
     let mut nearby = BTreeSet::new();
     for server in &survey.servers {
         if let (Some(own), Some((_, tokens))) = (network(&server.target), favourites(server))
@@ -78,13 +77,7 @@ pub(super) fn join_by_label(survey: &Survey<'_>, file: &mut Lookup<'_>, clusters
     }
     let mut firsts: HashMap<(String, bool), usize> = HashMap::new();
     for (number, server) in survey.servers.iter().enumerate() {
-        let pinned = file.site_of(&server.target).map(|site| Verdict {
-            evidence: Evidence::new(EvidenceKind::File, ""),
-            ..Verdict::new(Token::declared(site), EvidenceKind::File)
-        });
-        let Some(Verdict { token, is_shared, evidence }) =
-            pinned.or_else(|| verdict(server, &nearby))
-        else {
+        let Some(Verdict { token, is_shared, evidence }) = verdict(server, &nearby) else {
             continue;
         };
         let first = *firsts.entry((token.key.clone(), token.is_strong())).or_insert(number);

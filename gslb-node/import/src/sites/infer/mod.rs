@@ -1,11 +1,12 @@
 //! Infers the site of every server in a draft.
 //!
 //! ```text
-//! draft -> survey: evidence by server -> labels: one cluster per label -> links: joined clusters -> named sites
+//! draft -> survey: evidence by server -> labels: one cluster per label -> links: joined clusters -> corrections
 //! ```
 
 mod cdn;
 mod clusters;
+mod corrections;
 mod labels;
 mod links;
 mod mentions;
@@ -25,7 +26,7 @@ use links::Linker;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use survey::{Server, Survey, network};
-use words::Token;
+use words::{Token, TokenKind};
 
 /// The site of the host names that have no alternative in any steered name, and no known location.
 const ALIAS_SITE: &str = "aliases";
@@ -48,10 +49,17 @@ pub(super) struct FoundSite {
     pub(super) is_moved: bool,
 }
 
+/// A site before it has an identifier.
+struct Candidate<'s> {
+    name: String,
+    cluster: Cluster,
+    servers: Vec<&'s Server<'s>>,
+}
+
 pub(super) fn infer(draft: &Draft, file: &mut Lookup<'_>, ids: &mut Ids) -> Inferred {
     let survey = Survey::new(draft);
     let mut clusters = Clusters::new(&survey.servers);
-    labels::join_by_label(&survey, file, &mut clusters);
+    labels::join_by_label(&survey, &mut clusters);
     Linker { survey: &survey, clusters: &mut clusters }.run();
     collect_leftovers(&survey, &mut clusters);
     let mut members: BTreeMap<usize, Vec<&Server<'_>>> = BTreeMap::new();
@@ -59,20 +67,32 @@ pub(super) fn infer(draft: &Draft, file: &mut Lookup<'_>, ids: &mut Ids) -> Infe
         let server = survey.servers.get(*number).filter(|server| !server.names.is_empty());
         server.into_iter().for_each(|s| members.entry(clusters.root(*number)).or_default().push(s));
     }
-    let mut named: Vec<_> = (members.iter())
+    let mut named: Vec<Candidate<'_>> = (members.into_iter())
         .filter_map(|(root, servers)| {
-            let cluster = clusters.get(*root)?;
-            Some((name(cluster, servers), cluster, servers))
+            let cluster = clusters.get(root)?.clone();
+            Some(Candidate { name: name(&cluster, &servers), cluster, servers })
         })
         .collect();
     // A declared site keeps its name if an inferred site has the same name.
-    named.sort_by_key(|(_, cluster, _)| !cluster.token.as_ref().is_some_and(Token::is_strong));
+    named.sort_by_key(|site| !site.cluster.token.as_ref().is_some_and(Token::is_strong));
+    let named = corrections::correct(named, &survey, file);
     let mut inferred = Inferred { sites: Vec::new(), site_of: BTreeMap::new(), notes: Vec::new() };
-    for (name, cluster, servers) in named {
-        let id = ids.new_id(&slug(&name).chars().take(NAME_LEN_MAX).collect::<String>(), "region");
-        if slug(&name).is_empty() {
+    let mut cities: BTreeMap<&str, &str> = BTreeMap::new();
+    for Candidate { name, cluster, servers } in &named {
+        let id = ids.new_id(&slug(name).chars().take(NAME_LEN_MAX).collect::<String>(), "region");
+        if slug(name).is_empty() {
             let origin = Origin::without_file(format!("region {name}"));
             inferred.notes.push((origin, format!("it is renamed to {id}")));
+        }
+        let token = cluster.token.as_ref().filter(|token| token.kind == TokenKind::Declared);
+        let city = token
+            .filter(|_| !name.contains(|c: char| c.is_ascii_digit()))
+            .and_then(|token| token.known);
+        if let Some(other) = city.and_then(|known| cities.insert(known.city, name)) {
+            let text = format!(
+                "{other} is in the same city: if both are one site, join them with --sites"
+            );
+            inferred.notes.push((Origin::without_file(format!("site {id}")), text));
         }
         for server in servers {
             inferred.site_of.insert(server.target.clone(), inferred.sites.len());

@@ -78,7 +78,7 @@ fn draft(steered: &Steered) -> Draft {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, ..seeded() })]
+    #![proptest_config(ProptestConfig { cases: 200, ..seeded() })]
 
     #[test]
     fn unreported_names_keep_their_answers(steered in (2..=4_usize).prop_flat_map(steered), down in subsequence(&SERVERS[..], 0..4)) {

@@ -56,6 +56,28 @@ fn most_specific_entry_overrides_the_inference() {
 }
 
 #[test]
+fn unlisted_servers_follow_only_if_their_whole_site_moves() {
+    let records = route53_export(&[
+        "www a eu-central-1 192.0.2.1 192.0.2.2",
+        "www a eu-central-1 2001:db8:1::1",
+        "api a 1 lb.eu-central-1.example.net",
+        "db a 1 192.0.2.3",
+        "www b us-east-1 198.51.100.1",
+    ]);
+    let import = |text| {
+        try_import_with_sites("route53", &["r"], &[("r", &records)], parse(text).unwrap()).unwrap()
+    };
+    import("IP;Site;Comment\nfra 192.0.2.0/24").assert_regions(&[
+        "fra: 192.0.2.1 192.0.2.2 192.0.2.3 2001:db8:1::1 lb.eu-central-1.example.net",
+        "us-east-1: 198.51.100.1",
+    ]);
+    import("us-east-1 192.0.2.3").assert_regions(&[
+        "eu-central-1: 192.0.2.1 192.0.2.2 2001:db8:1::1 lb.eu-central-1.example.net",
+        "us-east-1: 192.0.2.3 198.51.100.1",
+    ]);
+}
+
+#[test]
 fn location_moves_a_site_and_enables_distance_filters() {
     let imported = with_file("us-east-1 location 35.7 139.7");
     assert_eq!(imported.answer("fast.example.com", "39.0,-77.0", &[]), "192.0.2.1");

@@ -33,6 +33,13 @@ fn weighted_groups_of_one_site_become_weighted_endpoints() {
 }
 
 #[test]
+fn site_of_weight_zero_becomes_a_failover_tier() {
+    let imported = with_sites(&["www blue 100 192.0.2.1", "www green 0 203.0.113.1"]);
+    assert_eq!(imported.preference("www.example.com", "DE", 2), ["192.0.2.1", "203.0.113.1"]);
+    assert!(imported.config.pools["www.example.com"].weights.values().all(|weight| *weight > 0));
+}
+
+#[test]
 fn standby_in_the_same_site_gets_weight_zero() {
     let imported =
         with_sites(&["www primary primary 192.0.2.2", "www secondary secondary 192.0.2.1"]);

@@ -1,0 +1,83 @@
+//! Applies the site file to the inferred sites.
+
+use super::Candidate;
+use super::clusters::Cluster;
+use super::most_common;
+use super::survey::{Server, Survey, network};
+use super::words::Token;
+use crate::sites::file::Lookup;
+use crate::sites::map::{Evidence, EvidenceKind};
+use crate::write::slug;
+use gslb_model::Target;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The site of each server that the file lists, or that follows a listed server.
+type Listed<'s> = BTreeMap<&'s Target, &'s str>;
+
+/// Returns the same value for all IPv4 addresses, for all IPv6 addresses, and for all host names.
+fn kind(target: &Target) -> Option<bool> {
+    network(target).map(|own| own.address().is_ipv6())
+}
+
+/// Returns the site that the other servers of a set move to: the most common site of the kinds of servers of which the
+/// file lists all. A file that lists only some servers of a kind moves exceptions.
+fn followed<'s>(servers: &[&Server<'_>], listed: &Listed<'s>) -> Option<&'s str> {
+    let targets = || servers.iter().map(|server| &server.target);
+    let partial: BTreeSet<_> =
+        targets().filter(|own| !listed.contains_key(own)).map(kind).collect();
+    let complete = targets().filter(|own| !partial.contains(&kind(own)));
+    most_common(complete.filter_map(|own| Some((*listed.get(own)?, 1))))
+}
+
+pub(super) fn correct<'s>(
+    sites: Vec<Candidate<'s>>,
+    survey: &'s Survey<'s>,
+    file: &mut Lookup<'_>,
+) -> Vec<Candidate<'s>> {
+    let servers = || sites.iter().flat_map(|site| site.servers.iter().copied());
+    let in_file: Listed<'_> =
+        servers().filter_map(|own| Some((&own.target, file.site_of(&own.target)?))).collect();
+    if in_file.is_empty() {
+        return sites;
+    }
+    let positions: BTreeMap<&Target, usize> = (sites.iter().enumerate())
+        .filter(|(_, site)| !site.cluster.is_shared)
+        .flat_map(|(at, site)| site.servers.iter().map(move |own| (&own.target, at)))
+        .collect();
+    // The twins in a group follow each other before they follow their whole site.
+    let twins = survey.groups.iter().filter_map(|group| {
+        let group: Vec<_> = group.iter().filter_map(|number| survey.servers.get(*number)).collect();
+        let homes: BTreeSet<_> = group.iter().map(|own| positions.get(&own.target)).collect();
+        (homes.len() == 1 && !homes.contains(&None)).then_some(group)
+    });
+    let whole =
+        sites.iter().filter(|site| !site.cluster.is_shared).map(|site| site.servers.clone());
+    let mut listed = in_file.clone();
+    for set in twins.chain(whole) {
+        let Some(site) = followed(&set, &in_file) else { continue };
+        for server in set {
+            listed.entry(&server.target).or_insert(site);
+        }
+    }
+    let names: BTreeSet<&str> = listed.values().copied().collect();
+    let (mut moved, mut kept) = (BTreeMap::<String, Vec<&Server<'_>>>::new(), Vec::new());
+    for mut site in sites {
+        let own = slug(&site.name);
+        let joined = names.get(own.as_str());
+        site.servers.retain(|server| {
+            let new = listed.get(&server.target).or(joined);
+            new.into_iter()
+                .for_each(|new| moved.entry((*new).to_owned()).or_default().push(server));
+            new.is_none()
+        });
+        kept.extend(Some(site).filter(|site| !site.servers.is_empty()));
+    }
+    let corrected = moved.into_iter().map(|(name, mut servers)| {
+        servers.sort_by(|a, b| a.target.cmp(&b.target));
+        let evidence = [Evidence::new(EvidenceKind::File, "")].into();
+        let cluster =
+            Cluster { token: Some(Token::declared(&name)), evidence, ..Cluster::default() };
+        Candidate { name, cluster, servers }
+    });
+    corrected.chain(kept).collect()
+}
