@@ -56,7 +56,7 @@ impl Config {
     }
 
     pub fn pool_reaches(&self, pool: &PoolId, region: &RegionId) -> bool {
-        self.pools.get(pool).is_some_and(|pool| pool.endpoints.iter().any(|e| e.region == *region))
+        self.pools.get(pool).is_some_and(|pool| pool.reaches(region))
     }
 
     /// Returns the monitor that checks an endpoint of `pool`, or `None` if the endpoint always counts as up.

@@ -135,25 +135,23 @@ impl<K> Index<K, SteeredName> for PoliciesInUse {
 #[cfg(test)]
 mod tests {
     use crate::{Config, document};
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
-    const DOCUMENT: &str = r#"
-[[regions]]
-id = "fra"
-[[pools]]
-id = "web"
-endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
-[[pools]]
-id = "api"
-endpoints = [
-  { id = "a1", region = "fra", address = "192.0.2.2" },
-  { id = "a2", region = "fra", address = "192.0.2.3" },
-]
-"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.pool("api");
+        file.endpoint("a1", "fra").address("192.0.2.2");
+        file.endpoint("a2", "fra").address("192.0.2.3");
+        file.finish()
+    }
 
     #[test]
     fn endpoint_index_is_rebuilt_after_changes() {
-        let mut config = document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap();
+        let mut config = document::read(&traffic_file(), None, &|_| Err(String::new())).unwrap();
         let pool_of = |config: &Config, id: &str| {
             let found = config.endpoint(&id.parse().unwrap());
             found.map(|(pool, endpoint)| format!("{} {}", pool.id, endpoint.id))

@@ -105,6 +105,12 @@ pub const RECORD_EDITS_MAX: usize = 10_000;
 /// Maximum length of the reason given for an override, in bytes.
 pub const REASON_LEN_MAX: usize = 500;
 pub const OVERRIDES_MAX: usize = 10_000;
+/// Maximum duration of an emergency change, in ms (24 h).
+pub const EMERGENCY_MS_MAX: u64 = 24 * 3_600_000;
+/// Number of uncommitted emergency changes at which a node accepts no more, and of warnings about dropped changes.
+pub const EMERGENCY_CHANGES_MAX: usize = 200;
+/// Maximum number of uncommitted emergency changes that a node holds, including those from other nodes.
+pub const EMERGENCY_HELD_MAX: usize = 1_000;
 /// Minimum duration of a drill, in ms.
 pub const DRILL_MS_MIN: u64 = 1_000;
 /// Maximum number of steps in one ramp of a drill.
@@ -179,6 +185,15 @@ pub const SUSPECT_MS: u64 = 3_600_000;
 pub const FORMER_NODES_MAX: usize = 100;
 /// Time for which NS records are compared with the addresses of a removed node, in ms (30 days).
 pub const FORMER_NODE_MS: u64 = 30 * 24 * 3_600_000;
+/// Maximum number of recent changes that are kept, to list those that a choice after a takeover discards.
+pub const RECENT_CHANGES_MAX: usize = 250;
+/// Maximum number of lists of discarded changes. Each node that gives way adds one list.
+pub const DISCARDED_LISTS_MAX: usize = 16;
+/// Maximum number of revoked tokens, invites and keys that are kept, to merge them after a takeover. A TSIG key counts
+/// twice.
+pub const REVOCATIONS_MAX: usize = 4_000;
+/// Maximum number of DNSSEC keys of other sides that a zone publishes after a takeover.
+pub const KEPT_KEYS_MAX: usize = 4;
 /// Time for which an apply that broke answers in use without confirmation is reported, in ms of cluster time.
 pub const LOSS_REPORTED_MS: u64 = 15 * 60_000;
 /// Maximum number of such applies that are reported at a time.

@@ -28,27 +28,27 @@ pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
 #[cfg(test)]
 mod tests {
     use crate::{Endpoint, LocationOverride, Monitor, Policy, Pool, Region, SteeredName, document};
+    use gslb_test_traffic::TrafficFile;
     use serde::Serialize;
     use serde::de::DeserializeOwned;
 
-    const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }]
-monitors = [{ id = "http", kind = "http", path = "/" }]
-policies = [{ id = "order", filters = [{ kind = "failover", order = ["fra"] }] }]
-names = [{ name = "www.g.example", pool = "web", policy = "order" }]
-places = [{ prefix = "10.0.0.0/8", country = "DE" }]
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[pools]]
-id = "web"
-monitor = "http"
-endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
-"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("g.example").records(
+            "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+             @ 60 NS ns1\n\
+             ns1 60 A 192.0.2.53\n",
+        );
+        file.region("fra");
+        file.monitor("http", "http").path("/");
+        file.pool("web").monitor("http");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra"]);
+        file.name("www.g.example", "web").policy("order");
+        file.place("10.0.0.0/8").string("country", "DE");
+        file.finish()
+    }
 
     /// Deserializes an object after adding an unknown field, as a later version might.
     fn with_unknown_field<T: Serialize + DeserializeOwned>(
@@ -62,7 +62,8 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
 
     #[test]
     fn unknown_fields_are_rejected() {
-        let config = document::read(DOCUMENT, None, &|_| Err("no files".to_owned())).unwrap();
+        let config =
+            document::read(&traffic_file(), None, &|_| Err("no files".to_owned())).unwrap();
         let pool = config.pools.values().next().unwrap();
         let errors = [
             with_unknown_field::<Region>(config.regions.values().next().unwrap()).err(),

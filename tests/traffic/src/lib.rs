@@ -146,6 +146,11 @@ impl Table<'_, Monitor> {
         self.string("path", path)
     }
 
+    /// Sets the port that probes connect to.
+    pub fn port(self, port: u16) -> Self {
+        self.value("port", port)
+    }
+
     /// Sets the time between probes.
     pub fn interval(self, duration: impl Display) -> Self {
         self.string("interval", duration)
@@ -188,6 +193,16 @@ impl Table<'_, Endpoint> {
     /// Sets the address that answers contain.
     pub fn address(self, address: impl Display) -> Self {
         self.string("address", address)
+    }
+
+    /// Sets the host name that the endpoint stands for.
+    pub fn alias(self, name: impl Display) -> Self {
+        self.string("alias", name)
+    }
+
+    /// Sets the weight within the region.
+    pub fn weight(self, weight: u16) -> Self {
+        self.value("weight", weight)
     }
 
     /// Sets the address that nodes probe.

@@ -42,20 +42,26 @@ pub(super) fn check(config: &Config, errors: &mut Faults) {
 #[cfg(test)]
 mod tests {
     use crate::document::read_new;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn fence_must_cover_each_address_family() {
         let errors_for = |region: &str| {
-            let text = format!(
-                "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
-                 ns1 60 A 192.0.2.53\n\"\"\"\n[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[regions]]\n\
-                 id = \"sin\"\n[[pools]]\nid = \"web\"\nendpoints = [{{ id = \"f4\", region = \"fra\", address = \
-                 \"192.0.2.1\" }}, {{ id = \"f6\", region = \"fra\", address = \"2001:db8::1\" }}, {{ id = \"i4\", \
-                 region = \"iad\", address = \"192.0.2.2\" }}]\n[[policies]]\nid = \"eu\"\nfilters = [{{ kind = \
-                 \"fence\", rules = [{{ continent = \"EU\", regions = [\"{region}\"] }}] }}]\n[[names]]\nname = \
-                 \"www.a.example\"\npool = \"web\"\npolicy = \"eu\"\n"
-            );
-            let read = read_new(&text, None, &|_| Err(String::new()));
+            let mut file = TrafficFile::default();
+            file.zone("a.example")
+                .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+            for id in ["fra", "iad", "sin"] {
+                file.region(id);
+            }
+            file.pool("web");
+            file.endpoint("f4", "fra").address("192.0.2.1");
+            file.endpoint("f6", "fra").address("2001:db8::1");
+            file.endpoint("i4", "iad").address("192.0.2.2");
+            file.policy("eu");
+            file.filter("fence")
+                .value("rules", format!(r#"[{{ continent = "EU", regions = ["{region}"] }}]"#));
+            file.name("www.a.example", "web").policy("eu");
+            let read = read_new(&file.finish(), None, &|_| Err(String::new()));
             let errors = read.unwrap_or_else(|failure| panic!("{failure}")).strict_errors;
             errors.iter().map(|error| error.message.clone()).collect::<Vec<_>>()
         };
@@ -69,19 +75,20 @@ mod tests {
 
     #[test]
     fn alias_covers_both_address_families() {
-        let file = r#"
-            zones = [{ name = "a.example", records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53" }]
-            regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
-            policies = [{ id = "eu", filters = [{ kind = "fence", rules = [{ continent = "EU", regions = [ALLOWED] }] }] }]
-            names = [{ name = "www.a.example", pool = "web", policy = "eu" }]
-            [[pools]]
-            id = "web"
-            endpoints = [
-                { id = "f", region = "fra", alias = "lb.example.net" },
-                { id = "i", region = "iad", address = "192.0.2.2" },
-                { id = "s", region = "sin", address = "2001:db8::1" },
-            ]
-        "#;
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+        file.region("fra");
+        file.region("iad");
+        file.region("sin");
+        file.pool("web");
+        file.endpoint("f", "fra").alias("lb.example.net");
+        file.endpoint("i", "iad").address("192.0.2.2");
+        file.endpoint("s", "sin").address("2001:db8::1");
+        file.policy("eu");
+        file.filter("fence").value("rules", r#"[{ continent = "EU", regions = [ALLOWED] }]"#);
+        file.name("www.a.example", "web").policy("eu");
+        let file = file.finish();
         for (allowed, errors) in [(r#""fra""#, 0), (r#""iad", "sin""#, 0), (r#""iad""#, 2)] {
             let read = read_new(&file.replace("ALLOWED", allowed), None, &|_| Err(String::new()));
             let found = read.unwrap_or_else(|failure| panic!("{failure}")).strict_errors;

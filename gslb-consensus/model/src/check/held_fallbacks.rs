@@ -22,22 +22,23 @@ pub(super) fn warnings(config: &Config) -> Vec<Fault> {
 #[cfg(test)]
 mod tests {
     use crate::document;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn warns_when_brake_can_withhold_fallback() {
         let warning_count = |all_down: &str, brake: &str, second: &str| {
-            let text = format!(
-                "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n\
-                 [[monitors]]\nid = \"m\"\nkind = \"icmp\"\n\
-                 [[pools]]\nid = \"web\"\nmonitor = \"m\"\nbrake = \"{brake}\"\nendpoints = [\n\
-                 {{ id = \"w1\", region = \"fra\", address = \"192.0.2.1\" }},\n\
-                 {{ id = \"w2\", region = \"{second}\", address = \"192.0.2.2\" }}]\n\
-                 [[policies]]\nid = \"sorry\"\nall_down = {all_down}\n\
-                 [[zones]]\nname = \"x.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\n\
-                 ns1 60 A 192.0.2.53\n\"\"\"\n\
-                 [[names]]\nname = \"www.x.example\"\npool = \"web\"\npolicy = \"sorry\"\n"
-            );
-            let read = document::read_new(&text, None, &|_| Err(String::new()));
+            let mut file = TrafficFile::default();
+            file.region("fra");
+            file.region("iad");
+            file.monitor("m", "icmp");
+            file.pool("web").monitor("m").string("brake", brake);
+            file.endpoint("w1", "fra").address("192.0.2.1");
+            file.endpoint("w2", second).address("192.0.2.2");
+            file.policy("sorry").value("all_down", all_down);
+            file.zone("x.example")
+                .records("@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+            file.name("www.x.example", "web").policy("sorry");
+            let read = document::read_new(&file.finish(), None, &|_| Err(String::new()));
             let notes = read.unwrap_or_else(|errors| panic!("{errors}")).warnings;
             notes.iter().filter(|note| note.message.contains("gslbctl unfreeze")).count()
         };

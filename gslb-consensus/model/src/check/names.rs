@@ -231,18 +231,21 @@ fn is_label(bytes: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::document;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn names_at_or_below_zone_cut_are_rejected() {
-        let mut text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n\
-                        @ 60 NS ns1\nns1 60 A 192.0.2.53\nsub 60 NS ns1\n\"\"\"\n[[regions]]\nid = \"fra\"\n\
-                        [[pools]]\nid = \"web\"\n\
-                        endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n"
-            .to_owned();
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records(
+            "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\nsub 60 NS ns1\n",
+        );
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
         for name in ["", "b.", "sub.", "x.sub.", "y.sub.", "z.y.sub.", "sub2.", "xsub."] {
-            text.push_str(&format!("[[names]]\nname = \"{name}a.example.\"\npool = \"web\"\n"));
+            file.name(format!("{name}a.example."), "web");
         }
-        let errors = document::read(&text, None, &|_| Err(String::new())).unwrap_err();
+        let errors = document::read(&file.finish(), None, &|_| Err(String::new())).unwrap_err();
         let cut = "this name lies at or below the zone cut at sub.a.example.";
         let found: Vec<&str> = errors.0.iter().map(|f| &*f.path).collect();
         let expected = ["sub", "x.sub", "y.sub", "z.y.sub"]

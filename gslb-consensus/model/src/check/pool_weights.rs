@@ -19,16 +19,18 @@ pub(super) fn check(config: &Config, errors: &mut Faults) {
 #[cfg(test)]
 mod tests {
     use crate::document::{read_new, write};
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn weights_must_match_pool_regions() {
         let errors_for = |weights: &str| {
-            let text = format!(
-                "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[pools]]\nid = \"web\"\nweights = {weights}\n\
-                 endpoints = [{{ id = \"f\", region = \"fra\", address = \"192.0.2.1\" }}, \
-                 {{ id = \"i\", region = \"iad\", address = \"192.0.2.2\" }}]\n"
-            );
-            match read_new(&text, None, &|_| Err(String::new())) {
+            let mut file = TrafficFile::default();
+            file.region("fra");
+            file.region("iad");
+            file.pool("web").value("weights", weights);
+            file.endpoint("f", "fra").address("192.0.2.1");
+            file.endpoint("i", "iad").address("192.0.2.2");
+            match read_new(&file.finish(), None, &|_| Err(String::new())) {
                 Err(errors) => errors.to_string(),
                 Ok(read) if read.strict_errors.is_empty() => {
                     assert!(write(&read.config).contains("\nweights = { fra = 3, iad = 1 }\n"));

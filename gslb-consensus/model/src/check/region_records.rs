@@ -1,10 +1,25 @@
 //! Checks the per-region records of a steered name.
 
+use crate::config::Config;
+use crate::dns::record::rtype;
 use crate::error::Faults;
 use crate::traffic::pool::Pool;
 use crate::traffic::region_records::RecordData;
 use crate::traffic::steered::SteeredName;
+use crate::zone::naptr::regexp_error;
 use crate::zone::type_number;
+
+/// Reports the NAPTR records of steered names that have an invalid regexp.
+pub(super) fn check_regexps(config: &Config, errors: &mut Faults) {
+    for name in config.names.values() {
+        let Some(data) = name.records.get("NAPTR") else { continue };
+        for record in data.for_all_regions(rtype::NAPTR) {
+            if let Some(message) = regexp_error(rtype::NAPTR, &record.rdata) {
+                errors.add(format!("names[{}].records", name.name), message);
+            }
+        }
+    }
+}
 
 /// Reports per-region records that do not match the pool's regions or that conflict with static records. `static_types`
 /// are the zone's record types at the name.

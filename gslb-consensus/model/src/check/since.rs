@@ -16,7 +16,7 @@ type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each entry has the required format generation and a function that reports
 /// uses of the feature.
-const FEATURE_GENERATIONS: [(u16, Find); 12] = [
+const FEATURE_GENERATIONS: [(u16, Find); 13] = [
     (13, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -77,6 +77,12 @@ const FEATURE_GENERATIONS: [(u16, Find); 12] = [
                  `probe` address, and stands alone below the apex"
             );
             errors.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), message);
+        }
+    }),
+    (15, |config, errors| {
+        for (pool, endpoint) in config.endpoints().filter(|(_, it)| it.site.is_some()) {
+            let message = "`site` of an endpoint is possible once every node runs the new version";
+            errors.add(format!("pools[{}].endpoints[{}].site", pool.id, endpoint.id), message);
         }
     }),
     (15, |config, errors| {

@@ -66,6 +66,7 @@ pub fn check_new(config: &Config) -> Faults {
     let mut errors = Faults::default();
     names::check_hints(config, &mut errors);
     pool_weights::check(config, &mut errors);
+    super::region_records::check_regexps(config, &mut errors);
     fences::check(config, &mut errors);
     host_names::check_aliases(config, &mut errors);
     host_names::check_addresses(config, &mut errors);
@@ -140,6 +141,7 @@ fn check_pool(config: &Config, pool: &Pool, errors: &mut Faults) {
     let mut by_monitor: BTreeMap<_, Vec<&Endpoint>> = BTreeMap::new();
     for endpoint in &pool.endpoints {
         check_own_monitor(config, pool, endpoint, errors);
+        check_site(config, pool, endpoint, errors);
         by_monitor.entry(pool.monitor_of(endpoint)).or_default().push(endpoint);
     }
     for (id, endpoints) in by_monitor {
@@ -147,6 +149,13 @@ fn check_pool(config: &Config, pool: &Pool, errors: &mut Faults) {
         for leaf in monitor.iter().flat_map(|monitor| config.leaves(monitor)) {
             endpoints.iter().for_each(|endpoint| check_probe(endpoint, leaf, &path, errors));
         }
+    }
+}
+
+fn check_site(config: &Config, pool: &Pool, endpoint: &Endpoint, errors: &mut Faults) {
+    if let Some(site) = endpoint.site.as_ref().filter(|site| !config.regions.contains_key(*site)) {
+        let path = format!("pools[{}].endpoints[{}].site", pool.id, endpoint.id);
+        errors.add(path, format!("there is no region {site}"));
     }
 }
 
@@ -260,6 +269,8 @@ fn check_failover(policy: &Policy, errors: &mut Faults) {
 
 #[cfg(test)]
 mod tests {
+    use gslb_test_traffic::TrafficFile;
+
     #[test]
     fn address_hints_at_steered_name_are_rejected() {
         for (hints, is_fine) in [
@@ -267,13 +278,15 @@ mod tests {
             ("alpn=h2 ipv4hint=192.0.2.1", false),
             ("ipv6hint=2001:db8::1", false),
         ] {
-            let text = format!(
-                "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n\
-                 @ 60 NS ns1\nns1 60 A 192.0.2.53\nwww 60 HTTPS 1 . {hints}\n\"\"\"\n[[regions]]\n\
-                 id = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [{{ id = \"f1\", region = \"fra\", \
-                 address = \"192.0.2.1\" }}]\n[[names]]\nname = \"www.a.example\"\npool = \"web\"\n"
-            );
-            let read = crate::document::read_new(&text, None, &|_| Err(String::new()));
+            let mut file = TrafficFile::default();
+            file.zone("a.example").records(format!(
+                "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\nwww 60 HTTPS 1 . {hints}\n"
+            ));
+            file.region("fra");
+            file.pool("web");
+            file.endpoint("f1", "fra").address("192.0.2.1");
+            file.name("www.a.example", "web");
+            let read = crate::document::read_new(&file.finish(), None, &|_| Err(String::new()));
             let errors = read.unwrap().strict_errors;
             assert_eq!(errors.is_empty(), is_fine, "{hints}: {errors:?}");
             assert!(is_fine || errors[0].message.contains("RFC 9460 7.3"), "{errors:?}");

@@ -18,6 +18,7 @@ pub mod rtype {
     pub const TXT: u16 = 16;
     pub const AAAA: u16 = 28;
     pub const SRV: u16 = 33;
+    pub const NAPTR: u16 = 35;
     /// Redirects all names below its owner (RFC 6672).
     pub const DNAME: u16 = 39;
     pub const OPT: u16 = 41;

@@ -65,6 +65,7 @@ pub(super) fn remove_existing(committed: &Config, found: [&mut Vec<Fault>; 2]) {
 mod tests {
     use crate::document::{read, read_one_zone};
     use crate::{Config, DnsName};
+    use gslb_test_traffic::TrafficFile;
 
     fn no_files(_: &str) -> Result<Vec<u8>, String> {
         Err(String::new())
@@ -72,19 +73,25 @@ mod tests {
 
     fn zone(name: &str, host: &str) -> String {
         let records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53";
-        format!(
-            "[[zones]]\nname = \"{name}\"\nrecords = \"\"\"\n{records}\n{host} 60 A 192.0.2.9\n\"\"\"\n"
-        )
+        let mut file = TrafficFile::default();
+        file.zone(name).records(format!("{records}\n{host} 60 A 192.0.2.9\n"));
+        file.finish()
     }
 
     fn name(name: &str) -> String {
-        format!("[[names]]\nname = \"{name}\"\npool = \"web\"\n")
+        let mut file = TrafficFile::default();
+        file.name(name, "web");
+        file.finish()
     }
 
     #[test]
     fn zone_file_may_declare_only_its_zone() {
-        let shared = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
-                      endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n";
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        let shared = file.finish();
+        let shared = shared.as_str();
         let both = [zone("a.example", "h"), zone("b.example", "h")].concat();
         let names = [name("old.a.example"), name("www.b.example")].concat();
         let committed: Config = read(&[shared, &both, &names].concat(), None, &no_files).unwrap();

@@ -170,31 +170,26 @@ pub(super) fn merge(committed: &Config, sent: &BTreeSet<Part>, declared: Config)
 mod tests {
     use super::*;
     use crate::document::{read, read_parts};
+    use gslb_test_traffic::TrafficFile;
 
     fn config(large: u32, names: impl IntoIterator<Item = u32>, more: &str) -> Config {
-        let mut text = "[[regions]]\nid = \"fra\"\n".to_owned();
+        let mut file = TrafficFile::default();
+        file.region("fra");
         for pool in 0..40 {
-            text.push_str(&format!(
-                "[[pools]]\nid = \"p{pool}\"\nendpoints = [{{ id = \"e{pool}\", region = \"fra\", \
-                 address = \"192.0.2.{pool}\" }}]\n"
-            ));
+            file.pool(format!("p{pool}"));
+            file.endpoint(format!("e{pool}"), "fra").address(format!("192.0.2.{pool}"));
         }
         for (zone, records) in [("a.example", 0), ("b.example", large)] {
-            text.push_str(&format!(
-                "[[zones]]\nname = \"{zone}\"\nrecords = '''\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
-                 ns1 60 A 192.0.2.53\n"
-            ));
-            (0..records).for_each(|n| text.push_str(&format!("r{n} 60 A 192.0.2.1\n")));
-            text.push_str("'''\n");
+            let mut lines =
+                "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n".to_owned();
+            lines.extend((0..records).map(|n| format!("r{n} 60 A 192.0.2.1\n")));
+            file.zone(zone).records(lines);
         }
         for name in names {
-            let pool = name % 40;
-            text.push_str(&format!(
-                "[[names]]\nname = \"n{name}.a.example\"\npool = \"p{pool}\"\n"
-            ));
+            file.name(format!("n{name}.a.example"), format!("p{}", name % 40));
         }
-        text.push_str(more);
-        read(&text, None, &|_| Err(String::new())).unwrap()
+        file.raw(more);
+        read(&file.finish(), None, &|_| Err(String::new())).unwrap()
     }
 
     /// Returns the configuration parts that a client sends to change a node's configuration from `old` to `new`.

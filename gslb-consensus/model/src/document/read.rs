@@ -311,13 +311,17 @@ fn read_region(fields: &Fields<'_, '_>) -> Option<Region> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn zone_files_do_not_count_toward_document_size() {
         let mut file = b"@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.invalid.\n;".to_vec();
         file.resize(limits::DOCUMENT_BYTES_MAX / 2 + 1, b'x');
-        let zone = |n| format!("[[zones]]\nname = \"z{n}.example\"\nfile = \"z\"\n");
-        let text: String = (0..2).map(zone).collect();
+        let mut traffic = TrafficFile::default();
+        for n in 0..2 {
+            traffic.zone(format!("z{n}.example")).string("file", "z");
+        }
+        let text = traffic.finish();
         assert_eq!(read(&text, None, &|_| Ok(file.clone())).unwrap().zones.len(), 2);
     }
 
@@ -333,12 +337,11 @@ mod tests {
     fn zones_share_the_record_limit() {
         // Each of five zones has a `$GENERATE` directive for 250,000 invalid records. These still count towards the
         // shared limit of a million records, so the fifth zone must exceed the limit.
-        let zone = |n| {
-            format!(
-                "[[zones]]\nname = \"z{n}.example\"\nrecords = \"$GENERATE 1-250000 h$ 60 A x\"\n"
-            )
-        };
-        let text: String = (0..5).map(zone).collect();
+        let mut file = TrafficFile::default();
+        for n in 0..5 {
+            file.zone(format!("z{n}.example")).records("$GENERATE 1-250000 h$ 60 A x");
+        }
+        let text = file.finish();
         let errors = read(&text, None, &|_| Err(String::new())).unwrap_err().to_string();
         assert_eq!(errors.matches("limit of 1000000 records").count(), 1, "{errors}");
     }

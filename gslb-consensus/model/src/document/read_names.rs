@@ -73,16 +73,20 @@ fn ttls(fields: &Fields<'_, '_>) -> (u32, Option<u32>) {
 #[cfg(test)]
 mod tests {
     use crate::document::{read, write};
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn same_as_copies_another_name() {
         let text = |more: &str| {
-            format!(
-                "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
-                 ns1 60 A 192.0.2.53\n\"\"\"\n[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = \
-                 [{{ id = \"f\", region = \"fra\", address = \"192.0.2.1\" }}]\n{more}\
-                 [[names]]\nname = \"www.a.example\"\npool = \"web\"\nttl = 45\n"
-            )
+            let mut file = TrafficFile::default();
+            file.zone("a.example")
+                .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+            file.region("fra");
+            file.pool("web");
+            file.endpoint("f", "fra").address("192.0.2.1");
+            file.raw(more);
+            file.name("www.a.example", "web").ttl(45);
+            file.finish()
         };
         let read = |more: &str| read(&text(more), None, &|_| Err(String::new()));
         let same = |name: &str, other: &str| {

@@ -1,6 +1,7 @@
 //! Reads pools and their endpoints.
 
 use super::input::{Address, Fields};
+use crate::id::RegionId;
 use crate::limits;
 use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
 use crate::traffic::pool::Pool;
@@ -50,7 +51,7 @@ pub(crate) fn min_healthy(fields: &Fields<'_, '_>, default: u16) -> (u16, Share)
 
 fn endpoint(fields: &Fields<'_, '_>) -> Option<Endpoint> {
     let id = fields.required("id");
-    let region = fields.required("region");
+    let region: Option<RegionId> = fields.required("region");
     let target = match (fields.has("address"), fields.has("alias")) {
         (true, false) if fields.text("address").is_some_and(is_host_name) => {
             fields.error(
@@ -76,7 +77,9 @@ fn endpoint(fields: &Fields<'_, '_>) -> Option<Endpoint> {
         true => EndpointMonitor::Off,
         false => fields.parsed("monitor").map_or(EndpointMonitor::Inherited, EndpointMonitor::Own),
     };
-    Some(Endpoint { id: id?, region: region?, target: target?, weight, probe, monitor })
+    // A site that repeats the region changes nothing, so it does not require a newer format generation.
+    let site = fields.parsed::<RegionId>("site").filter(|site| Some(site) != region.as_ref());
+    Some(Endpoint { id: id?, region: region?, target: target?, weight, probe, monitor, site })
 }
 
 /// Returns whether `text` is a host name, possibly inside a URL.

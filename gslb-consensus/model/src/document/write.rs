@@ -176,6 +176,9 @@ fn pool(out: &mut String, pool: &Pool) {
             quoted(&endpoint.id),
             quoted(&endpoint.region)
         );
+        if let Some(site) = &endpoint.site {
+            let _ = writeln!(out, "site = {}", quoted(site));
+        }
         let _ = match &endpoint.target {
             Target::Address(address) => writeln!(out, "address = {}", quoted(address)),
             Target::Alias(name) => writeln!(out, "alias = {}", quoted(name)),

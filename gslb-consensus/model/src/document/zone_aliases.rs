@@ -60,6 +60,7 @@ fn steered_name_for(line: &AliasLine, config: &mut Config) -> Option<SteeredName
         weight: 100,
         probe: None,
         monitor: EndpointMonitor::Inherited,
+        site: None,
     };
     config.pools.insert(id.clone(), Arc::new(Pool::new(id.clone(), None, vec![endpoint])));
     let new = || Arc::new(Region::new(region.clone(), None));

@@ -122,14 +122,21 @@ impl Kind for Asn {
 mod tests {
     use super::*;
     use crate::document::{read as read_document, write};
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn listed_asn_prefers_its_regions() {
-        let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[policies]]\nid = \"p\"\n\
-                    filters = [{ kind = \"asn\", rules = [\n{ asn = [\"AS6805\", 3320], regions = [\"fra\"] },\n\
-                    { asn = 7018, regions = [\"iad\"] }] }]\n";
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.policy("p");
+        file.filter("asn").value(
+            "rules",
+            r#"[{ asn = ["AS6805", 3320], regions = ["fra"] }, { asn = 7018, regions = ["iad"] }]"#,
+        );
+        let text = file.finish();
         let read = |text: &str| read_document(text, None, &|_| Err(String::new()));
-        let config = read(text).unwrap_or_else(|errors| panic!("{errors}"));
+        let config = read(&text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();

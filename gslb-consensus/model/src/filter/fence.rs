@@ -108,14 +108,24 @@ mod tests {
     use super::*;
     use crate::document::{read as read_document, write};
     use geo::Place;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn most_specific_fence_rule_applies() {
-        let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[policies]]\nid = \"p\"\n\
-                    filters = [{ kind = \"fence\", rules = [\n{ continent = \"EU\", regions = [\"fra\"] },\n\
-                    { country = \"GB\", regions = [\"fra\", \"iad\"] }] }]\n";
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.policy("p");
+        file.filter("fence").value(
+            "rules",
+            r#"[
+                { continent = "EU", regions = ["fra"] },
+                { country = "GB", regions = ["fra", "iad"] },
+            ]"#,
+        );
+        let text = file.finish();
         let read = |text: &str| read_document(text, None, &|_| Err(String::new()));
-        let config = read(text).unwrap_or_else(|errors| panic!("{errors}"));
+        let config = read(&text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
         assert_eq!((filter.keyword(), filter.required_generation()), ("fence", 14));

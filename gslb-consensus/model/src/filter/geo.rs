@@ -201,6 +201,7 @@ pub(super) fn describe_selector(selector: &Selector) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn more_specific_rule_ranks_first() {
@@ -225,10 +226,13 @@ mod tests {
     #[test]
     fn rule_order_ranks_regions_and_plain_list_warns() {
         let text = |rules: &str, more: &str| {
-            format!(
-                "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[regions]]\nid = \"nrt\"\n\
-                 [[policies]]\nid = \"map\"\nfilters = [{{ kind = \"geo\", rules = [{rules}] }}{more}]\n"
-            )
+            let mut file = TrafficFile::default();
+            for id in ["fra", "iad", "nrt"] {
+                file.region(id);
+            }
+            file.policy("map")
+                .value("filters", format!(r#"[{{ kind = "geo", rules = [{rules}] }}{more}]"#));
+            file.finish()
         };
         let read = |text: &str| crate::document::read_new(text, None, &|_| Err(String::new()));
         let order = "{ country = \"DE\", order = [\"nrt\", \"fra\"] }, { anywhere = true, regions = [\"iad\"] }";

@@ -153,15 +153,24 @@ mod tests {
     use super::*;
     use crate::document::{read as read_document, write};
     use geo::Place;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn longest_matching_prefix_decides() {
-        let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[policies]]\nid = \"p\"\n\
-                    filters = [{ kind = \"subnet\", rules = [\n\
-                    { prefixes = [\"10.0.0.0/8\", \"2001:db8::/32\"], regions = [\"fra\"] },\n\
-                    { prefixes = \"::ffff:10.9.0.0/112\", regions = [\"iad\"] }] }]\n";
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.policy("p");
+        file.filter("subnet").value(
+            "rules",
+            r#"[
+                { prefixes = ["10.0.0.0/8", "2001:db8::/32"], regions = ["fra"] },
+                { prefixes = "::ffff:10.9.0.0/112", regions = ["iad"] },
+            ]"#,
+        );
+        let text = file.finish();
         let read = |text: &str| read_document(text, None, &|_| Err(String::new()));
-        let config = read(text).unwrap_or_else(|errors| panic!("{errors}"));
+        let config = read(&text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
         assert_eq!(

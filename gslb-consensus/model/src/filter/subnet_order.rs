@@ -148,15 +148,18 @@ mod tests {
     use crate::limits::{REGIONS_MAX, SUBNET_RULES_MAX};
     use crate::{Config, Filter};
     use geo::Place;
+    use gslb_test_traffic::TrafficFile;
 
     /// Reads a policy `p` with one `subnet` filter, for the regions `r0`, `r1` and so on.
     fn read(regions: usize, rules: &str) -> Result<Config, String> {
-        let regions: Vec<String> = (0..regions).map(|at| format!("{{ id = \"r{at}\" }}")).collect();
-        let text = format!(
-            "regions = [{}]\n[[policies]]\nid = \"p\"\nfilters = [{{ kind = \"subnet\", rules = [{rules}] }}]\n",
-            regions.join(", ")
-        );
-        read_document(&text, None, &|_| Err(String::new())).map_err(|errors| errors.to_string())
+        let mut file = TrafficFile::default();
+        for at in 0..regions {
+            file.region(format!("r{at}"));
+        }
+        file.policy("p");
+        file.filter("subnet").value("rules", format!("[{rules}]"));
+        read_document(&file.finish(), None, &|_| Err(String::new()))
+            .map_err(|errors| errors.to_string())
     }
 
     fn client<'a>(place: &'a Place, network: &str) -> Client<'a> {

@@ -137,13 +137,15 @@ mod tests {
     use super::*;
     use crate::document::{read_new, write};
     use geo::Place;
+    use gslb_test_traffic::TrafficFile;
 
     fn read(rules: &str) -> Result<crate::Config, String> {
-        let text = format!(
-            "regions = [{{ id = \"fra\" }}, {{ id = \"iad\" }}]\n[[policies]]\nid = \"p\"\n\
-             filters = [{{ kind = \"weighted\", rules = [{rules}] }}]\n"
-        );
-        let read = read_new(&text, None, &|_| Err(String::new()));
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.policy("p");
+        file.filter("weighted").value("rules", format!("[{rules}]"));
+        let read = read_new(&file.finish(), None, &|_| Err(String::new()));
         read.map(|document| document.config).map_err(|errors| errors.to_string())
     }
 

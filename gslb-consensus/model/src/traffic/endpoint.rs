@@ -28,6 +28,9 @@ pub struct Endpoint {
     /// The health check of this endpoint. Use `Pool::monitor_of` to get the monitor that applies.
     #[serde(default, skip_serializing_if = "EndpointMonitor::is_inherited")]
     pub monitor: EndpointMonitor,
+    /// The region in which the endpoint physically is, if its pool ranks it under another region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<RegionId>,
 }
 
 /// The `monitor` setting of an endpoint.
@@ -50,6 +53,26 @@ impl EndpointMonitor {
 }
 
 impl Endpoint {
+    /// Returns the region in which the endpoint physically is.
+    pub fn physical_region(&self) -> &RegionId {
+        self.site.as_ref().unwrap_or(&self.region)
+    }
+
+    /// Returns the regions whose overrides apply to the endpoint: its region, and then its site if it declares one.
+    pub fn regions(&self) -> impl Iterator<Item = &RegionId> {
+        std::iter::once(&self.region).chain(&self.site)
+    }
+
+    /// Returns whether `region` is the endpoint's region or its site.
+    pub fn is_in(&self, region: &RegionId) -> bool {
+        self.region == *region || self.has_site(region)
+    }
+
+    /// Returns whether the endpoint declares `site` as its site.
+    pub fn has_site(&self, site: &RegionId) -> bool {
+        self.site.as_ref() == Some(site)
+    }
+
     /// Returns the probe target: an address, or a host name to resolve.
     pub fn probe_target(&self) -> Target {
         match &self.probe {

@@ -143,39 +143,35 @@ impl Config {
 mod tests {
     use super::*;
     use crate::document;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn aliases_resolve_where_cname_is_not_allowed() {
-        let text = r#"
-            regions = [{ id = "fra" }]
-            names = [
-              { name = "a.example", pool = "lb" }, { name = "www.a.example", pool = "lb" },
-              { name = "txt.a.example", pool = "lb" }, { name = "both.a.example", pool = "mixed" },
-            ]
-            [[zones]]
-            name = "a.example"
-            records = """
-@ 60 SOA ns1 host 1 2 3 4 5
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-txt 60 TXT "x"
-lb 60 CNAME lb2
-lb2 60 A 192.0.2.7
-lb2 60 AAAA 2001:db8::7
-out 60 CNAME lb.example.net.
-loop 60 CNAME loop
-            """
-            [[pools]]
-            id = "lb"
-            endpoints = [{ id = "f1", region = "fra", alias = "lb.a.example" }]
-            [[pools]]
-            id = "mixed"
-            endpoints = [
-              { id = "m1", region = "fra", alias = "lb.example.net" },
-              { id = "m2", region = "fra", address = "192.0.2.9" },
-            ]
-        "#;
-        let config = document::read(text, None, &|_| Err(String::new())).unwrap();
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records(
+            "@ 60 SOA ns1 host 1 2 3 4 5\n\
+             @ 60 NS ns1\n\
+             ns1 60 A 192.0.2.53\n\
+             txt 60 TXT \"x\"\n\
+             lb 60 CNAME lb2\n\
+             lb2 60 A 192.0.2.7\n\
+             lb2 60 AAAA 2001:db8::7\n\
+             out 60 CNAME lb.example.net.\n\
+             loop 60 CNAME loop\n\
+                         ",
+        );
+        file.region("fra");
+        file.pool("lb");
+        file.endpoint("f1", "fra").alias("lb.a.example");
+        file.pool("mixed");
+        file.endpoint("m1", "fra").alias("lb.example.net");
+        file.endpoint("m2", "fra").address("192.0.2.9");
+        file.name("a.example", "lb");
+        file.name("www.a.example", "lb");
+        file.name("txt.a.example", "lb");
+        file.name("both.a.example", "mixed");
+        let text = file.finish();
+        let config = document::read(&text, None, &|_| Err(String::new())).unwrap();
         let names = config.resolved_names().into_iter().map(|steered| steered.name.to_string());
         assert_eq!(names.collect::<Vec<_>>(), ["a.example.", "both.a.example.", "txt.a.example."]);
         let hosts = config.hosts_to_resolve().into_iter().map(|(_, _, host)| host.to_string());

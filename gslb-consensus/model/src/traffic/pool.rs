@@ -115,6 +115,16 @@ impl Pool {
         self.endpoints.iter().map(|e| &e.region).collect()
     }
 
+    /// Returns the sites that the pool's endpoints declare.
+    pub fn sites(&self) -> BTreeSet<&RegionId> {
+        self.endpoints.iter().filter_map(|endpoint| endpoint.site.as_ref()).collect()
+    }
+
+    /// Returns whether `region` is the region or the site of any endpoint.
+    pub fn reaches(&self, region: &RegionId) -> bool {
+        self.endpoints.iter().any(|endpoint| endpoint.is_in(region))
+    }
+
     /// Returns the endpoints of each region, in the pool's order.
     pub fn endpoints_by_region(&self) -> BTreeMap<&RegionId, Vec<&Endpoint>> {
         let mut regions: BTreeMap<_, Vec<_>> = BTreeMap::new();

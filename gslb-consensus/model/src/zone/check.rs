@@ -2,6 +2,7 @@
 
 use super::declared::Zone;
 use super::digests::digest_error;
+use super::naptr::regexp_error;
 use super::rdata::type_mnemonic;
 use super::targets::{has_address, name_server_error, target_warning};
 use crate::config::Config;
@@ -62,8 +63,8 @@ pub(crate) fn hidden_records(zone: &Zone, errors: &mut Faults) {
     }
 }
 
-/// Runs the zone checks that apply only to new traffic files: name servers without an address, truncated digests, and
-/// data below a DNAME.
+/// Runs the zone checks that apply only to new traffic files: name servers without an address, truncated digests,
+/// invalid NAPTR expressions, and data below a DNAME.
 pub(crate) fn check_new(zone: &Zone, config: &Config, errors: &mut Faults) {
     for server in zone.rrset(&zone.name, rtype::NS) {
         if let Some(message) = name_server_error(zone, config, &target(server)) {
@@ -71,7 +72,8 @@ pub(crate) fn check_new(zone: &Zone, config: &Config, errors: &mut Faults) {
         }
     }
     for record in zone.records.iter() {
-        if let Some(message) = digest_error(&record) {
+        let error = digest_error(&record).or_else(|| regexp_error(record.rtype, record.rdata));
+        if let Some(message) = error {
             errors.add(rrset_path(zone, record), message);
         }
         if record.rtype == rtype::DNAME && record.owner.starts_with(b"\x01*") {

@@ -7,6 +7,7 @@ pub mod read;
 pub mod write;
 
 pub(super) mod check;
+pub(super) mod naptr;
 
 mod builder;
 mod declared;

@@ -1,66 +1,34 @@
 use super::*;
 use crate::document;
+use gslb_test_traffic::TrafficFile;
 
-const FILE: &str = r#"
-[[regions]]
-id = "fra"
-weight = 70
-[[regions]]
-id = "iad"
-weight = 30
-[[monitors]]
-id = "ping"
-kind = "icmp"
-interval = "10s"
-[[monitors]]
-id = "lazy"
-kind = "icmp"
-interval = "5m"
-[[pools]]
-id = "web"
-monitor = "ping" # web
-endpoints = [
-  { id = "w1", region = "fra", address = "192.0.2.1" },
-  { id = "w2", region = "iad", address = "192.0.2.2" },
-]
-[[pools]]
-id = "api"
-monitor = "ping" # api
-endpoints = [
-  { id = "a1", region = "fra", address = "198.51.100.1" },
-  { id = "a2", region = "iad", address = "198.51.100.2" },
-]
-[[pools]]
-id = "plain"
-endpoints = [{ id = "p1", region = "fra", address = "203.0.113.1" }]
-[[policies]]
-id = "order"
-filters = [{ kind = "failover", order = ["fra", "iad"] }]
-[[zones]]
-name = "x.example"
-records = """
-@ 60 SOA ns1 h 1 60 60 60 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[names]]
-name = "www.x.example"
-pool = "web"
-policy = "order"
-ttl = 31
-[[names]]
-name = "api.x.example"
-pool = "api"
-ttl = 32
-[[names]]
-name = "plain.x.example"
-pool = "plain"
-ttl = 33
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("x.example")
+        .records("@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+    file.region("fra").weight(70);
+    file.region("iad").weight(30);
+    file.monitor("ping", "icmp").interval("10s");
+    file.monitor("lazy", "icmp").interval("5m");
+    file.pool("web").monitor("ping");
+    file.endpoint("w1", "fra").address("192.0.2.1");
+    file.endpoint("w2", "iad").address("192.0.2.2");
+    file.pool("api").monitor("ping");
+    file.endpoint("a1", "fra").address("198.51.100.1");
+    file.endpoint("a2", "iad").address("198.51.100.2");
+    file.pool("plain");
+    file.endpoint("p1", "fra").address("203.0.113.1");
+    file.policy("order");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.name("www.x.example", "web").policy("order").ttl(31);
+    file.name("api.x.example", "api").ttl(32);
+    file.name("plain.x.example", "plain").ttl(33);
+    file.finish()
+}
 
-/// Reads `FILE` after replacing each of the given texts.
+/// Reads `traffic_file` after replacing each of the given texts.
 fn edited(edits: &[(&str, &str)]) -> Config {
-    let text = edits.iter().fold(FILE.to_owned(), |text, (from, to)| {
+    let text = edits.iter().fold(traffic_file(), |text, (from, to)| {
         assert!(text.contains(from), "{from}");
         text.replace(from, to)
     });
@@ -84,14 +52,14 @@ fn assert_warns(edits: &[(&str, &str)], expected: &[&str]) {
 
 #[test]
 fn pool_that_loses_protection_is_reported() {
-    let monitor = "monitor = \"ping\" # web";
-    assert_warns(&[(monitor, "")], &["pools[web]: the pool loses its monitor ping"]);
+    let monitor = "\"web\"\nmonitor = \"ping\"";
+    assert_warns(&[(monitor, "\"web\"")], &["pools[web]: the pool loses its monitor ping"]);
     assert_warns(
-        &[(monitor, "monitor = \"lazy\"")],
+        &[(monitor, "\"web\"\nmonitor = \"lazy\"")],
         &["pools[web]: the pool gets the monitor lazy, which takes up to"],
     );
     assert_warns(
-        &[("\"a2\", region = \"iad\"", "\"a2\", region = \"fra\"")],
+        &[("\"a2\"\nregion = \"iad\"", "\"a2\"\nregion = \"fra\"")],
         &["pools[api]: the pool shrinks from 2 regions to region fra alone"],
     );
 }
@@ -108,7 +76,10 @@ fn only_the_last_weight_is_reported() {
     let (fra, iad) = (("weight = 70", "weight = 0"), ("weight = 30", "weight = 0"));
     assert_warns(&[fra], &[]);
     assert_warns(&[fra, iad], &["pools[api]: every region", "pools[web]: every region"]);
-    assert_warns(&[("# web", "\nweights = { fra = 0, iad = 0 }")], &["pools[web]: every region"]);
+    assert_warns(
+        &[("id = \"web\"", "id = \"web\"\nweights = { fra = 0, iad = 0 }")],
+        &["pools[web]: every region"],
+    );
 }
 
 #[test]
@@ -128,7 +99,7 @@ fn long_ttl_is_reported_only_with_failover() {
     assert_warns(&[("ttl = 33", "ttl = 86400")], &[]);
     let long = ("ttl = 32", "ttl = 7200");
     assert_eq!(warnings(&edited(&[long]), &edited(&[("ttl = 32", "ttl = 3600")])), [""; 0]);
-    let unmonitored = edited(&[long, ("monitor = \"ping\" # api", "")]);
+    let unmonitored = edited(&[long, ("id = \"api\"\nmonitor = \"ping\"", "id = \"api\"")]);
     for old in [unmonitored, Config::default()] {
         assert_eq!(warnings(&old, &edited(&[long])).len(), 1);
     }
@@ -149,8 +120,8 @@ fn swaps_are_reported_once() {
     ];
     assert_warns(&addresses, &["pools[web]: pools api and web swap their addresses"]);
     let v6 = (
-        "{ id = \"w2\"",
-        "{ id = \"w6\", region = \"fra\", address = \"2001:db8::1\" }, { id = \"w2\"",
+        "id = \"w2\"",
+        "id = \"w6\"\nregion = \"fra\"\naddress = \"2001:db8::1\"\n[[pools.endpoints]]\nid = \"w2\"",
     );
     let found = warnings(&edited(&[v6]), &edited(&[&addresses[..], &[v6]].concat()));
     assert!(found.len() == 1 && found[0].contains("swap their addresses"), "{found:?}");

@@ -2,17 +2,17 @@ use super::*;
 use crate::Config;
 use crate::document::{read_new, write};
 use geo::{Place, Point};
+use gslb_test_traffic::TrafficFile;
 use proptest::prelude::*;
 
-const REGIONS: &str = "[[regions]]\nid = \"fra\"\nlocation = { lat = 50.11, lon = 8.68 }\n\
-                       [[regions]]\nid = \"iad\"\nlocation = { lat = 39.04, lon = -77.49 }\n\
-                       [[regions]]\nid = \"sin\"\nlocation = { lat = 1.35, lon = 103.82 }\n";
-
 fn read(table: &[u8]) -> Result<Config, String> {
-    let text = format!(
-        "{REGIONS}[[policies]]\nid = \"p\"\nfilters = [{{ kind = \"latency\", file = \"rtt.csv\" }}]\n"
-    );
-    let read = read_new(&text, None, &|_| Ok(table.to_vec()));
+    let mut file = TrafficFile::default();
+    file.region("fra").location(50.11, 8.68);
+    file.region("iad").location(39.04, -77.49);
+    file.region("sin").location(1.35, 103.82);
+    file.policy("p");
+    file.filter("latency").string("file", "rtt.csv");
+    let read = read_new(&file.finish(), None, &|_| Ok(table.to_vec()));
     read.map(|document| document.config).map_err(|errors| errors.to_string())
 }
 
