@@ -16,10 +16,12 @@
 //! restoring node supplies its own identity; see `raft::restore`.
 
 mod archive;
+mod discarded;
 mod error;
 mod file;
 mod secrets;
 
 pub use archive::{Archive, BackupFile, PendingBackup};
+pub use discarded::save_discarded;
 pub use error::BackupError;
 pub use file::{About, Backup};

@@ -32,6 +32,13 @@ pub(super) fn take(state: &mut State) -> Option<State> {
     (!is_empty).then_some(secrets)
 }
 
+/// Removes the secrets from `state` permanently.
+pub(super) fn discard(state: &mut State) {
+    if take(state).is_some() {
+        remove_hidden_headers(state);
+    }
+}
+
 pub(super) fn put_back(state: &mut State, secrets: State) {
     if !secrets.config.monitors.is_empty() {
         let monitors =
@@ -67,7 +74,7 @@ fn may_contain_secret(entry: &AuditEntry) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use crate::{About, Backup};
     use gslb_identity::ClusterKey;
     use gslb_model::document::read;
@@ -75,7 +82,7 @@ mod tests {
     use std::sync::Arc;
 
     /// Returns a state with a monitor that sends a secret header. One audit record also contains the secret.
-    fn with_secret() -> State {
+    pub(crate) fn with_secret() -> State {
         let text = "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"x\"\n\
                     headers = [\"authorization: Basic YTpi\", \"x-probe: yes\"]\n";
         let mut state = State { history: 1, index: 7, ..State::default() };
@@ -87,14 +94,14 @@ mod tests {
         state
     }
 
-    fn backup(state: State) -> Backup {
+    pub(crate) fn backup(state: State) -> Backup {
         let [cluster, cluster_uuid, node, version] = ["lab", "0123", "n1", "1"].map(str::to_owned);
         let (history, index) = (state.history, state.index);
         let about = About { cluster, cluster_uuid, node, version, made_ms: 0, history, index };
         Backup::new(about, state)
     }
 
-    fn contains_secret(bytes: &[u8]) -> bool {
+    pub(crate) fn contains_secret(bytes: &[u8]) -> bool {
         bytes.windows(4).any(|part| part == b"YTpi")
     }
 

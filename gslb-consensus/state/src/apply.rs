@@ -117,10 +117,16 @@ impl State {
 
     /// Applies an authorized command and adds it to the audit trail. `sent` is the original proposal, before a rollback
     /// or a staged configuration was converted into the actual change.
-    fn apply_authorized(&mut self, envelope: &Envelope, role: String, sent: &Proposal) -> Reply {
+    pub(crate) fn apply_authorized(
+        &mut self,
+        envelope: &Envelope,
+        role: String,
+        sent: &Proposal,
+    ) -> Reply {
         let proposal = &envelope.proposal;
         let before = proposal.command.is_audited().then(|| self.clone());
         let result = self.check_drill_conflict(envelope).and_then(|()| {
+            self.check_rollover_pause(&proposal.command)?;
             let address_inputs = AddressInputs::of(self);
             let id = proposal.apply(self, Sender::from_envelope(envelope))?;
             if address_inputs.is_some_and(|inputs| inputs.differ_from(self)) {
@@ -143,7 +149,10 @@ impl State {
             Ok(id) => {
                 if let Some(before) = before {
                     self.record_inverse(&before, proposal, &envelope.actor);
+                    self.note_operator_change(&before, envelope);
                     self.audit_command(&before, envelope, role, sent);
+                    self.note_change(envelope);
+                    self.note_revocations(&before);
                 }
                 Reply::Done { revision: self.revision(), id }
             }

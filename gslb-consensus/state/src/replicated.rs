@@ -4,6 +4,7 @@ use crate::addresses::{Exclusions, HostHealth};
 use crate::anycast::{Anycast, SiteDrills};
 use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
+use crate::emergency::Emergencies;
 use crate::geoip::GeoIpRollouts;
 use crate::history::{AppliedConfigs, Inverses, PendingRollback};
 use crate::hosts::PreviousTargets;
@@ -15,6 +16,7 @@ use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
 use crate::sticky::StickySeeds;
+use crate::takeover::{RecentChanges, Revocations, Takeovers};
 use crate::traffic::slow_start::SlowStarts;
 use crate::tsig::TsigKeys;
 use crate::{
@@ -135,6 +137,16 @@ pub struct State {
     pub secondary_zones: Arc<SecondaryZones>,
     #[serde(skip)]
     pub former_nodes: Arc<FormerNodes>,
+    /// The IDs of the members that only vote. See [`Self::is_serving_member`].
+    #[serde(skip)]
+    pub witnesses: Arc<BTreeSet<u64>>,
+    #[serde(skip)]
+    pub takeovers: Arc<Takeovers>,
+    /// The newest changes that a takeover must not lose silently.
+    #[serde(skip)]
+    pub changes: Arc<RecentChanges>,
+    #[serde(skip)]
+    pub revocations: Arc<Revocations>,
     /// The recent applies that broke answers in use without confirmation, oldest first.
     #[serde(skip)]
     pub unconfirmed_losses: Arc<Vec<Arc<UnconfirmedLoss>>>,
@@ -144,6 +156,8 @@ pub struct State {
     /// The pools and limits that keep the meaning that their settings had before format generation 15.
     #[serde(skip)]
     pub legacy: Arc<Legacy>,
+    #[serde(skip)]
+    pub emergencies: Arc<Emergencies>,
     #[serde(skip)]
     pub sticky: Arc<StickySeeds>,
     /// Whether an observer has skipped the large objects of the feed, such as zones. Snapshots do not store this.
@@ -159,7 +173,8 @@ impl State {
     /// Returns whether `id` belonged to a node or observer that has been removed. Its certificate may still be valid
     /// but must not be accepted.
     pub fn has_removed(&self, id: u64) -> bool {
-        let was_assigned = !self.nodes.is_empty() && id <= self.last_node_id;
+        let was_assigned =
+            !self.nodes.is_empty() && id <= self.last_node_id && !self.has_skipped(id);
         was_assigned && !self.nodes.contains_key(&id) && !self.observers.contains_key(&id)
     }
 }

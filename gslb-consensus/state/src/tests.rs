@@ -8,29 +8,27 @@ use crate::bench::{
     Bench, clear, drain, endpoint, in_pool, put, read, record, region, set_override, weigh,
 };
 use crate::command::{ExpireProbingNode, PassTime, PutConfig, PutNode, RemoveNode};
+use gslb_test_traffic::TrafficFile;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra", weight = 100 }, { id = "iad" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-names = [{ name = "www.gslb.example", pool = "web" }]
-[[zones]]
-name = "gslb.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.2" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("gslb.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("fra").weight(100);
+    file.region("iad");
+    file.monitor("m", "tcp").port(80);
+    file.pool("web").monitor("m");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("i1", "iad").address("192.0.2.2");
+    file.name("www.gslb.example", "web");
+    file.finish()
+}
 
 fn cluster() -> Bench {
-    Bench::new(Generation::FIRST, 5, DOCUMENT)
+    Bench::new(Generation::FIRST, 5, &traffic_file())
 }
 
 impl Bench {
@@ -88,9 +86,9 @@ fn silent_node_expires_unless_it_reported_since() {
 fn runtime_weight_lasts_until_cleared_or_reconfigured() {
     let mut bench = cluster();
     bench.done(weigh("fra", Some(7)));
-    bench.put(&DOCUMENT.replace("port = 80", "port = 81"));
+    bench.put(&traffic_file().replace("port = 80", "port = 81"));
     assert_eq!(bench.weight(), 7);
-    bench.put(&DOCUMENT.replace("weight = 100", "weight = 30"));
+    bench.put(&traffic_file().replace("weight = 100", "weight = 30"));
     assert_eq!(bench.weight(), 30);
     bench.done(weigh("fra", Some(0)));
     assert_eq!(bench.weight(), 0);
@@ -155,7 +153,7 @@ fn narrower_override_wins_unless_it_forces_up() {
     bench.done(drain(in_pool));
     let nowhere = drain(crate::bench::in_pool("web", "sin"));
     assert_eq!(bench.refused(nowhere).0, RefusalCode::NotFound);
-    bench.put(&DOCUMENT.replace("region = \"fra\", address", "region = \"iad\", address"));
+    bench.put(&traffic_file().replace("region = \"fra\"", "region = \"iad\""));
     assert!(bench.state.overrides.is_empty());
 }
 
@@ -175,15 +173,15 @@ fn serial_changes_only_with_zone_data() {
     bench.done(weigh("fra", Some(1)));
     bench.report(1, 1, false);
     assert_eq!(serial(&bench), Some(10));
-    bench.put(&DOCUMENT.replace("ns1 60 A 192.0.2.53", "ns1 60 A 192.0.2.54"));
+    bench.put(&traffic_file().replace("ns1 60 A 192.0.2.53", "ns1 60 A 192.0.2.54"));
     assert_eq!(
         serial(&bench),
         Some(11),
         "the serial in the file is unchanged, so the served serial is incremented"
     );
-    bench.put(&DOCUMENT.replace("hostmaster 10", "hostmaster 2026112300"));
+    bench.put(&traffic_file().replace("hostmaster 10", "hostmaster 2026112300"));
     assert_eq!(serial(&bench), Some(2_026_112_300));
-    bench.put(&DOCUMENT.replace("hostmaster 10", "hostmaster 5"));
+    bench.put(&traffic_file().replace("hostmaster 10", "hostmaster 5"));
     assert_eq!(serial(&bench), Some(2_026_112_301), "never back");
 }
 
@@ -202,7 +200,7 @@ fn retry_returns_cached_reply_and_applies_once() {
 fn config_with_stale_index_is_refused() {
     let mut bench = cluster();
     let seen = bench.state.config_index;
-    let config = read(&DOCUMENT.replace("port = 80", "port = 81"));
+    let config = read(&traffic_file().replace("port = 80", "port = 81"));
     bench.report(1, 1, false);
     let put = |expect| {
         Command::PutConfig(PutConfig { expect: Some(expect), ..PutConfig::new(config.clone()) })
@@ -215,14 +213,14 @@ fn config_with_stale_index_is_refused() {
 fn config_change_drops_obsolete_votes_and_health() {
     let mut bench = cluster();
     bench.report(1, 1, false);
-    bench.put(&DOCUMENT.replace("192.0.2.1\"", "192.0.2.9\""));
+    bench.put(&traffic_file().replace("192.0.2.1\"", "192.0.2.9\""));
     assert_eq!(
         bench.state_of("f1").0,
         EndpointState::Sick,
         "the last verdict stands until a new one"
     );
     assert!(bench.state.health.votes.is_empty());
-    bench.put(&DOCUMENT.replace("monitor = \"m\"\n", ""));
+    bench.put(&traffic_file().replace("monitor = \"m\"\n", ""));
     assert!(bench.state.health.agreed.is_empty());
 }
 
@@ -284,5 +282,5 @@ fn preconditions_are_checked_per_object() {
     assert_eq!(at(again), Err(RefusalCode::Conflict));
     assert!(at(bench.send(if_seen(None, drain(None)))).is_ok());
     // The precondition used for weights and overrides is invalid on a command that applies a configuration.
-    assert_eq!(at(bench.send(if_seen(None, put(DOCUMENT)))), Err(RefusalCode::Invalid));
+    assert_eq!(at(bench.send(if_seen(None, put(&traffic_file())))), Err(RefusalCode::Invalid));
 }

@@ -139,6 +139,7 @@ impl Authority {
             name: node.name,
             founder,
             observer: matches!(peer, Peer::Observer(_)),
+            witness: false,
         };
         Ok(NodeFiles { metadata, ca_pem: self.cert_pem.clone(), cert_pem, key_pem })
     }

@@ -24,6 +24,9 @@ pub(crate) struct NodeMetadata {
     /// Whether the node is an observer, which follows the state feed and takes no part in Raft.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) observer: bool,
+    /// Whether the node is a witness, a member that only votes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) witness: bool,
 }
 
 /// A newly issued node identity that has not been written to disk yet.
@@ -35,6 +38,13 @@ pub struct NodeFiles {
 }
 
 impl NodeFiles {
+    /// Sets whether `identity.toml` declares a witness. A witness has the same certificate as any other member.
+    #[must_use]
+    pub fn with_witness(mut self, is_witness: bool) -> Self {
+        self.metadata.witness = is_witness;
+        self
+    }
+
     /// Writes `identity.toml`, `ca.pem`, `node.pem` and `node.key` (mode 0600) to a directory.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         make_dir(dir)?;

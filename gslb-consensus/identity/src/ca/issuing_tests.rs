@@ -35,6 +35,7 @@ fn joined(
         cluster_uuid: authority.cluster_uuid().to_owned(),
         node_id: id,
         name: format!("n{id}"),
+        witness: false,
         ca_pem: authority.certificate_pem().to_owned(),
         cert_pem,
     };

@@ -32,6 +32,8 @@ pub struct Identity {
     /// The members at the time this node was added, including itself. Empty if there is no `members.toml`.
     pub members: Vec<KnownNode>,
     pub observer: bool,
+    /// Whether this node is a witness, a member that only votes.
+    pub witness: bool,
     dir: PathBuf,
     /// The current TLS configuration. It is replaced as a whole when the certificate files are reloaded.
     tls: RwLock<Arc<NodeTls>>,
@@ -50,6 +52,7 @@ impl Identity {
             founders: if metadata.founder { load(dir, FOUNDERS)? } else { Vec::new() },
             members: load(dir, MEMBERS)?,
             observer: metadata.observer,
+            witness: metadata.witness,
             dir: dir.to_path_buf(),
             tls: RwLock::new(Arc::new(NodeTls::load(dir)?)),
         };

@@ -23,6 +23,7 @@ pub struct Admission {
     pub cluster_uuid: String,
     pub node_id: u64,
     pub name: String,
+    pub witness: bool,
     pub ca_pem: String,
     /// The node's certificate and the intermediate certificates up to the CA, as PEM.
     pub cert_pem: String,
@@ -80,6 +81,7 @@ impl Admission {
             name: self.name.clone(),
             founder: false,
             observer: false,
+            witness: self.witness,
         };
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
         write(dir, CERTIFICATE, &self.cert_pem, PUBLIC)?;

@@ -18,12 +18,13 @@ pub struct Starter<'a> {
     pub timers: Option<&'a str>,
     /// The Raft addresses of the nodes that an observer follows. Empty for a member.
     pub upstreams: &'a [String],
+    /// The value of `site`. If `None`, the file has only a comment about the setting.
+    pub site: Option<&'a str>,
+    /// Whether the node is a witness, which needs no settings for DNS, probes, GeoIP data or backups.
+    pub witness: bool,
 }
 
-const SITE: &str = "\
-# The site of this node, such as its data centre. Give nodes that share an uplink the same site.
-# site = \"fra\"
-";
+const SITE_COMMENT: &str = "# The site of this node, such as its data centre. Give nodes that share an uplink the same site.\n";
 
 const REFERENCES: &str = "\
 # Hosts outside this site that accept TCP connections. While the node reaches none of them, its probes are ignored.
@@ -61,17 +62,21 @@ const TIMERS_COMMENT: &str = "\
 
 /// Returns a `node.toml` that starts the node without further edits. The file belongs in the identity directory.
 pub fn starter_file(starter: Starter<'_>) -> String {
-    let Starter { name, raft, api, listen, timers, upstreams, .. } = starter;
-    let (references, sections) = match upstreams {
-        [] => (REFERENCES, MEMBER_SECTIONS.to_owned()),
-        _ => ("", observer_sections(upstreams)),
+    let Starter { name, raft, api, listen, timers, upstreams, site, witness, .. } = starter;
+    let site = match site {
+        Some(site) => format!("site = {}\n", toml::Value::from(site)),
+        None => "# site = \"fra\"\n".to_owned(),
+    };
+    let serving = match upstreams {
+        _ if witness => String::new(),
+        [] => format!("{REFERENCES}\n[dns]\n{}{MEMBER_SECTIONS}", dns_lines(starter)),
+        _ => format!("\n[dns]\n{}{}", dns_lines(starter), observer_sections(upstreams)),
     };
     let timers = timers.map(|timers| format!("timers = {timers:?}\n")).unwrap_or_default();
     format!(
         "# Settings of node {name}. Paths are relative to this file. See docs/production-checklist.md.\n\
-         identity = \".\"\ndata = \"data\"\n{SITE}{references}\n[dns]\n{}{sections}\n[api]\n{}\n[raft]\n{}\
+         identity = \".\"\ndata = \"data\"\n{SITE_COMMENT}{site}{serving}\n[api]\n{}\n[raft]\n{}\
          {TIMERS_COMMENT}{timers}",
-        dns_lines(starter),
         listener_lines(api, listen),
         listener_lines(raft, listen),
     )
@@ -133,6 +138,8 @@ mod tests {
             listen,
             timers: None,
             upstreams: &[],
+            site: None,
+            witness: false,
         })
     }
 

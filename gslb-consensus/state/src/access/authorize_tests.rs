@@ -11,35 +11,33 @@ use crate::{
     Revert, Role, State,
 };
 use crate::{LastChange, Proposal};
+use gslb_test_traffic::TrafficFile;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra", weight = 100 }, { id = "iad" }]
-names = [{ name = "www.a.example", pool = "web" }, { name = "www.b.example", pool = "web" }]
-[[zones]]
-name = "a.example"
-records = """
-@ 60 SOA ns1.b.example. hostmaster 10 3600 600 86400 60
-@ 60 NS ns1.b.example.
-"""
-[[zones]]
-name = "b.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.2" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("a.example").records(
+        "@ 60 SOA ns1.b.example. hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1.b.example.\n",
+    );
+    file.zone("b.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("fra").weight(100);
+    file.region("iad");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("i1", "iad").address("192.0.2.2");
+    file.name("www.a.example", "web");
+    file.name("www.b.example", "web");
+    file.finish()
+}
 
 fn cluster() -> Bench {
     let mut bench = Bench { actor: "root", ..Bench::empty(Generation::FIRST) };
     bench.done(Command::AddNode(record("n1")));
-    bench.put(DOCUMENT);
+    bench.put(&traffic_file());
     bench
 }
 
@@ -83,7 +81,7 @@ fn each_role_permits_only_its_commands() {
     type Case = (fn() -> Command, [bool; 3]);
     let cases: [Case; 6] = [
         (|| weigh("fra", 3), [false, true, true]),
-        (|| put(&DOCUMENT.replace("weight = 100", "weight = 99")), [false, true, true]),
+        (|| put(&traffic_file().replace("weight = 100", "weight = 99")), [false, true, true]),
         (|| drain(region("fra"), None), [false, true, true]),
         (|| Command::RemoveNode(RemoveNode { id: 1 }), [false, false, true]),
         (|| token("ci", Role::Viewer, None), [false, false, true]),
@@ -143,7 +141,7 @@ fn user_certificate_needs_role_and_admin_is_revocable() {
 #[test]
 fn limited_operator_is_confined_to_zones_and_regions() {
     let endpoint = |id: &str| OverrideTarget::Endpoint(id.parse().unwrap());
-    let edit = |from: &'static str, to: &'static str| put(&DOCUMENT.replacen(from, to, 1));
+    let edit = |from: &'static str, to: &'static str| put(&traffic_file().replacen(from, to, 1));
     let fra_only = limited(&[], &["fra"]);
     let a_only = limited(&["a.example"], &[]);
     let both = limited(&["a.example"], &["fra"]);
@@ -165,7 +163,7 @@ fn limited_operator_is_confined_to_zones_and_regions() {
         ("another zone's records", edit("ns1 60 A", "ns1 61 A").into(), [false; 3]),
         ("a name of its zone", edit("\"www.a", "\"w.a").into(), [false, true, true]),
         ("a name of another zone", edit("\"www.b", "\"w.b").into(), [false; 3]),
-        ("nothing at all", put(DOCUMENT).into(), [true; 3]),
+        ("nothing at all", put(&traffic_file()).into(), [true; 3]),
         ("everything gone", put("").into(), [false; 3]),
         ("a node", Command::RemoveNode(RemoveNode { id: 1 }).into(), [false; 3]),
     ];
@@ -265,7 +263,7 @@ fn audit_records_caller_reason_before_and_after() {
         (drain(region("fra"), Some(9)), "none", "drain until 1009 ms, by root: CHG-2"),
         (clear(region("fra")), "drain until 1009 ms, by root: CHG-2", "none"),
         (
-            put(&DOCUMENT.replace("weight = 100", "weight = 90")),
+            put(&traffic_file().replace("weight = 100", "weight = 90")),
             "regions[fra]: id = \"fra\"; weight = 100",
             "regions[fra]: id = \"fra\"; weight = 90",
         ),
@@ -389,14 +387,16 @@ fn state_of_newer_generation_asks_for_upgrade() {
 
 #[test]
 fn secret_headers_withheld_from_limited_operators_endpoints() {
-    let with_secret = DOCUMENT.replace(
+    let with_secret = traffic_file().replace(
         "[[pools]]\nid = \"web\"\n",
         "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"x\"\nheaders = [\"authorization: Basic YTpi\"]\n\
          [[pools]]\nid = \"web\"\nmonitor = \"m\"\n",
     );
-    let with =
-        |more: &str| with_secret.replace("endpoints = [\n", &format!("endpoints = [\n{more}\n"));
-    let own = r#"{ id = "f2", region = "fra", address = "192.0.2.66" },"#;
+    let with = |id: &str| {
+        let mut file = TrafficFile::extending(&with_secret);
+        file.endpoint(id, "fra").address("192.0.2.66");
+        file.finish()
+    };
     let mut bench = cluster();
     bench.state.generation = Generation::NEWEST;
     bench.done(put(&with_secret));
@@ -411,10 +411,10 @@ fn secret_headers_withheld_from_limited_operators_endpoints() {
     // An operator with a limited role adds an endpoint, changes an address, and restores an endpoint by a rollback.
     // Each time, the monitor's secret headers are withheld from that endpoint.
     let bo = Proof::UserCertificate;
-    bench.done_as(bo, "bo", put(&with(own)));
+    bench.done_as(bo, "bo", put(&with("f2")));
     assert_eq!(withheld(&bench), ["f2"]);
     let at = bench.state.revision();
-    bench.done_as(bo, "bo", put(&with(own).replace("192.0.2.1\"", "192.0.2.67\"")));
+    bench.done_as(bo, "bo", put(&with("f2").replace("192.0.2.1\"", "192.0.2.67\"")));
     assert_eq!(withheld(&bench), ["f1", "f2"]);
     let restored = State::decode(&bench.state.encode()).unwrap();
     assert_eq!(restored, bench.state);
@@ -427,7 +427,7 @@ fn secret_headers_withheld_from_limited_operators_endpoints() {
 
     // Changing only an endpoint's weight does not withhold the secret headers. Once a user who may change the monitor
     // applies the configuration, all endpoints receive the headers again.
-    let heavier = with(own).replace("\"192.0.2.1\"", "\"192.0.2.1\", weight = 9");
+    let heavier = with("f2").replace("\"192.0.2.1\"", "\"192.0.2.1\"\nweight = 9");
     bench.done_as(bo, "bo", put(&heavier));
     assert_eq!(withheld(&bench), ["f2"]);
     bench.done(put(&heavier));
@@ -435,6 +435,6 @@ fn secret_headers_withheld_from_limited_operators_endpoints() {
 
     // In format generation 13, secret headers are never withheld, because some members may lack the feature.
     bench.state.generation = Generation::THIRTEENTH;
-    bench.done_as(bo, "bo", put(&with(&own.replace("f2", "f3"))));
+    bench.done_as(bo, "bo", put(&with("f3")));
     assert!(bench.state.secrets_withheld.is_empty());
 }

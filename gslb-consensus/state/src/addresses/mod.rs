@@ -18,7 +18,7 @@ mod verdicts;
 pub(crate) use probed::AddressInputs;
 pub use verdicts::{AddressHealth, AddressReport, AddressVerdict, HostHealth};
 
-use crate::{EndpointState, State, StateSource, Vote};
+use crate::{EndpointState, State, Vote};
 use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -82,11 +82,7 @@ impl State {
     /// Returns whether an override keeps an endpoint up regardless of its probes.
     pub fn is_forced_up(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         let (state, source) = self.endpoint_state(pool, endpoint);
-        let by_override = matches!(
-            source,
-            StateSource::OwnOverride | StateSource::PoolOverride | StateSource::RegionOverride
-        );
-        state == EndpointState::Up && by_override
+        state == EndpointState::Up && source.is_override()
     }
 
     /// Returns whether the committed health of an endpoint or address is down.

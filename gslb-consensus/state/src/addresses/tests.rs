@@ -7,23 +7,20 @@ use crate::feed::{Serving, Versions};
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
 use crate::{Command, Generation, OverrideKind, Report, RestoreDetails, State};
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeSet;
 
-const FILE: &str = r#"
-regions = [{ id = "fra" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-names = [{ name = "a.example", pool = "lb" }]
-[[pools]]
-id = "lb"
-monitor = "m"
-endpoints = [
-    { id = "f1", region = "fra", alias = "lb.example.net" },
-    { id = "f2", region = "fra", address = "198.51.100.1" },
-]
-[[zones]]
-name = "a.example"
-records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("a.example").records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+    file.region("fra");
+    file.monitor("m", "tcp").port(80);
+    file.pool("lb").monitor("m");
+    file.endpoint("f1", "fra").alias("lb.example.net");
+    file.endpoint("f2", "fra").address("198.51.100.1");
+    file.name("a.example", "lb");
+    file.finish()
+}
 
 const A: &str = "192.0.2.1";
 const B: &str = "192.0.2.2";
@@ -59,7 +56,7 @@ fn vote(bench: &mut Bench, nodes: &[u64], up: bool, addresses: &[&str]) {
 
 /// Builds a cluster of three nodes that all find the addresses `A` and `B` up.
 fn cluster() -> Bench {
-    let mut bench = Bench::new(Generation::NEWEST, 3, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 3, &traffic_file());
     resolve(&mut bench, &[A, B, V6]);
     vote(&mut bench, &[1, 2, 3], true, &[A, B]);
     bench
@@ -141,10 +138,10 @@ fn health_ends_with_its_address_or_target() {
     assert_eq!(bench.state.address_health["f1"].addresses.len(), 1);
     assert!(bench.state.excluded_addresses.is_empty());
     for changed in [
-        FILE.replace("port = 80", "port = 81"),
-        FILE.replace("monitor = \"m\"\n", ""),
-        FILE.replace("\"lb.example.net\"", "\"lb.example.net\", probe = \"192.0.2.9\""),
-        FILE.replace("\"f1\"", "\"f3\""),
+        traffic_file().replace("port = 80", "port = 81"),
+        traffic_file().replace("monitor = \"m\"\n", ""),
+        traffic_file().replace("\"lb.example.net\"", "\"lb.example.net\"\nprobe = \"192.0.2.9\""),
+        traffic_file().replace("\"f1\"", "\"f3\""),
     ] {
         let mut bench = cluster();
         vote(&mut bench, &[1, 2, 3], false, &[A]);
@@ -191,7 +188,7 @@ fn dead_address_stays_out_after_a_restore() {
 fn report_in_flight_does_not_apply_to_a_new_target() {
     let mut bench = cluster();
     let in_flight = report(&bench.state, 1, false, &["f1", "f2"], &[]);
-    bench.put(&FILE.replace("198.51.100.1", "198.51.100.2"));
+    bench.put(&traffic_file().replace("198.51.100.1", "198.51.100.2"));
     bench.done(in_flight);
     assert!(bench.state.health.is_up(&"f2".parse().unwrap()));
     assert!(!bench.state.health.votes["f1"][&1].up, "the verdict on the unchanged target counts");
@@ -208,15 +205,15 @@ fn repeated_report_changes_no_vote() {
 
 #[test]
 fn addresses_are_probed_only_if_answers_contain_them() {
-    let cname = FILE
-        .replace("{ name = \"a.example\"", "{ name = \"www.a.example\"")
+    let cname = traffic_file()
+        .replace("\"a.example\"\npool", "\"www.a.example\"\npool")
         .replace("address = \"198.51.100.1\"", "alias = \"lb.example.org\"");
     for (generation, text, count) in [
-        (Generation::NEWEST, FILE, 1),
-        (Generation::FOURTEENTH, FILE, 0),
-        (Generation::NEWEST, cname.as_str(), 0),
+        (Generation::NEWEST, traffic_file(), 1),
+        (Generation::FOURTEENTH, traffic_file(), 0),
+        (Generation::NEWEST, cname, 0),
     ] {
-        let mut bench = Bench::new(generation, 1, text);
+        let mut bench = Bench::new(generation, 1, &text);
         resolve(&mut bench, &[A, B]);
         assert_eq!(bench.state.probed_addresses().len(), count, "{generation} {text}");
     }

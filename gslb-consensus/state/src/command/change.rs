@@ -81,8 +81,7 @@ impl Scope {
     }
 
     fn affects(&self, pool: &Pool) -> bool {
-        let has =
-            |region: &RegionId| pool.endpoints.iter().any(|endpoint| endpoint.region == *region);
+        let has = |region: &RegionId| pool.reaches(region);
         match self {
             Self::Traffic(region, one) | Self::Within(region, one) => {
                 one.as_ref().is_none_or(|one| *one == pool.id) && has(region)

@@ -34,7 +34,9 @@ pub use super::config::{PutConfig, PutStaged, StageChunk};
 pub use super::generation::SetGeneration;
 pub use super::health::{AcceptBrake, ExpireProbingNode, ReportFailures, ReportProbes};
 pub use super::joining::{GrantCertificate, PutInvite, RemoveInvite, SealIssuer, SpendInvite};
-pub use super::nodes::{PutNode, RemoveNode, SetAutopilot, SetDesiredRole, SetSite};
+pub use super::nodes::{
+    AddWitness, InviteWitness, PutNode, RemoveNode, SetAutopilot, SetDesiredRole, SetSite,
+};
 pub use super::traffic::{
     AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, Resume, SavedOverride,
     SetLoadShedding, SetOverride, SetWeight, TimeLimit,

@@ -5,8 +5,9 @@ use super::change::{Change, InLog, Rules, Scope};
 use super::codec::UnknownFormat;
 use crate::{
     Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
-    audit_retention, config, dnssec, drill, generation, geoip, health, history, hosts, joining,
-    latency, nodes, records, safety, secondaries, secondary_zones, traffic, tsig,
+    audit_retention, config, dnssec, drill, emergency, generation, geoip, health, history, hosts,
+    joining, latency, nodes, records, safety, secondaries, secondary_zones, takeover, traffic,
+    tsig,
 };
 
 /// Generates the `Command` enum, its codec and its dispatch. Each command has one line of the form `number =
@@ -107,6 +108,9 @@ commands! {
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
     4 | 81 = ClearOverride(traffic::ClearOverride) custom: STEERING own undo reason;
     249 = OverrideAddresses(traffic::OverrideAddresses): STEERING own undo reason;
+    // The command checks the rights of the change's author, and writes its own audit record and inverse.
+    250 = CommitEmergency(emergency::CommitEmergency): REPORT cluster final silent;
+    251 = AcknowledgeEmergency(emergency::AcknowledgeEmergency): OPERATING own final reason;
     5 = ReportHealth(Report): REPORT cluster final silent;
     6 = ExpireProbingNode(health::ExpireProbingNode): REPORT cluster final silent;
     7 = PassTime(super::PassTime): REPORT cluster final silent;
@@ -127,6 +131,11 @@ commands! {
     40 = StageChunk(config::StageChunk): REPORT cluster final silent;
     41 = PutStaged(config::PutStaged): STEERING cluster final reason;
     50 = AddObserver(ObserverRecord): ADMINISTRATION cluster final silent;
+    265 = AddWitness(nodes::AddWitness): ADMINISTRATION cluster final silent;
+    266 = InviteWitness(nodes::InviteWitness): ADMINISTRATION cluster final own;
+    255 = NoteConflict(takeover::NoteConflict): ADMINISTRATION cluster final silent;
+    256 = ChooseSide(takeover::ChooseSide): ADMINISTRATION cluster final reason;
+    257 = Rejoin(takeover::Rejoin): ADMINISTRATION cluster final silent;
     60 = SetGeneration(generation::SetGeneration) custom: ADMINISTRATION cluster final silent;
     71 = SetSite(nodes::SetSite): ADMINISTRATION cluster final silent;
     // Safety rules do not apply when an operator accepts the failures that a mass-failure brake is holding back. The
@@ -160,6 +169,7 @@ commands! {
     152 = StepZoneSigning(dnssec::StepZoneSigning): ADMINISTRATION cluster final silent;
     153 = ChangeAlgorithm(dnssec::ChangeAlgorithm): ADMINISTRATION cluster final own;
     154 = SealZoneKeys(dnssec::SealZoneKeys): ADMINISTRATION cluster final reason;
+    258 = ReleaseKeptKeys(dnssec::ReleaseKeptKeys): ADMINISTRATION cluster final silent;
     160 = PlanRollovers(dnssec::PlanRollovers): ADMINISTRATION cluster undo reason;
     170 = ReportFailures(health::ReportFailures): REPORT cluster final silent;
     228 = ReportProbes(health::ReportProbes): REPORT cluster final silent;

@@ -95,7 +95,7 @@ fn without_endpoints(pool: &Pool) -> Pool {
     Pool { endpoints: Vec::new(), ..pool.clone() }
 }
 
-/// Returns the old and new regions of the endpoints that differ.
+/// Returns the old and new regions and sites of the endpoints that differ.
 fn changed_endpoint_regions(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
     let by_id = |pool: &Pool| -> BTreeMap<String, Endpoint> {
         pool.endpoints.iter().map(|e| (e.id.to_string(), e.clone())).collect()
@@ -103,7 +103,7 @@ fn changed_endpoint_regions(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
     let (old, new) = (by_id(old), by_id(new));
     let one_way = |these: &BTreeMap<String, Endpoint>, those: &BTreeMap<String, Endpoint>| {
         let differ = these.iter().filter(|(id, e)| those.get(*id) != Some(e));
-        differ.map(|(_, e)| e.region.clone()).collect::<BTreeSet<_>>()
+        differ.flat_map(|(_, e)| e.regions().cloned()).collect::<BTreeSet<_>>()
     };
     one_way(&old, &new).into_iter().chain(one_way(&new, &old)).collect()
 }

@@ -296,15 +296,17 @@ const WRONG_BASE: DeltaError = DeltaError("it was made from another configuratio
 mod tests {
     use super::*;
     use gslb_model::zone;
+    use gslb_test_traffic::TrafficFile;
 
     fn config(records: impl IntoIterator<Item = u32>, weight: &str) -> Config {
         let mut text = "$TTL 60\n@ SOA ns h 1 2 3 4 5\n@ NS ns\nns A 192.0.2.1\n".to_owned();
         for n in records {
             text.push_str(&format!("r{n} A 10.1.{}.{}\n", n / 256, n % 256));
         }
-        let document = format!("[[regions]]\nid = \"fra\"\nweight = {weight}\n");
+        let mut file = TrafficFile::default();
+        file.region("fra").value("weight", weight);
         let mut config =
-            gslb_model::document::read(&document, None, &|_| Err(String::new())).unwrap();
+            gslb_model::document::read(&file.finish(), None, &|_| Err(String::new())).unwrap();
         for apex in ["a.example.", "b.example."] {
             let zone = zone::read::read(&apex.parse().unwrap(), &text).unwrap();
             config.zones.insert(zone.name.clone(), Arc::new(zone));

@@ -53,18 +53,21 @@ mod tests {
     use super::*;
     use crate::config::delta::{apply_delta, delta, delta_by_object};
     use gslb_model::document;
+    use gslb_test_traffic::TrafficFile;
 
     /// Builds a configuration whose steered names all use one pool. `more` is inserted before the names.
     fn config(names: impl IntoIterator<Item = u32>, more: &str) -> Config {
-        let mut text = format!(
-            "[[zones]]\nname = \"a.example\"\nrecords = '''\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
-             ns1 60 A 192.0.2.53\n'''\n[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [{{ id = \"f1\", \
-             region = \"fra\", address = \"192.0.2.1\" }}]\n{more}"
-        );
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.raw(more);
         for name in names {
-            text.push_str(&format!("[[names]]\nname = \"n{name}.a.example\"\npool = \"web\"\n"));
+            file.name(format!("n{name}.a.example"), "web");
         }
-        document::read(&text, None, &|_| Err(String::new())).unwrap()
+        document::read(&file.finish(), None, &|_| Err(String::new())).unwrap()
     }
 
     #[test]

@@ -132,6 +132,7 @@ impl From<ConfigV1> for Config {
             weight,
             probe,
             monitor: EndpointMonitor::Inherited,
+            site: None,
         };
         let pool = |(id, monitor, min_healthy, endpoints): PoolV1| Pool {
             min_healthy,

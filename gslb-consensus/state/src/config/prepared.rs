@@ -92,7 +92,9 @@ impl State {
         Some(PreparedConfig { proposal: proposal.clone(), base, applied, resolved })
     }
 
-    fn config_revision(&self) -> Revision {
+    /// Returns the log index of the last configuration change, with the current history number. The index alone does
+    /// not identify a configuration, because two histories can use the same index.
+    pub fn config_revision(&self) -> Revision {
         Revision { history: self.history, index: self.config_index }
     }
 }

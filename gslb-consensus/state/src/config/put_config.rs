@@ -226,12 +226,20 @@ impl State {
 mod tests {
     use super::*;
     use crate::bench::read;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn occluded_records_require_generation_13() {
-        let text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns host 1 2 3 4 5\n\
-                    @ 60 NS ns\nns 60 A 192.0.2.53\nsub 60 NS ns\nsub 60 TXT x\n\"\"\"\n";
-        let put = PutConfig::new(read(text));
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records(
+            "@ 60 SOA ns host 1 2 3 4 5\n\
+             @ 60 NS ns\n\
+             ns 60 A 192.0.2.53\n\
+             sub 60 NS ns\n\
+             sub 60 TXT x\n",
+        );
+        let text = file.finish();
+        let put = PutConfig::new(read(&text));
         for (generation, is_kept) in [(Generation::SECOND, false), (Generation::THIRTEENTH, true)] {
             let mut state = State { generation, ..State::default() };
             let result = put.apply(&mut state, Sender { name: "root", caller: None });

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
     use crate::Generation;
     use crate::bench::{Bench, read};
-    use crate::records::update_records::tests::{FILE, add, update};
+    use crate::records::update_records::tests::{add, traffic_file, update};
     use gslb_test_traffic::TrafficFile;
 
     fn config(zones: &[&str], names: &[(&str, u32)]) -> Arc<Config> {
@@ -123,13 +123,13 @@ mod tests {
 
     #[test]
     fn child_zone_that_hides_dynamic_records_raises_the_serial_of_its_parent() {
-        let mut child = TrafficFile::extending(FILE.to_owned());
+        let mut child = TrafficFile::extending(traffic_file());
         child.zone("x.a.example").records("@ 60 SOA ns1 host 7 2 3 4 5\n@ 60 NS ns.example.\n");
         let (child, apex) = (child.finish(), "a.example.".parse::<DnsName>().unwrap());
         for (generation, step) in [(Generation::FOURTEENTH, 0), (Generation::FIFTEENTH, 1)] {
-            let mut bench = Bench::new(generation, 1, FILE);
+            let mut bench = Bench::new(generation, 1, &traffic_file());
             bench.done(update(vec![add("t.x.a.example.", "TXT", "text")]));
-            for file in [child.as_str(), FILE] {
+            for file in [child.as_str(), &traffic_file()] {
                 let before = *bench.state.serials.get(&apex).unwrap();
                 bench.put(file);
                 assert_eq!(bench.state.serials.get(&apex), Some(&(before + step)));

@@ -9,6 +9,7 @@ use crate::{
 };
 use gslb_model::limits::{CHUNK_BYTES_MAX, STAGED_BYTES_MAX, STAGED_CHUNKS_MAX, STAGED_MS};
 use gslb_model::{Config, document};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
 fn cluster() -> Bench {
@@ -69,16 +70,16 @@ fn put(config: &Arc<Config>) -> PutConfig {
 
 /// Builds a configuration of two zones, with about 20 bytes per record.
 fn config(records: u32, first: u8) -> Arc<Config> {
-    let mut text = "[[regions]]\nid = \"fra\"\n".to_owned();
-    for zone in ["a.example", "b.example"] {
-        text.push_str(&format!("[[zones]]\nname = \"{zone}\"\nrecords = '''\n"));
-        text.push_str("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n");
-        for n in 0..records {
-            text.push_str(&format!("r{n} 60 A {first}.{}.{}.1\n", n / 256, n % 256));
-        }
-        text.push_str("'''\n");
+    let mut lines = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n".to_owned();
+    for n in 0..records {
+        lines.push_str(&format!("r{n} 60 A {first}.{}.{}.1\n", n / 256, n % 256));
     }
-    read(&text)
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    for zone in ["a.example", "b.example"] {
+        file.zone(zone).records(&lines);
+    }
+    read(&file.finish())
 }
 
 #[test]

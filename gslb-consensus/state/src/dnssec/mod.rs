@@ -20,6 +20,7 @@ mod seal_zone_keys;
 mod secrets;
 mod sign_zone;
 mod signed_zone;
+mod takeover;
 mod unsign_zone;
 mod zsk;
 
@@ -41,6 +42,9 @@ pub use rollover::{Rollover, Stage};
 pub use seal_zone_keys::SealZoneKeys;
 pub use sign_zone::SignZone;
 pub use signed_zone::{SignedZone, SignedZones};
+pub use takeover::kept_keys::KeptKey;
+pub(crate) use takeover::kept_keys::PublishedKeys;
+pub use takeover::release::ReleaseKeptKeys;
 pub use unsign_zone::UnsignZone;
 pub use zsk::set_zone_signing::SetZoneSigning;
 pub use zsk::step_zone_signing::StepZoneSigning;

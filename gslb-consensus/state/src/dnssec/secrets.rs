@@ -12,7 +12,10 @@ impl State {
             let second = signed.rollover.iter().map(|key| (&key.public[..], &key.sealed[..]));
             let zsks = signed.zone_signing.iter().flat_map(|signing| signing.keys());
             let zsks = zsks.map(|key| (&key.public[..], &key.sealed[..]));
-            std::iter::once((&signed.public[..], &signed.sealed[..])).chain(second).chain(zsks)
+            let kept = signed.kept_keys.iter();
+            let kept = kept.filter_map(|key| Some((&key.public[..], key.sealed.as_deref()?)));
+            let own = std::iter::once((&signed.public[..], &signed.sealed[..]));
+            own.chain(second).chain(zsks).chain(kept)
         };
         self.dnssec.values().flat_map(keys).collect()
     }
@@ -38,6 +41,11 @@ impl State {
             }
             for key in signed.zone_signing.iter_mut().flat_map(|signing| signing.keys_mut()) {
                 each(zone, &key.public, &mut key.sealed);
+            }
+            for key in &mut signed.kept_keys {
+                if let Some(sealed) = &mut key.sealed {
+                    each(zone, &key.public, sealed);
+                }
             }
         }
         failed_zones

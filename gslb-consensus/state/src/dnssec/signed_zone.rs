@@ -1,6 +1,6 @@
 //! The replicated state of a signed zone.
 
-use super::{Disabling, KeyPlan, Rollover, ZoneSigning};
+use super::{Disabling, KeptKey, KeyPlan, Rollover, ZoneSigning};
 use crate::State;
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
@@ -39,6 +39,9 @@ pub struct SignedZone {
     /// still validate it.
     #[serde(skip)]
     pub disabling: Option<Disabling>,
+    /// The keys of another side that has rejoined after a takeover.
+    #[serde(skip)]
+    pub kept_keys: Vec<KeptKey>,
 }
 
 impl SignedZone {

@@ -3,16 +3,18 @@ use crate::bench::read;
 use crate::command::PutConfig;
 use crate::{Caller, Command, Envelope, Generation, ObserverRecord, RefusalCode, Reply, State};
 use gslb_model::{Config, DnsName, SigningAlgorithm};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
 const HOUR: u64 = 3_600_000;
 
 /// Builds a configuration with one zone whose records all have the given TTL.
 fn config(ttl: u32) -> Arc<Config> {
-    read(&format!(
-        "[[zones]]\nname = \"shop.example\"\nrecords = \"\"\"\n@ {ttl} SOA ns1 host 1 7200 900 86400 60\n\
-         @ {ttl} NS ns1\nns1 {ttl} A 192.0.2.53\n\"\"\"\n"
-    ))
+    let mut file = TrafficFile::default();
+    file.zone("shop.example").records(format!(
+        "@ {ttl} SOA ns1 host 1 7200 900 86400 60\n@ {ttl} NS ns1\nns1 {ttl} A 192.0.2.53\n"
+    ));
+    read(&file.finish())
 }
 
 fn state() -> State {

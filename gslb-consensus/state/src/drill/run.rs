@@ -89,7 +89,7 @@ impl State {
     /// Returns the percentage of a region's endpoints that are healthy. Endpoints without a monitor count as healthy,
     /// and a region without endpoints gives 100.
     fn healthy_percent(&self, region: &RegionId) -> u64 {
-        let here = || self.config.endpoints().filter(|(_, e)| e.region == *region);
+        let here = || self.config.endpoints().filter(|(_, e)| e.is_in(region));
         let up = here().filter(|(pool, e)| !pool.is_monitored(e) || self.health.is_up(&e.id));
         let (up, all) = (up.count() as u64, here().count() as u64);
         (up * 100).checked_div(all).unwrap_or(100)
@@ -160,7 +160,7 @@ impl State {
         self.audit_action(AuditEntry { after: drill.report_hash(), ..act });
     }
 
-    pub(super) fn end_drill(&mut self, id: u64, reason: &str) {
+    pub(crate) fn end_drill(&mut self, id: u64, reason: &str) {
         let (now, at) = (self.time_ms, self.revision());
         self.change_drills(|drill| {
             if drill.id == id {

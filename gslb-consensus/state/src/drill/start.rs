@@ -7,7 +7,7 @@ use super::schedule::ScheduleOutcome;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::safety::Remaining;
 use crate::traffic::OutReason;
-use crate::{Command, Generation, OverrideTarget, Proposal, Reply, State};
+use crate::{Command, EndpointState, Generation, OverrideTarget, Proposal, Reply, State};
 use gslb_model::limits::{DRILL_MS_MIN, DRILLS_MAX, OVERRIDE_MS_MAX, REASON_LEN_MAX};
 use gslb_model::{Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -238,7 +238,12 @@ impl State {
         pool: Option<&PoolId>,
     ) -> impl Iterator<Item = (PoolId, RegionId)> {
         let out_in_pool = move |pool: &Arc<Pool>| {
-            let others = self.regions_in(pool).into_iter().filter(|(id, _)| *id != region);
+            // The drill itself takes out the endpoints that have the drilled region as their site.
+            let statuses = self.regions_if(pool, |endpoint| {
+                endpoint.has_site(region)
+                    || self.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            });
+            let others = statuses.into_iter().filter(|(id, _)| *id != region);
             let out = others.filter(|(_, status)| status.out_reason().is_some());
             out.map(|(id, _)| (pool.id.clone(), id.clone())).collect::<Vec<_>>()
         };
@@ -271,8 +276,7 @@ pub(crate) fn pools_of<'c>(
     pool: Option<&PoolId>,
 ) -> impl Iterator<Item = &'c Arc<Pool>> {
     config.pools.values().filter(move |candidate| {
-        pool.is_none_or(|own| *own == candidate.id)
-            && candidate.endpoints.iter().any(|e| e.region == *region)
+        pool.is_none_or(|own| *own == candidate.id) && candidate.reaches(region)
     })
 }
 
@@ -282,5 +286,6 @@ pub(super) fn region_set<'c>(
     region: &RegionId,
     pool: Option<&PoolId>,
 ) -> BTreeSet<&'c RegionId> {
-    pools_of(config, region, pool).flat_map(|pool| pool.regions()).collect()
+    let endpoints = pools_of(config, region, pool).flat_map(|pool| &pool.endpoints);
+    endpoints.flat_map(|endpoint| endpoint.regions()).collect()
 }

@@ -10,35 +10,32 @@ use crate::{
     Command, EndpointState, Envelope, Generation, OverrideKind, RefusalCode, Revision, State,
     StateSource,
 };
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }, { id = "far" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "f2", region = "fra", address = "192.0.2.2" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-  { id = "s1", region = "sin", address = "192.0.2.4" },
-]
-[[pools]]
-id = "mail"
-monitor = "m"
-endpoints = [
-  { id = "m1", region = "iad", address = "192.0.2.5" },
-  { id = "m2", region = "sin", address = "192.0.2.6" },
-]
-[[pools]]
-id = "lone"
-endpoints = [{ id = "l1", region = "far", address = "192.0.2.7" }]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.region("far");
+    file.monitor("m", "tcp").port(80);
+    file.pool("web").monitor("m");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("f2", "fra").address("192.0.2.2");
+    file.endpoint("i1", "iad").address("192.0.2.3");
+    file.endpoint("s1", "sin").address("192.0.2.4");
+    file.pool("mail").monitor("m");
+    file.endpoint("m1", "iad").address("192.0.2.5");
+    file.endpoint("m2", "sin").address("192.0.2.6");
+    file.pool("lone");
+    file.endpoint("l1", "far").address("192.0.2.7");
+    file.finish()
+}
 
 pub(super) fn cluster() -> Bench {
-    Bench::new(Generation::NEWEST, 1, DOCUMENT)
+    Bench::new(Generation::NEWEST, 1, &traffic_file())
 }
 
 impl Bench {
@@ -211,7 +208,7 @@ fn drilling_zero_weight_region_needs_no_alternative() {
     let drill = Command::StartDrill(StartDrill { pool, ..drill("iad") });
     let with_weights = |weights: &str| {
         let mut bench = cluster();
-        bench.put(&DOCUMENT.replace("id = \"mail\"", &format!("id = \"mail\"\n{weights}")));
+        bench.put(&traffic_file().replace("id = \"mail\"", &format!("id = \"mail\"\n{weights}")));
         bench.done(weigh("sin", 0));
         bench
     };
@@ -296,9 +293,12 @@ fn new_outage_elsewhere_aborts_drill() {
 
 #[test]
 fn drill_requires_another_region_above_min_healthy() {
-    let halves =
-        DOCUMENT.replacen("monitor = \"m\"\n", "monitor = \"m\"\nmin_healthy = \"100%\"\n", 1);
-    let halves = halves.replace("id = \"i1\", region = \"iad\"", "id = \"i1\", region = \"sin\"");
+    let halves = traffic_file().replacen(
+        "monitor = \"m\"\n",
+        "monitor = \"m\"\nmin_healthy = \"100%\"\n",
+        1,
+    );
+    let halves = halves.replace("id = \"i1\"\nregion = \"iad\"", "id = \"i1\"\nregion = \"sin\"");
     let started = || {
         let mut bench = cluster();
         bench.put(&halves);
@@ -337,7 +337,7 @@ fn drill_aborts_on_condition_or_region_removal() {
     assert_eq!(bench.drill_ended(), (End::Aborted, "healthy(sin)<100%: it is 50%"));
     let pool = Some("web".parse().unwrap());
     bench.done(Command::StartDrill(StartDrill { pool, ..drill("fra") }));
-    bench.put(&DOCUMENT.replace("region = \"fra\"", "region = \"iad\""));
+    bench.put(&traffic_file().replace("region = \"fra\"", "region = \"iad\""));
     assert_eq!(bench.drill_ended(), (End::Aborted, "pool web in region fra is no longer declared"));
 }
 

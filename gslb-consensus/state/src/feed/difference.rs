@@ -48,6 +48,7 @@ impl Difference {
         };
         diff_config(old, new, &mut emit);
         diff_runtime(old, new, &mut emit);
+        diff_emergencies(old, new, &mut emit);
         found
     }
 
@@ -139,7 +140,15 @@ fn diff_runtime(old: &State, new: &State, emit: &mut Emit<'_>) {
         let health = |id: &EndpointId, value: &Health| Object::Health(id.clone(), value.clone());
         diff_maps(&old.health.agreed, &new.health.agreed, health, emit);
     }
-    diff_arc_maps(&old.nodes, &new.nodes, |id, value| Object::Member(*id, value.clone()), emit);
+    if !Arc::ptr_eq(&old.nodes, &new.nodes) {
+        // Observers receive no witnesses, because a witness neither sends the feed nor accepts forwarded changes.
+        // Lost nodes stay in the list, because an observer may still follow one of them.
+        let [before, after] = [old, new].map(|state| {
+            let members = state.nodes.iter().filter(|(id, _)| !state.is_witness(**id));
+            BTreeMap::from_iter(members.map(|(id, record)| (*id, record)))
+        });
+        diff_maps(&before, &after, |id, value| Object::Member(*id, (*value).clone()), emit);
+    }
     let drill = |id: &u64, value: &_| Object::Drill(*id, DrillEffect::from(value));
     diff_maps(&old.drills.running, &new.drills.running, drill, emit);
     let kept = |region: &RegionId, kept: &u16| Object::LoadShedding(region.clone(), *kept);
@@ -161,6 +170,9 @@ fn diff_runtime(old: &State, new: &State, emit: &mut Emit<'_>) {
     if !Arc::ptr_eq(&old.sticky, &new.sticky) {
         emit(Object::sticky(old), Object::sticky(new));
     }
+    if !Arc::ptr_eq(&old.takeovers, &new.takeovers) {
+        emit(Object::takeovers(old), Object::takeovers(new));
+    }
     diff_arc_maps(&old.dnssec, &new.dnssec, Object::signed_zone, emit);
     if !Arc::ptr_eq(&old.latency.measured, &new.latency.measured) {
         emit(Object::measured(old), Object::measured(new));
@@ -178,6 +190,18 @@ fn diff_runtime(old: &State, new: &State, emit: &mut Emit<'_>) {
     diff_shared_maps(&old.dynamic_records, &new.dynamic_records, records, emit);
     diff_shared_maps(&old.secondary_zones, &new.secondary_zones, Object::secondary_zone, emit);
     diff_arc_maps(&old.observers, &new.observers, |id, _| Object::Observer(*id), emit);
+}
+
+fn diff_emergencies(old: &State, new: &State, emit: &mut Emit<'_>) {
+    if !Arc::ptr_eq(&old.emergencies.settled, &new.emergencies.settled) {
+        emit(Object::settled_emergencies(old), Object::settled_emergencies(new));
+    }
+    // Send the targets' histories only after the first emergency change. Otherwise every drain would need feed version 6.
+    let histories = |state: &State| match state.emergencies.settled.is_empty() {
+        true => Arc::default(),
+        false => Arc::clone(&state.emergencies.targets),
+    };
+    diff_arc_maps(&histories(old), &histories(new), Object::target_history, emit);
 }
 
 fn diff_weights(old: &Weights, new: &Weights, emit: &mut Emit<'_>) {

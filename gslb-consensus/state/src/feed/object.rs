@@ -3,9 +3,11 @@
 use crate::addresses::Exclusions;
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
+use crate::emergency::{Emergencies, EmergencyTarget, SettledChanges, TargetHistory};
 use crate::legacy::{Legacy, OldSettings};
 use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
+use crate::takeover::Takeovers;
 use crate::{
     Drill, Health, NodeRecord, ObserverRecord, Override, OverrideKind, OverrideTarget, Revision,
     RuntimeWeight, SlowStart, State,
@@ -79,6 +81,13 @@ pub enum Object {
     ExcludedAddresses(EndpointId, Exclusions),
     /// A secondary zone whose DNAME records hide names. Requires feed version 6.
     HidingZone(Arc<Zone>, Dnames),
+    /// The takeovers, lost nodes and conflicts, without their authors. Requires feed version 6.
+    Takeovers(Arc<Takeovers>),
+    /// The outcomes of the emergency changes that have reached the log. Requires feed version 6.
+    SettledEmergencies(Arc<SettledChanges>),
+    /// The last changes of an override or a weight, which take precedence over older emergency changes. Requires feed
+    /// version 6.
+    TargetHistory(EmergencyTarget, TargetHistory),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -111,6 +120,9 @@ pub enum Key {
     Generation15,
     Sticky,
     ExcludedAddresses(EndpointId),
+    Takeovers,
+    SettledEmergencies,
+    TargetHistory(EmergencyTarget),
 }
 
 /// The effect of a drill on a region, without the owner and reason.
@@ -198,6 +210,9 @@ impl Object {
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
             Self::Sticky(_) => Key::Sticky,
+            Self::Takeovers(_) => Key::Takeovers,
+            Self::SettledEmergencies(_) => Key::SettledEmergencies,
+            Self::TargetHistory(target, _) => Key::TargetHistory(target.clone()),
             Self::Anycast(_) => Key::Anycast,
             Self::SignedZone(zone, _) => Key::SignedZone(zone.clone()),
             Self::Measured(_) => Key::Measured,
@@ -252,6 +267,20 @@ impl Object {
         (!state.sticky.is_empty()).then(|| Self::Sticky(Arc::clone(&state.sticky)))
     }
 
+    pub(super) fn takeovers(state: &State) -> Option<Self> {
+        let takeovers = &state.takeovers;
+        (!takeovers.is_empty()).then(|| Self::Takeovers(Arc::new(takeovers.for_observers())))
+    }
+
+    pub(super) fn settled_emergencies(state: &State) -> Option<Self> {
+        let settled = &state.emergencies.settled;
+        (!settled.is_empty()).then(|| Self::SettledEmergencies(Arc::clone(settled)))
+    }
+
+    pub(super) fn target_history(target: &EmergencyTarget, history: &TargetHistory) -> Self {
+        Self::TargetHistory(target.clone(), *history)
+    }
+
     pub(super) fn signed_zone(zone: &DnsName, signed: &SignedZone) -> Self {
         Self::SignedZone(zone.clone(), Box::new(signed.for_observers()))
     }
@@ -281,13 +310,8 @@ impl Object {
                 let found = state.weights.get(&(pool.clone(), region.clone()));
                 found.map(|w| Self::Weight(region.clone(), pool.clone(), w.into()))
             }
-            Key::Override(target) => {
-                let found = state.overrides.get(target);
-                found.map(|entry| Self::Override(target.clone(), entry.into()))
-            }
-            Key::Health(id) => {
-                state.health.agreed.get(id).map(|h| Self::Health(id.clone(), h.clone()))
-            }
+            Key::Override(id) => Some(Self::Override(id.clone(), state.overrides.get(id)?.into())),
+            Key::Health(id) => Some(Self::Health(id.clone(), state.health.agreed.get(id)?.clone())),
             Key::Member(id) => state.nodes.get(id).map(|r| Self::Member(*id, r.clone())),
             Key::Observer(id) => state.observers.get(id).map(|_| Self::Observer(*id)),
             Key::Drill(id) => state.drills.running.get(id).map(|d| Self::Drill(*id, d.into())),
@@ -308,6 +332,11 @@ impl Object {
                 is_dial.then(|| Self::Dial(region.clone(), pool.clone()))
             }
             Key::Sticky => Self::sticky(state),
+            Key::Takeovers => Self::takeovers(state),
+            Key::SettledEmergencies => Self::settled_emergencies(state),
+            Key::TargetHistory(id) => {
+                state.emergencies.targets.get(id).map(|history| Self::target_history(id, history))
+            }
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::Generation15 => Self::generation_15(state),
@@ -326,9 +355,7 @@ impl Object {
                 .secondary_zones
                 .get(apex)
                 .map(|secondary| Self::secondary_zone(apex, secondary)),
-            Key::Host(name) => {
-                state.hosts.get(name).map(|addresses| Self::Host(name.clone(), addresses.clone()))
-            }
+            Key::Host(name) => Some(Self::Host(name.clone(), state.hosts.get(name)?.clone())),
             Key::SignedZone(zone) => {
                 state.dnssec.get(zone).map(|signed| Self::signed_zone(zone, signed))
             }
@@ -377,6 +404,9 @@ impl Object {
             Self::Generation15(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
             Self::Sticky(seeds) => state.sticky = seeds,
+            Self::Takeovers(takeovers) => state.takeovers = takeovers,
+            Self::SettledEmergencies(settled) => emergencies(state).settled = settled,
+            Self::TargetHistory(id, history) => put(&mut emergencies(state).targets, id, history),
             Self::SignedZone(zone, signed) => put(&mut state.dnssec, zone, *signed),
             Self::Measured(measured) => Arc::make_mut(&mut state.latency).measured = measured,
             Self::SecondaryZone(apex, zone) => {
@@ -436,6 +466,9 @@ impl Object {
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
             Key::Sticky => state.sticky = Arc::default(),
+            Key::Takeovers => state.takeovers = Arc::default(),
+            Key::SettledEmergencies => emergencies(state).settled = Arc::default(),
+            Key::TargetHistory(target) => remove(&mut emergencies(state).targets, target),
             Key::Measured => state.latency = Arc::default(),
             Key::Host(name) => remove(&mut state.hosts, name),
             Key::ExcludedAddresses(id) => remove(&mut state.excluded_addresses, id),
@@ -449,4 +482,8 @@ impl Object {
 
 fn config(state: &mut State) -> &mut Config {
     Arc::make_mut(&mut state.config)
+}
+
+fn emergencies(state: &mut State) -> &mut Emergencies {
+    Arc::make_mut(&mut state.emergencies)
 }

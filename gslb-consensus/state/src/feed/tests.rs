@@ -7,6 +7,7 @@ use crate::{
     Drill, EndpointState, Generation, Grant, Health, NodeRecord, Override, OverrideKind, Revision,
     Role, RuntimeWeight, State, User,
 };
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
 fn member(id: u64) -> NodeRecord {
@@ -229,9 +230,12 @@ fn signed_zone_feed_omits_private_keys() {
 
 #[test]
 fn observer_applies_same_override_as_member() {
-    let text = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [\n\
-                { id = \"f1\", region = \"fra\", address = \"192.0.2.1\" },\n]\n";
-    let mut bench = Bench::new(Generation::NEWEST, 1, text);
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    let text = file.finish();
+    let mut bench = Bench::new(Generation::NEWEST, 1, &text);
     bench.done(drain(region("fra")));
     bench.done(set_override(endpoint("f1"), OverrideKind::ForceUp, None));
     assert_eq!(bench.state_of("f1").0, EndpointState::Drained);
@@ -313,19 +317,18 @@ fn newest_common_version_is_negotiated() {
 
 #[test]
 fn partial_state_tracks_drains_and_skips_large_zones() {
-    let text = r#"
-        regions = [{ id = "fra" }]
-        pools = [{ id = "web", endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }] }]
-        [[zones]]
-        name = "g.example"
-        records = """
-@ 60 SOA ns h 1 2 3 4 5
-@ 60 NS ns
-ns 60 A 192.0.2.53
-$GENERATE 1-40000 host-$ 60 A 192.0.2.1
-"""
-    "#;
-    let mut sender = State { config: crate::bench::read(text), ..state(1, &[1]) };
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns h 1 2 3 4 5\n\
+         @ 60 NS ns\n\
+         ns 60 A 192.0.2.53\n\
+         $GENERATE 1-40000 host-$ 60 A 192.0.2.1\n",
+    );
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    let text = file.finish();
+    let mut sender = State { config: crate::bench::read(&text), ..state(1, &[1]) };
     let zone = Object::Zone(Arc::clone(sender.config.zones.values().next().unwrap()));
     let pool = Object::Pool(Arc::clone(sender.config.pools.values().next().unwrap()));
     assert_eq!(pool.encode()[0], 3, "the decoder recognizes a pool by this tag");
@@ -363,11 +366,13 @@ $GENERATE 1-40000 host-$ 60 A 192.0.2.1
 #[test]
 fn order_in_a_subnet_rule_needs_version_6() {
     let with_field = |field: &str| {
-        let text = format!(
-            "regions = [{{ id = \"a\" }}, {{ id = \"b\" }}]\n[[policies]]\nid = \"p\"\n\
-             filters = [{{ kind = \"subnet\", rules = [{{ prefixes = \"10.0.0.0/8\", {field} = [\"b\", \"a\"] }}] }}]\n"
-        );
-        Bench::new(Generation::NEWEST, 1, &text).state
+        let mut file = TrafficFile::default();
+        file.region("a");
+        file.region("b");
+        file.policy("p");
+        let rules = format!(r#"[{{ prefixes = "10.0.0.0/8", {field} = ["b", "a"] }}]"#);
+        file.filter("subnet").value("rules", rules);
+        Bench::new(Generation::NEWEST, 1, &file.finish()).state
     };
     let (tied, ordered) = (with_field("regions"), with_field("order"));
     assert!(Versions::for_state(&tied).contains(5) && !Versions::for_state(&ordered).contains(5));

@@ -77,9 +77,12 @@ fn needs_version_6(state: &State) -> bool {
     let mut filters = state.config.policies.values().flat_map(|policy| &policy.filters);
     filters.any(|filter| filter.required_generation() >= 15)
         || state.config.pools.values().any(|pool| pool.has_endpoint_monitors())
+        || state.config.endpoints().any(|(_, endpoint)| endpoint.site.is_some())
         || state.feeds_generation_15()
         || state.secondary_zones.values().any(|known| known.dnames.hide_names)
         || !state.sticky.is_empty()
+        || !state.takeovers.is_empty()
+        || !state.emergencies.settled.is_empty()
         || !state.excluded_addresses.is_empty()
 }
 

@@ -6,12 +6,13 @@ use crate::bench::{Bench, read};
 use crate::feed::Versions;
 use crate::{EndpointState, Generation, StateSource};
 use gslb_model::{check, document};
+use gslb_test_traffic::TrafficFile;
 
 /// Returns a traffic file in which the endpoints of region `sin` have the given `monitor` setting.
 fn with_setting(setting: &str) -> String {
-    let strict = "[[monitors]]\nid = \"strict\"\nkind = \"icmp\"\nquorum = \"any\"";
-    traffic("", strict)
-        .replace("region = \"sin\"", &format!("region = \"sin\", monitor = {setting}"))
+    let mut file = TrafficFile::extending(traffic("", ""));
+    file.monitor("strict", "icmp").string("quorum", "any");
+    file.finish().replace("region = \"sin\"", &format!("region = \"sin\"\nmonitor = {setting}"))
 }
 
 fn all_up(text: &str) -> Bench {

@@ -4,25 +4,17 @@ use super::verdict_tests::{ALL, traffic};
 use crate::bench::Bench;
 use crate::command::ReportFailures;
 use crate::{Command, Generation, Report};
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeSet;
 
-const FALLBACK: &str = r#"
-[[zones]]
-name = "x.example"
-records = """
-@ 60 SOA ns1 h 1 60 60 60 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[policies]]
-id = "sorry"
-all_down = "fallback"
-fallback = ["192.0.2.99"]
-[[names]]
-name = "www.x.example"
-pool = "web"
-policy = "sorry"
-"#;
+fn name_with_fallback() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("x.example")
+        .records("@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+    file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.99"]);
+    file.name("www.x.example", "web").policy("sorry");
+    file.finish()
+}
 
 /// Builds a cluster with nodes at the given sites, all of which report every endpoint as up.
 fn all_up(sites: [&str; 3], more: &str) -> Bench {
@@ -58,7 +50,7 @@ fn confirmation_needs_two_sites_or_all_nodes() {
         (["a", "b", "c"], [halves, halves, none], [false, true, true]),
         (["a", "b", "c"], [&ALL[..4], &ALL[..4], &ALL[..4]], [false, false, false]),
     ] {
-        let mut bench = all_up(sites, FALLBACK);
+        let mut bench = all_up(sites, &name_with_fallback());
         for ((node, confirmed), is_down) in (1..).zip(confirmed).zip(is_down_after) {
             fails(&mut bench, node, confirmed);
             let expected = if is_down { &ALL[..] } else { none };
@@ -72,7 +64,7 @@ fn confirmation_needs_two_sites_or_all_nodes() {
 
 #[test]
 fn late_confirmation_releases_brake_without_relapse() {
-    let mut bench = all_up(["a", "b", "c"], FALLBACK);
+    let mut bench = all_up(["a", "b", "c"], &name_with_fallback());
     (1..=3).for_each(|node| bench.vote(node, false, &ALL));
     let pool = "web".parse().unwrap();
     assert!(bench.down().is_empty() && bench.state.brakes.since(&pool).is_some());

@@ -5,6 +5,7 @@ use super::{FirstProbes, FirstVerdict, FirstVotes};
 use crate::bench::{Bench, drain, endpoint, put};
 use crate::history::RevertTarget;
 use crate::{Command, EndpointState, Proposal, Revert, State, StateSource};
+use gslb_test_traffic::TrafficFile;
 
 const WAITING: (EndpointState, StateSource) = (EndpointState::Sick, StateSource::NoVerdictYet);
 
@@ -61,17 +62,14 @@ fn first_verdicts_do_not_engage_the_brake() {
 
 #[test]
 fn first_verdicts_alone_do_not_require_an_admin() {
-    let name = r#"
-[[zones]]
-name = "x.example"
-records = "@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-[[names]]
-name = "www.x.example"
-pool = "web"
-"#;
-    let mut bench = healthy("", name);
+    let mut file = TrafficFile::default();
+    file.zone("x.example")
+        .records("@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+    file.name("www.x.example", "web");
+    let name = file.finish();
+    let mut bench = healthy("", &name);
     let verdicts = ALL.iter().map(|id| verdict(id, &[], &[1, 2, 3])).collect();
-    apply(&mut bench, &(renumbered("") + name), FirstProbes::Done(verdicts));
+    apply(&mut bench, &(renumbered("") + &name), FirstProbes::Done(verdicts));
     assert_eq!(bench.down(), ALL);
 }
 

@@ -127,7 +127,7 @@ impl State {
         let voters =
             verdicts.iter().flat_map(|one| one.passed.nodes.iter().chain(&one.failed.nodes));
         let is_new = |node: &u64| {
-            self.nodes.contains_key(node) && !self.health.probing_nodes.contains_key(node)
+            self.is_serving_member(*node) && !self.health.probing_nodes.contains_key(node)
         };
         let new: BTreeSet<u64> = voters.copied().filter(is_new).collect();
         if !new.is_empty() {

@@ -58,6 +58,7 @@ mod tests {
             weight: 1,
             probe: None,
             monitor: EndpointMonitor::Inherited,
+            site: None,
         };
         let endpoints = ["a1", "a2", "a3", "b1", "b2"].iter().map(endpoint).collect();
         let monitor = Some("m".parse().unwrap());

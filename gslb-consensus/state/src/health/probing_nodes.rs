@@ -33,7 +33,8 @@ impl ProbingNodes {
                 || state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
         };
         let site = |id: &u64| state.sites.get(id).cloned().unwrap_or_default();
-        Self(state.nodes.keys().filter(|id| reports(id)).map(|id| (*id, site(id))).collect())
+        let members = state.serving_members().map(|(id, _)| id);
+        Self(members.filter(reports).map(|id| (id, site(&id))).collect())
     }
 
     /// Returns the nodes assigned to an endpoint, or `None` if all nodes probe it.

@@ -46,6 +46,9 @@ impl State {
         if !self.nodes.contains_key(&report.node) {
             refuse!(NotFound, "there is no node {}", report.node);
         }
+        if self.is_witness(report.node) {
+            refuse!(Invalid, "node {} is a witness, which runs no probes", report.node);
+        }
         let now_ms = self.time_ms;
         let config = self.config.clone();
         let table = Arc::make_mut(&mut self.health);

@@ -4,33 +4,22 @@ use crate::bench::{Bench, read, record};
 use crate::command::{AcceptBrake, ExpireProbingNode, PutConfig, RemoveNode, SetSite};
 use crate::{Command, Envelope, Generation, RefusalCode, State};
 use gslb_model::EndpointId;
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
 /// Returns a traffic file with one pool, which has three regions with two endpoints each. `monitor` and `pool` hold
 /// extra settings for the monitor and the pool.
 pub(crate) fn traffic(monitor: &str, pool: &str) -> String {
-    format!(
-        r#"
-regions = [{{ id = "fra" }}, {{ id = "iad" }}, {{ id = "sin" }}]
-[[monitors]]
-id = "m"
-kind = "tcp"
-port = 80
-{monitor}
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  {{ id = "fra-1", region = "fra", address = "192.0.2.11" }},
-  {{ id = "fra-2", region = "fra", address = "192.0.2.12" }},
-  {{ id = "iad-1", region = "iad", address = "192.0.2.21" }},
-  {{ id = "iad-2", region = "iad", address = "192.0.2.22" }},
-  {{ id = "sin-1", region = "sin", address = "192.0.2.31" }},
-  {{ id = "sin-2", region = "sin", address = "192.0.2.32" }},
-]
-{pool}
-"#
-    )
+    let mut file = TrafficFile::default();
+    file.monitor("m", "tcp").port(80).raw(monitor);
+    file.pool("web").monitor("m").raw(pool);
+    for (site, region) in (1..).zip(["fra", "iad", "sin"]) {
+        file.region(region);
+        for n in 1..=2 {
+            file.endpoint(format!("{region}-{n}"), region).address(format!("192.0.2.{site}{n}"));
+        }
+    }
+    file.finish()
 }
 
 /// Builds a cluster of `nodes` probing nodes.

@@ -108,10 +108,14 @@ impl HealthTable {
 }
 
 impl State {
-    pub(crate) fn forget_probing_node(&mut self, node: u64) {
+    /// Drops all votes of `nodes`, and then recomputes the health from the remaining votes.
+    pub(crate) fn forget_probing_nodes(&mut self, nodes: impl IntoIterator<Item = u64>) {
         let table = Arc::make_mut(&mut self.health);
-        table.probing_nodes.remove(&node);
-        let lost = table.drop_votes(node);
+        let mut lost = BTreeSet::new();
+        for node in nodes {
+            table.probing_nodes.remove(&node);
+            lost.extend(table.drop_votes(node));
+        }
         let touched = self.drop_unassigned(lost);
         self.recompute_health(&touched);
     }

@@ -141,13 +141,14 @@ fn name(old: &SteeredName, new: &SteeredName) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{OTHER, SHOP};
+    use super::super::tests::{other_file, shop_file};
     use super::*;
     use crate::bench::{Bench, read};
     use crate::{Generation, State};
+    use gslb_test_traffic::TrafficFile;
 
     fn summary(new: &str) -> String {
-        let (old, new) = (read(SHOP), read(new));
+        let (old, new) = (read(&shop_file()), read(new));
         summarize(&Changes::new(&old, &new), Some((&old, &new)))
     }
 
@@ -156,13 +157,13 @@ mod tests {
         for (from, to, expected) in [
             ("192.0.2.1\"", "192.0.2.9\"", "changed pool web (f1 192.0.2.1 -> 192.0.2.9)"),
             ("\"f1\"", "\"f2\"", "changed pool web (f1 removed, f2 added)"),
-            ("\"fra\" }", "\"fra\", weight = 5 }", "changed region fra (weight 100 -> 5)"),
+            ("id = \"fra\"", "id = \"fra\"\nweight = 5", "changed region fra (weight 100 -> 5)"),
             ("192.0.2.53", "192.0.2.54", "changed zone shop.example. (ns1 A)"),
             ("hostmaster 10", "hostmaster 11", "changed zone shop.example. (@ SOA)"),
             ("\"DE\"", "\"FR\"", "changed places"),
             ("www.", "api.", "removed name www.shop.example.; added name api.shop.example."),
         ] {
-            assert_eq!(summary(&SHOP.replace(from, to)), expected);
+            assert_eq!(summary(&shop_file().replace(from, to)), expected);
         }
     }
 
@@ -170,19 +171,22 @@ mod tests {
     fn details_and_objects_are_limited() {
         let with_records = |count: usize| {
             let records: String = (0..count).map(|n| format!("h{n} 60 A 192.0.2.7\n")).collect();
-            summary(&SHOP.replace("ns1 60 A", &format!("{records}ns1 60 A")))
+            summary(&shop_file().replace("ns1 60 A", &format!("{records}ns1 60 A")))
         };
         assert_eq!(with_records(LISTED_MAX), "changed zone shop.example. (h0 A, h1 A, h2 A)");
         assert!(with_records(LISTED_MAX + 1).ends_with("(h0 A, h1 A, h2 A, ...)"));
         let with_regions = |count: usize| {
-            let regions: String = (0..count).map(|n| format!("{{ id = \"r{n}\" }}, ")).collect();
-            summary(&SHOP.replace("regions = [", &format!("regions = [{regions}")))
+            let mut file = TrafficFile::extending(shop_file());
+            for n in 0..count {
+                file.region(format!("r{n}"));
+            }
+            summary(&file.finish())
         };
         assert_eq!(with_regions(LISTED_MAX), "added region r0, region r1, region r2");
         assert_eq!(with_regions(LISTED_MAX + 1), "added 4 regions (r0, ...)");
         let expected = "removed zone shop.example., region fra, pool web, name www.shop.example.; \
                         changed region iad, places; added zone mail.example.";
-        assert_eq!(summary(OTHER), expected);
+        assert_eq!(summary(&other_file()), expected);
     }
 
     #[test]
@@ -193,14 +197,14 @@ mod tests {
             (Generation::FOURTEENTH, "changed zone shop.example.", totals.to_owned()),
             (Generation::FIFTEENTH, detailed, format!("apply: {detailed}")),
         ] {
-            let mut bench = Bench::new(generation, 1, SHOP);
-            bench.put(&SHOP.replace("2.53", "2.54"));
+            let mut bench = Bench::new(generation, 1, &shop_file());
+            bench.put(&shop_file().replace("2.53", "2.54"));
             assert_eq!(bench.last_audit_entry().change, in_audit);
             let state = State::decode(&bench.state.encode()).unwrap();
             assert_eq!(state.applied.iter().last().unwrap().summary(), in_history);
         }
-        let mut bench = Bench::new(Generation::FIFTEENTH, 1, SHOP);
-        bench.put(SHOP);
+        let mut bench = Bench::new(Generation::FIFTEENTH, 1, &shop_file());
+        bench.put(&shop_file());
         assert_eq!(bench.last_audit_entry().change, "apply: no changes");
     }
 }

@@ -5,27 +5,16 @@ use crate::bench::{Bench, region, set_override};
 use crate::health::verdict_tests::{ALL, traffic};
 use crate::{Command, Generation, OverrideKind, Revision};
 use gslb_model::limits::{SUSPECT_MS, SUSPECT_ONSET_MS};
-
-const RECORDS: &str = r#"records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53""#;
+use gslb_test_traffic::TrafficFile;
 
 /// Returns a traffic file whose name uses the pool `web`. The pool `spare` has one endpoint.
 fn file() -> String {
-    let more = format!(
-        r#"
-[[pools]]
-id = "spare"
-monitor = "m"
-endpoints = [{{ id = "spare-1", region = "fra", address = "198.51.100.1" }}]
-[[zones]]
-name = "a.example"
-{RECORDS}
-[[names]]
-name = "www.a.example"
-pool = "web"
-ttl = 30
-"#
-    );
-    traffic("", &more)
+    let mut file = TrafficFile::extending(traffic("", ""));
+    file.pool("spare").monitor("m");
+    file.endpoint("spare-1", "fra").address("198.51.100.1");
+    file.zone("a.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
+    file.name("www.a.example", "web").ttl(30);
+    file.finish()
 }
 
 fn renumbered() -> String {
@@ -90,15 +79,15 @@ fn change_that_breaks_endpoints_is_blamed() {
 
 #[test]
 fn outage_after_unrelated_change_is_not_blamed() {
-    let added = "endpoints = [\n{ id = \"new\", region = \"fra\", address = \"192.0.2.99\" },\n";
+    let added = "id = \"new\"\nregion = \"fra\"\naddress = \"192.0.2.99\"\n[[pools.endpoints]]\nid = \"fra-1\"";
     for text in [
         file(),
         file().replace("ttl = 30", "ttl = 60"),
         file().replace("port = 80", "port = 80\nrise = 5"),
         file().replace("198.51.100.1", "198.51.100.2"),
         file().replace("192.0.2.53", "192.0.2.54"),
-        file().replace("address = \"192.0.2.11\"", "address = \"192.0.2.11\", weight = 7"),
-        file().replace("endpoints = [\n", added),
+        file().replace("address = \"192.0.2.11\"", "address = \"192.0.2.11\"\nweight = 7"),
+        file().replace("id = \"fra-1\"", added),
     ] {
         for failing in [&ALL[..2], &ALL[..]] {
             let mut bench = healthy();
@@ -121,8 +110,8 @@ fn earlier_outage_is_not_blamed_on_an_attempted_fix() {
 #[test]
 fn change_that_exposes_failed_endpoints_is_blamed() {
     let lost_fra = Symptom::RegionsDown("web".parse().unwrap(), vec!["fra".parse().unwrap()]);
-    let without_fra_2 =
-        file().lines().filter(|line| !line.contains("fra-2")).collect::<Vec<_>>().join("\n");
+    let fra_2 = "[[pools.endpoints]]\nid = \"fra-2\"\nregion = \"fra\"\naddress = \"192.0.2.12\"\n";
+    let without_fra_2 = file().replace(fra_2, "");
     for (text, symptom) in [
         (without_fra_2, lost_fra.clone()),
         (file().replace("id = \"web\"", "id = \"web\"\nmin_healthy = 2"), lost_fra),
@@ -145,7 +134,7 @@ fn move_of_static_name_to_dead_pool_is_blamed_unlike_new_name() {
         let mut bench = healthy();
         bench.vote(1, false, &["spare-1"]);
         let steered = format!("[[names]]\nname = \"{name}.a.example\"\npool = \"spare\"\n");
-        let zone = file().replace("NS ns\\nns 60 A 192.0.2.53", "NS ns.test.");
+        let zone = file().replace("NS ns\nns 60 A 192.0.2.53", "NS ns.test.");
         bench.put(&(zone + &steered));
         assert_eq!(suspects(&bench).len(), count, "{name}");
     }

@@ -11,37 +11,36 @@ use crate::{
 use gslb_model::digest::{hex, sha256};
 use gslb_model::limits::APPLIED_MAX;
 use gslb_model::{Check, Config};
+use gslb_test_traffic::TrafficFile;
 
-pub(super) const SHOP: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }]
-names = [{ name = "www.shop.example", pool = "web" }]
-places = [{ prefix = "10.0.0.0/8", country = "DE" }]
-[[zones]]
-name = "shop.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.2" },
-]
-"#;
+pub(super) fn shop_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("shop.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("i1", "iad").address("192.0.2.2");
+    file.name("www.shop.example", "web");
+    file.place("10.0.0.0/8").string("country", "DE");
+    file.finish()
+}
 
-/// Another team's traffic file, which the tests apply as if by mistake.
-pub(super) const OTHER: &str = r#"
-regions = [{ id = "iad", weight = 7 }]
-[[zones]]
-name = "mail.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-"#;
+/// Returns another team's traffic file, which the tests apply as if by mistake.
+pub(super) fn other_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("mail.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("iad").weight(7);
+    file.finish()
+}
 
 /// Builds a cluster with one node and an empty configuration.
 fn cluster(generation: Generation) -> Bench {
@@ -106,7 +105,7 @@ fn drain(target: OverrideTarget, for_ms: Option<u64>) -> Command {
 #[test]
 fn undo_restores_config_overrides_and_weights() {
     let mut bench = cluster(Generation::NEWEST);
-    bench.put(SHOP);
+    bench.put(&shop_file());
     let endpoint = endpoint("f1");
     bench.done(drain(region("fra"), Some(60_000)));
     bench.done(drain(endpoint.clone(), None));
@@ -114,7 +113,7 @@ fn undo_restores_config_overrides_and_weights() {
     bench.done(weigh("iad", Some("web"), 30));
     let before = bench.state.clone();
     bench.now_ms += 10_000;
-    let mistake = bench.put_at(OTHER);
+    let mistake = bench.put_at(&other_file());
     assert!(bench.state.overrides.is_empty() && bench.state.weights.regions.is_empty());
     bench.now_ms += 500_000;
     let back = bench.commit(undo(mistake));
@@ -146,10 +145,10 @@ fn undo_restores_config_overrides_and_weights() {
 #[test]
 fn undo_keeps_overrides_and_restores_dropped_weight() {
     let mut bench = cluster(Generation::NEWEST);
-    bench.put(SHOP);
+    bench.put(&shop_file());
     bench.done(drain(region("iad"), Some(60_000)));
     bench.done(weigh("iad", None, 20));
-    let mistake = bench.put_at(OTHER);
+    let mistake = bench.put_at(&other_file());
     assert_eq!(bench.state.overrides.len(), 1, "the region still exists, so its override stays");
     assert!(bench.state.weights.regions.is_empty(), "another weight is declared");
     bench.done(weigh("iad", None, 5));
@@ -162,23 +161,24 @@ fn undo_keeps_overrides_and_restores_dropped_weight() {
 #[test]
 fn undo_skips_over_unrelated_later_applies() {
     let mut bench = cluster(Generation::NEWEST);
-    let first = bench.put_at(SHOP);
-    let heavier = SHOP.replace("id = \"fra\" }", "id = \"fra\", weight = 9 }");
+    let first = bench.put_at(&shop_file());
+    let heavier = shop_file().replace("id = \"fra\"", "id = \"fra\"\nweight = 9");
     let weight = bench.put_at(&heavier);
     let address = bench.put_at(&heavier.replace("192.0.2.2", "192.0.2.3"));
     bench.done(undo(weight));
-    assert_eq!(bench.state.config, read(&SHOP.replace("192.0.2.2", "192.0.2.3")));
+    assert_eq!(bench.state.config, read(&shop_file().replace("192.0.2.2", "192.0.2.3")));
     let reason = "was undone already, at 0.5 by ann";
     bench.refused_because(undo(weight), RefusalCode::Conflict, reason);
-    let again = bench.put_at(&SHOP.replace("192.0.2.2", "192.0.2.4"));
+    let again = bench.put_at(&shop_file().replace("192.0.2.2", "192.0.2.4"));
     let reason = format!("pools[web] was changed since at {again} by ann");
     bench.refused_because(undo(address), RefusalCode::Conflict, &reason);
     bench.done(undo(again));
     bench.done(undo(address));
-    assert_eq!(bench.state.config, read(SHOP));
+    assert_eq!(bench.state.config, read(&shop_file()));
     // The undo is refused if a later configuration depends on the objects that it would remove.
-    let api = "names = [{ name = \"api.shop.example\", pool = \"web\" }, ";
-    bench.put(&SHOP.replace("names = [", api));
+    let mut with_api = TrafficFile::extending(shop_file());
+    with_api.name("api.shop.example", "web");
+    bench.put(&with_api.finish());
     bench.refused_because(undo(first), RefusalCode::Invalid, "was applied since");
     let nothing = Revision { history: 0, index: 1 };
     assert_eq!(bench.refused(undo(nothing)).0, RefusalCode::NotFound);
@@ -189,27 +189,32 @@ fn undo_order_and_redo_by_revision() {
     let mut bench = cluster(Generation::NEWEST);
     let newest = |bench: &Bench| bench.state.applied.newest_in_effect().map(|entry| entry.revision);
     assert_eq!(newest(&bench), None);
-    let (first, second) = (bench.put_at(SHOP), bench.put_at(OTHER));
+    let (first, second) = (bench.put_at(&shop_file()), bench.put_at(&other_file()));
     assert_eq!(newest(&bench), Some(second));
     let back = bench.commit(undo(second));
     assert_eq!(newest(&bench), Some(first));
     let redone = bench.commit(undo(back));
-    assert_eq!((&*bench.state.config, newest(&bench)), (&*read(OTHER), Some(second)));
+    assert_eq!((&*bench.state.config, newest(&bench)), (&*read(&other_file()), Some(second)));
     bench.done(undo(redone));
-    assert_eq!((&*bench.state.config, newest(&bench)), (&*read(SHOP), Some(first)));
+    assert_eq!((&*bench.state.config, newest(&bench)), (&*read(&shop_file()), Some(first)));
     bench.done(undo(first));
     assert_eq!((&*bench.state.config, newest(&bench)), (&Config::default(), None));
     let all = bench.commit(at(second));
-    assert_eq!((&*bench.state.config, newest(&bench)), (&*read(OTHER), Some(all)));
+    assert_eq!((&*bench.state.config, newest(&bench)), (&*read(&other_file()), Some(all)));
 }
 
 #[test]
 fn rollback_restores_any_retained_revision() {
     let mut bench = cluster(Generation::NEWEST);
-    let (first, _) = (bench.put_at(SHOP), bench.done(weigh("fra", None, 3)));
+    let (first, _) = (bench.put_at(&shop_file()), bench.done(weigh("fra", None, 3)));
     let between = bench.state.revision();
-    let second = bench.put_at(OTHER);
-    for (revision, text) in [(first, SHOP), (second, OTHER), (between, SHOP), (second, OTHER)] {
+    let second = bench.put_at(&other_file());
+    for (revision, text) in [
+        (first, &shop_file()),
+        (second, &other_file()),
+        (between, &shop_file()),
+        (second, &other_file()),
+    ] {
         bench.done(at(revision));
         assert_eq!(bench.state.config, read(text), "{revision}");
     }
@@ -229,7 +234,11 @@ fn rollback_restores_any_retained_revision() {
 #[test]
 fn history_evicts_oldest_but_keeps_its_predecessor() {
     let mut bench = cluster(Generation::NEWEST);
-    let weight = |weight: usize| format!("[[regions]]\nid = \"fra\"\nweight = {weight}\n");
+    let weight = |weight: usize| {
+        let mut file = TrafficFile::default();
+        file.region("fra").value("weight", weight);
+        file.finish()
+    };
     let all: Vec<Revision> = (0..APPLIED_MAX + 3).map(|n| bench.put_at(&weight(n))).collect();
     assert_eq!(bench.state.applied.iter().count(), APPLIED_MAX);
     assert_eq!(bench.state.applied.since(), all[2]);
@@ -247,9 +256,9 @@ fn history_evicts_oldest_but_keeps_its_predecessor() {
 fn history_is_identical_after_snapshot() {
     let (mut one, mut other) = (cluster(Generation::NEWEST), cluster(Generation::NEWEST));
     let steps: [fn(&mut Bench) -> Revision; 5] = [
-        |bench| bench.put_at(SHOP),
+        |bench| bench.put_at(&shop_file()),
         |bench| bench.commit(drain(region("fra"), Some(60_000))),
-        |bench| bench.put_at(OTHER),
+        |bench| bench.put_at(&other_file()),
         |bench| bench.commit(undo(Revision { history: 0, index: 4 })),
         |bench| bench.commit(at(Revision { history: 0, index: 4 })),
     ];
@@ -266,8 +275,8 @@ fn history_is_identical_after_snapshot() {
 fn no_history_before_generation_13() {
     for generation in ["1", "2"] {
         let mut bench = cluster(generation.parse().unwrap());
-        bench.put(SHOP);
-        bench.put(OTHER);
+        bench.put(&shop_file());
+        bench.put(&other_file());
         assert_eq!(bench.state.applied.iter().count(), 0);
         assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     }
@@ -277,17 +286,17 @@ fn no_history_before_generation_13() {
 #[test]
 fn undo_is_checked_like_the_resulting_config() {
     let mut bench = cluster(Generation::NEWEST);
-    bench.put(SHOP);
+    bench.put(&shop_file());
     let zones = ["shop.example.".parse().unwrap()].into();
     bench.done(user("bo", Grant { zones, ..Grant::new(Role::Operator) }));
-    let ours = bench.put_at(&SHOP.replace("ns1 60 A", "ns1 61 A"));
-    let theirs = bench.put_at(&SHOP.replace("192.0.2.2", "192.0.2.3"));
+    let ours = bench.put_at(&shop_file().replace("ns1 60 A", "ns1 61 A"));
+    let theirs = bench.put_at(&shop_file().replace("192.0.2.2", "192.0.2.3"));
     let bo = Proof::UserCertificate;
     let (code, reason) = bench.refused_as(bo, "bo", undo(theirs));
     assert!(code == RefusalCode::Forbidden && reason.contains("pools[web]"), "{reason}");
     bench.done(undo(theirs));
     bench.done_as(bo, "bo", undo(ours));
-    let half = bench.put_at(&SHOP.replace("region = \"iad\"", "region = \"fra\""));
+    let half = bench.put_at(&shop_file().replace("region = \"iad\"", "region = \"fra\""));
     bench.done(undo(half));
     bench.done(rule("two", Some("at-least 2 of fra,iad")));
     bench.refused_because(at(half), RefusalCode::SafetyRule, "safety rule two");
@@ -326,13 +335,13 @@ fn history_hash(generation: Generation) -> String {
     let large = |first: u8| {
         let records: String =
             (0..4_000).map(|n| format!("r{n} 60 A {first}.0.{}.{}\n", n / 250, n % 250)).collect();
-        SHOP.replace("ns1 60 A 192.0.2.53\n", &format!("ns1 60 A 192.0.2.53\n{records}"))
+        shop_file().replace("ns1 60 A 192.0.2.53\n", &format!("ns1 60 A 192.0.2.53\n{records}"))
     };
     bench.put(&large(1));
     bench.done(drain(region("fra"), Some(60_000)));
     bench.done(weigh("iad", Some("web"), 30));
     bench.put(&large(1).replace("r2000 60 A", "r2000 61 A"));
-    bench.put(OTHER);
+    bench.put(&other_file());
     let bytes = postcard::to_stdvec(&bench.state.applied).unwrap();
     assert!((130_000..160_000).contains(&bytes.len()), "{}", bytes.len());
     hex(&sha256(&bytes))
@@ -341,21 +350,22 @@ fn history_hash(generation: Generation) -> String {
 #[test]
 fn removed_monitor_is_found_in_history() {
     let mut bench = cluster(Generation::NEWEST);
-    let with =
-        |kind: &str| format!("{SHOP}\n[[monitors]]\nid = \"m\"\nkind = \"{kind}\"\nport = 1\n");
+    let with = |kind: &str| {
+        format!("{}\n[[monitors]]\nid = \"m\"\nkind = \"{kind}\"\nport = 1\n", shop_file())
+    };
     let had =
         |bench: &Bench| bench.state.had_monitor(|monitor| matches!(monitor.check, Check::Tcp(_)));
     bench.put(&with("tcp"));
     assert!(!had(&bench), "the monitor exists only in the current configuration");
     bench.put(&with("http"));
-    bench.put(SHOP);
+    bench.put(&shop_file());
     assert!(had(&bench));
 }
 
 #[test]
 fn inverse_undoes_change_unless_changed_since() {
     let mut bench = cluster(Generation::NEWEST);
-    bench.put(SHOP);
+    bench.put(&shop_file());
     let first = bench.commit(weigh("fra", None, 20));
     let second = bench.commit(weigh("fra", None, 50));
     bench.refused_because(undo(first), RefusalCode::Conflict, "now weight 50");

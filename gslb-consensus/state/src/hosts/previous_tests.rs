@@ -5,24 +5,26 @@ use crate::bench::{Bench, put};
 use crate::feed::Serving;
 use crate::{ApplyDetails, Command, Generation, Proposal, State};
 use gslb_model::DnsName;
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A file in which the apex answers with the addresses of `blue.example.net`.
-const APEX: &str = r#"
-regions = [{ id = "fra" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-names = [{ name = "a.example", pool = "lb" }]
-pools = [{ id = "lb", endpoints = [{ id = "f1", region = "fra", alias = "blue.example.net" }] }]
-[[zones]]
-name = "a.example"
-records = """
-@ 60 SOA ns1 host 1 2 3 4 5
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-out 60 CNAME blue.example.net.
-"""
-"#;
+/// Returns a file in which the apex answers with the addresses of `blue.example.net`.
+fn apex_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("a.example").records(
+        "@ 60 SOA ns1 host 1 2 3 4 5\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n\
+         out 60 CNAME blue.example.net.\n",
+    );
+    file.region("fra");
+    file.monitor("m", "tcp").port(80);
+    file.pool("lb");
+    file.endpoint("f1", "fra").alias("blue.example.net");
+    file.name("a.example", "lb");
+    file.finish()
+}
 
 fn host(label: &str) -> DnsName {
     format!("{label}.example.net").parse().unwrap()
@@ -57,11 +59,11 @@ fn served(bench: &Bench) -> String {
 
 #[test]
 fn addresses_take_effect_with_the_configuration() {
-    let mut bench = serving_blue(APEX);
+    let mut bench = serving_blue(&apex_file());
     let addresses = BTreeMap::from([(host("green"), vec![[192, 0, 2, 2].into()])]);
     put_with(
         &mut bench,
-        &APEX.replace("blue", "green"),
+        &apex_file().replace("blue", "green"),
         NewHosts { addresses, ..NewHosts::default() },
     );
     assert_eq!(served(&bench), "192.0.2.2");
@@ -70,9 +72,9 @@ fn addresses_take_effect_with_the_configuration() {
 
 #[test]
 fn old_name_is_followed_until_the_new_one_resolves() {
-    let mut bench = serving_blue(APEX);
+    let mut bench = serving_blue(&apex_file());
     for typo in ["grene", "grene", "gren"] {
-        bench.put(&APEX.replace("blue", typo));
+        bench.put(&apex_file().replace("blue", typo));
         assert_eq!(served(&bench), "192.0.2.1");
         assert_eq!(bench.state.hosts_in_use(), [host("blue"), host(typo)].into());
     }
@@ -91,25 +93,26 @@ fn old_name_is_followed_until_the_new_one_resolves() {
 
 #[test]
 fn going_back_ends_the_wait() {
-    let mut bench = serving_blue(APEX);
-    bench.put(&APEX.replace("blue", "grene"));
-    bench.put(APEX);
+    let mut bench = serving_blue(&apex_file());
+    bench.put(&apex_file().replace("blue", "grene"));
+    bench.put(&apex_file());
     assert!(bench.state.previous_targets.is_empty());
     assert_eq!(served(&bench), "192.0.2.1");
 }
 
 #[test]
 fn other_ways_to_change_the_name_keep_the_old_target() {
-    let typo = APEX.replace("blue", "grene");
-    let own_cname = APEX.replace("alias = \"blue.example.net\"", "alias = \"out.a.example\"");
-    let address = APEX.replace("alias = \"blue.example.net\"", "address = \"192.0.2.1\"");
+    let typo = apex_file().replace("blue", "grene");
+    let own_cname =
+        apex_file().replace("alias = \"blue.example.net\"", "alias = \"out.a.example\"");
+    let address = apex_file().replace("alias = \"blue.example.net\"", "address = \"192.0.2.1\"");
     for (old, new) in [
-        (APEX, typo.replace("f1", "f2")),
-        (APEX, typo.replace("f1", "f2").replace("\"lb\"", "\"lb2\"")),
-        (own_cname.as_str(), own_cname.replace("blue", "grene")),
-        (address.as_str(), typo.clone()),
+        (apex_file(), typo.replace("f1", "f2")),
+        (apex_file(), typo.replace("f1", "f2").replace("\"lb\"", "\"lb2\"")),
+        (own_cname.clone(), own_cname.replace("blue", "grene")),
+        (address, typo.clone()),
     ] {
-        let mut bench = serving_blue(old);
+        let mut bench = serving_blue(&old);
         bench.put(&new);
         assert_eq!(served(&bench), "192.0.2.1", "{new}");
         resolve(&mut bench, "grene", 2);
@@ -119,14 +122,14 @@ fn other_ways_to_change_the_name_keep_the_old_target() {
 
 #[test]
 fn old_name_without_addresses_is_not_followed() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, APEX);
-    bench.put(&APEX.replace("blue", "green"));
+    let mut bench = Bench::new(Generation::NEWEST, 1, &apex_file());
+    bench.put(&apex_file().replace("blue", "green"));
     assert!(bench.state.previous_targets.is_empty());
 }
 
 #[test]
 fn unmonitored_cname_waits_only_for_a_missing_name() {
-    let text = APEX.replace("{ name = \"a.example\"", "{ name = \"www.a.example\"");
+    let text = apex_file().replace("\"a.example\"\npool", "\"www.a.example\"\npool");
     let mut bench = Bench::new(Generation::NEWEST, 1, &text);
     let cname = |bench: &Bench| {
         bench.state.followed_pool(&bench.state.config.pools["lb"]).endpoints[0].target.to_string()
@@ -147,7 +150,7 @@ fn unmonitored_cname_waits_only_for_a_missing_name() {
 
 #[test]
 fn votes_and_withheld_secrets_belong_to_the_followed_target() {
-    let text = APEX.replace("{ id = \"lb\",", "{ id = \"lb\", monitor = \"m\",");
+    let text = apex_file().replace("id = \"lb\"", "id = \"lb\"\nmonitor = \"m\"");
     let (mut bench, id) = (serving_blue(&text), "f1".parse().unwrap());
     bench.state.secrets_withheld = Arc::new(["f1".parse().unwrap()].into());
     bench.put(&text.replace("blue", "green"));
@@ -161,16 +164,18 @@ fn votes_and_withheld_secrets_belong_to_the_followed_target() {
 
 #[test]
 fn older_generations_switch_at_once() {
-    let mut bench = Bench::new(Generation::FOURTEENTH, 1, APEX);
+    let mut bench = Bench::new(Generation::FOURTEENTH, 1, &apex_file());
     resolve(&mut bench, "blue", 1);
-    bench.put(&APEX.replace("blue", "green"));
+    bench.put(&apex_file().replace("blue", "green"));
     assert_eq!(served(&bench), "green.example.net.");
 }
 
 #[test]
 fn name_that_leaves_the_own_zones_keeps_its_addresses() {
     // The pool also serves a CNAME, so an address cannot stand in for the alias.
-    let base = APEX.replace("names = [", "names = [{ name = \"www.a.example\", pool = \"lb\" }, ");
+    let mut file = TrafficFile::extending(apex_file());
+    file.name("www.a.example", "lb");
+    let base = file.finish();
     let zone = "[[zones]]\nname = \"example.net\"\n";
     let records = "records = \"\"\"\n@ 60 SOA ns1.a.example. host 1 2 3 4 5\n@ 60 NS ns1.a.example.\n\
         blue 60 A 192.0.2.1\nblue 60 AAAA 2001:db8::1\n\"\"\"\n";
@@ -183,8 +188,12 @@ fn name_that_leaves_the_own_zones_keeps_its_addresses() {
         assert_eq!(served(&bench), "192.0.2.2", "{new}");
     }
     // If the name disappears with its zone, the endpoint follows its previous address.
-    let mut bench = Bench::new(Generation::NEWEST, 1, &format!("{APEX}{zone}{records}"));
-    put_with(&mut bench, APEX, NewHosts { missing: [host("blue")].into(), ..NewHosts::default() });
+    let mut bench = Bench::new(Generation::NEWEST, 1, &format!("{}{zone}{records}", apex_file()));
+    put_with(
+        &mut bench,
+        &apex_file(),
+        NewHosts { missing: [host("blue")].into(), ..NewHosts::default() },
+    );
     bench.done(Command::PutHosts(PutHosts { hosts: [(host("blue"), Some(Vec::new()))].into() }));
     assert_eq!(served(&bench), "192.0.2.1");
 }

@@ -36,6 +36,9 @@ pub struct Invite {
     /// Expiry in cluster time (ms since 1970).
     pub expires_ms: u64,
     pub spent: Option<Spent>,
+    /// Whether the node joins as a witness. Snapshots store this field separately, because old formats lack it.
+    #[serde(skip)]
+    pub is_witness: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -35,6 +35,7 @@ impl Change for PutInvite {
             by: by.name.to_owned(),
             expires_ms: state.time_ms.saturating_add(self.for_ms),
             spent: None,
+            is_witness: false,
         };
         Arc::make_mut(&mut state.joining).invites.insert(self.record.name.clone(), invite);
         Ok(None)

@@ -56,8 +56,11 @@ impl Change for SpendInvite {
                  first showed. If that was not you, remove that node"
             );
         }
-        let record = invite.record.clone();
+        let (record, is_witness) = (invite.record.clone(), invite.is_witness);
         let node = state.add_node(&record)?;
+        if is_witness {
+            Arc::make_mut(&mut state.witnesses).insert(node);
+        }
         let joining = Arc::make_mut(&mut state.joining);
         if let Some(invite) = joining.invites.get_mut(&self.name) {
             invite.spent = Some(Spent { node, key: self.key });

@@ -5,15 +5,16 @@ use crate::history::{Revert, RevertTarget};
 use crate::{Command, Generation, State};
 use gslb_model::document;
 use gslb_model::limits::APPLIED_MAX;
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-regions = [{ id = "fra", weight = 100, limits = { connections = 500 } }]
-[[pools]]
-id = "web"
-partial_weight = true
-endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra").weight(100).value("limits", "{ connections = 500 }");
+    file.pool("web").value("partial_weight", true);
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.finish()
+}
 
 /// Returns whether pool `web` and the limit of region `fra` have the old meaning.
 fn is_old(state: &State) -> (bool, bool) {
@@ -28,13 +29,13 @@ fn raise(bench: &mut Bench) {
 }
 
 fn upgraded() -> Bench {
-    let mut bench = Bench::new(Generation::FOURTEENTH, 1, FILE);
+    let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     raise(&mut bench);
     bench
 }
 
 fn edited() -> String {
-    FILE.replace("192.0.2.1", "192.0.2.2").replace("500", "600")
+    traffic_file().replace("192.0.2.1", "192.0.2.2").replace("500", "600")
 }
 
 fn revert(bench: &mut Bench, to: RevertTarget) -> (bool, bool) {
@@ -53,13 +54,13 @@ fn undo_last(bench: &mut Bench) -> (bool, bool) {
 fn new_cluster_has_the_new_meanings() {
     let mut bench = Bench::empty(Generation::FIRST);
     raise(&mut bench);
-    bench.put(FILE);
+    bench.put(&traffic_file());
     assert_eq!(is_old(&bench.state), (false, false));
 }
 
 #[test]
 fn edit_below_generation_15_keeps_the_old_meanings() {
-    let mut bench = Bench::new(Generation::FOURTEENTH, 1, FILE);
+    let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     bench.put(&edited());
     let edit = bench.state.revision();
     assert_eq!(is_old(&bench.state), (true, true));
@@ -72,14 +73,16 @@ fn edit_below_generation_15_keeps_the_old_meanings() {
 fn only_an_edit_of_the_object_switches_its_meaning() {
     let mut bench = upgraded();
     let export = document::write(&bench.state.config);
-    for unchanged in [FILE, &export, &FILE.replace("weight = 100", "weight = 50")] {
+    for unchanged in
+        [&traffic_file(), &export, &traffic_file().replace("weight = 100", "weight = 50")]
+    {
         bench.put(unchanged);
         assert_eq!(is_old(&bench.state), (true, true));
     }
-    bench.put(&FILE.replace("500", "600"));
+    bench.put(&traffic_file().replace("500", "600"));
     assert_eq!(is_old(&bench.state), (true, false));
-    bench.put(&FILE.replace("partial_weight = true", ""));
-    bench.put(FILE);
+    bench.put(&traffic_file().replace("partial_weight = true", ""));
+    bench.put(&traffic_file());
     assert_eq!(is_old(&bench.state), (false, false));
 }
 
@@ -94,7 +97,7 @@ fn undo_and_rollback_restore_the_earlier_meaning() {
     assert_eq!(revert(&mut bench, RevertTarget::At(before)), (true, true));
     assert_eq!(revert(&mut bench, RevertTarget::At(edit)), (false, false));
     // The original file has the new meanings now, and an undo returns to those.
-    bench.put(FILE);
+    bench.put(&traffic_file());
     bench.put(&edited());
     assert_eq!(undo_last(&mut bench), (false, false));
 }
@@ -118,7 +121,7 @@ fn backup_keeps_the_meanings() {
     assert_eq!(State::decode(&bench.state.encode()).as_ref(), Ok(&bench.state));
     raise(&mut bench);
     assert_eq!(is_old(&bench.state), (true, true));
-    bench.put(&FILE.replace("500", "600"));
+    bench.put(&traffic_file().replace("500", "600"));
     assert_eq!(bench.state.clone().in_previous_format_if_lossless(), bench.state);
 }
 
@@ -127,7 +130,7 @@ fn observers_need_feed_6_only_for_a_new_meaning() {
     let mut bench = upgraded();
     assert!(Versions::for_state(&bench.state).contains(5));
     assert_eq!(is_old(Serving::from_state(&bench.state).state()), (true, true));
-    bench.put(&FILE.replace("192.0.2.1", "192.0.2.2"));
+    bench.put(&traffic_file().replace("192.0.2.1", "192.0.2.2"));
     let observer = Serving::from_state(&bench.state);
     assert_eq!(is_old(observer.state()), (false, true));
     assert_eq!(Serving::from_state(observer.state()), observer);

@@ -2,7 +2,7 @@
 
 use crate::{Generation, State};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Default time for which a voter must be silent before autopilot considers it dead, in ms.
 const DEFAULT_DEAD_AFTER_MS: u64 = 300_000;
@@ -43,6 +43,15 @@ impl DesiredRoles {
     pub(crate) fn forget(&mut self, id: u64) {
         self.roles.remove(&id);
         for role in self.roles.values_mut().filter(|role| role.replaced_by == Some(id)) {
+            role.replaced_by = None;
+        }
+        self.forget_defaults();
+    }
+
+    /// Makes the survivors of a takeover voters, and cancels all pending replacements.
+    pub(crate) fn make_voters(&mut self, survivors: &BTreeSet<u64>) {
+        for (id, role) in &mut self.roles {
+            role.learner &= !survivors.contains(id);
             role.replaced_by = None;
         }
         self.forget_defaults();

@@ -11,6 +11,7 @@ mod remove_node;
 mod set_autopilot;
 mod set_desired_role;
 mod set_site;
+mod witness;
 
 #[cfg(test)]
 mod tests;
@@ -24,3 +25,4 @@ pub use remove_node::RemoveNode;
 pub use set_autopilot::SetAutopilot;
 pub use set_desired_role::SetDesiredRole;
 pub use set_site::SetSite;
+pub use witness::{AddWitness, InviteWitness};

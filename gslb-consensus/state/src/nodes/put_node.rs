@@ -38,7 +38,7 @@ impl State {
     }
 
     /// Refuses a name that another node or observer has.
-    pub(super) fn check_node_name(&self, id: Option<u64>, name: &str) -> Result<(), Reply> {
+    pub(crate) fn check_node_name(&self, id: Option<u64>, name: &str) -> Result<(), Reply> {
         let is_taken =
             self.nodes.iter().any(|(other, record)| Some(*other) != id && record.name == name)
                 || self.observers.values().any(|record| record.name == name);

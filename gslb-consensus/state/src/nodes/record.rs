@@ -18,8 +18,9 @@ impl State {
     /// Describes a node or observer for the audit trail. Returns "none" if it does not exist.
     pub(crate) fn describe_node(&self, id: u64) -> String {
         let node = self.nodes.get(&id);
+        let kind = if self.is_witness(id) { "witness" } else { "node" };
         let node = node.map(|record| {
-            format!("node {id} {}, raft {}, api {}", record.name, record.raft, record.api)
+            format!("{kind} {id} {}, raft {}, api {}", record.name, record.raft, record.api)
         });
         let observer = || {
             let record = self.observers.get(&id)?;

@@ -33,7 +33,9 @@ impl Change for RemoveNode {
             refuse!(NotFound, "there is no node {id}");
         }
         Arc::make_mut(&mut state.sites).remove(&id);
-        state.forget_probing_node(id);
+        Arc::make_mut(&mut state.witnesses).remove(&id);
+        state.forget_probing_nodes([id]);
+        state.forget_lost_node(id);
         Arc::make_mut(&mut state.desired_roles).forget(id);
         Arc::make_mut(&mut state.joining).granted.remove(&id);
         Ok(None)

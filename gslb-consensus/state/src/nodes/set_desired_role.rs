@@ -86,13 +86,18 @@ impl SetDesiredRole {
         self.replaced_by.map_or(Ok(()), |replacement| self.check_replacement(state, replacement))
     }
 
-    /// Refuses a replacement node that does not exist, is the same node, or is itself drained or being replaced.
+    /// Refuses a replacement node that does not exist, is the same node, cannot do its work, or is itself drained or
+    /// being replaced.
     fn check_replacement(&self, state: &State, by: u64) -> Result<(), Reply> {
         let role = state.desired_roles.role(by);
         let reason = if by == self.id {
             "a node cannot take its own place".to_owned()
         } else if !state.nodes.contains_key(&by) {
             format!("there is no node {by} to take its place: add it first")
+        } else if state.is_witness(by) && !state.is_witness(self.id) {
+            format!(
+                "node {by} is a witness, which answers no queries: it can replace only another witness"
+            )
         } else if role.drained {
             format!("node {by} is drained: end that first (gslbctl node drain {by} --clear)")
         } else if role.replaced_by.is_some() {

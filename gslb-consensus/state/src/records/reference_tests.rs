@@ -4,7 +4,7 @@
 //! nodes. Audit texts need no comparison, because they are derived from the command and the states.
 
 use super::clash::{check_removal, clash, steered_wildcard};
-use super::update_records::tests::FILE;
+use super::update_records::tests::traffic_file;
 use super::{Condition, Edit, UpdateRecords};
 use crate::bench::Bench;
 use crate::command::change::{Change, Sender};
@@ -235,7 +235,7 @@ fn any_update() -> impl Strategy<Value = UpdateRecords> {
 
 #[test]
 fn updates_give_the_same_state_or_refusal_as_the_reference() {
-    let start = Bench::new(Generation::NEWEST, 1, FILE).state;
+    let start = Bench::new(Generation::NEWEST, 1, &traffic_file()).state;
     let refusals = compare_with_reference(&start, 400, any_update());
     for part in ["NOTZONE", "NXRRSET", "stands alone", "16384 bytes", "a TTL is", "traffic file"] {
         assert!(refusals.iter().any(|message| message.contains(part)), "no refusal with {part}");
@@ -244,7 +244,7 @@ fn updates_give_the_same_state_or_refusal_as_the_reference() {
 
 #[test]
 fn the_limit_below_a_wildcard_refuses_the_same_edit_as_the_reference() {
-    let mut start = Bench::new(Generation::NEWEST, 1, FILE).state;
+    let mut start = Bench::new(Generation::NEWEST, 1, &traffic_file()).state;
     let zone = Arc::clone(&start.config.zones[&name("a.example.")]);
     let below = (1..BELOW_WILDCARD_MAX).map(|number| name(&format!("_{number:05}.w.a.example.")));
     // Also add two names outside the wildcard that sort right before and right after the names below it. They must not

@@ -108,7 +108,7 @@ mod tests {
     use crate::bench::Bench;
     use crate::feed::{Serving, Versions};
     use crate::generation::SetGeneration;
-    use crate::records::update_records::tests::{FILE, add, update};
+    use crate::records::update_records::tests::{add, traffic_file, update};
     use crate::records::{Condition, Edit, UpdateRecords};
     use crate::{Command, RefusalCode};
     use gslb_model::zone::{parse_rdata, write};
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn rdata_keeps_its_case_and_is_compared_without_case() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let name: DnsName = "m.a.example.".parse().unwrap();
         let data = |text: &str| parse_rdata(MX, text).unwrap();
         for spelling in ["1 mx.example.", "1 MX.Example."] {
@@ -162,7 +162,7 @@ mod tests {
         for (generation, stored) in
             [(Generation::FOURTEENTH, "1 mx.example."), (Generation::FIFTEENTH, "1 MX.Example.")]
         {
-            let mut bench = Bench::new(generation, 1, FILE);
+            let mut bench = Bench::new(generation, 1, &traffic_file());
             let edits = vec![add("m.a.example.", "MX", "1 MX.Example.")];
             let Command::UpdateRecords(request) = update(edits) else { panic!() };
             let request = request.adapted_to(&bench.state);
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn dynamic_wildcard_is_not_replaced_by_a_copy_of_the_steered_wildcard() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let copy = "*._domainkey.w.a.example.".to_owned();
         bench.done(update(vec![add(KEY, "TXT", "key")]));
         assert!(served(&bench.state).1.contains(&copy));
@@ -199,9 +199,9 @@ mod tests {
 
     #[test]
     fn key_from_before_the_wildcard_is_served_from_generation_15() {
-        let mut bench = Bench::new(Generation::FOURTEENTH, 1, &FILE.replace("*.w", "v"));
+        let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file().replace("*.w", "v"));
         bench.done(update(vec![add(KEY, "TXT", "key")]));
-        bench.put(FILE);
+        bench.put(&traffic_file());
         let other = update(vec![add("s2._domainkey.w.a.example.", "TXT", "key")]);
         bench.refused_because(other, RefusalCode::Conflict, "begin with an underscore");
         let observe = |state: &State| {

@@ -89,8 +89,9 @@ mod tests {
     use super::*;
     use crate::Generation;
     use crate::bench::Bench;
-    use crate::records::update_records::tests::{FILE, add, remove, update};
+    use crate::records::update_records::tests::{add, remove, traffic_file, update};
     use gslb_model::zone::write;
+    use gslb_test_traffic::TrafficFile;
 
     fn served(state: &State) -> (String, Vec<String>) {
         let config = state.served_config();
@@ -100,7 +101,7 @@ mod tests {
 
     #[test]
     fn dynamic_name_below_wildcard_keeps_steering() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let before = served(&bench.state);
         let name = "_acme-challenge.shop.w.a.example.";
         bench.done(update(vec![add(name, "TXT", "x")]));
@@ -131,11 +132,11 @@ mod tests {
 
     #[test]
     fn traffic_file_hides_dynamic_records_temporarily() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         bench.done(update(vec![add("new.a.example.", "A", "192.0.2.7")]));
         let (alone, _) = served(&bench.state);
         assert!(alone.contains("new.a.example. 60 IN A 192.0.2.7"), "{alone}");
-        bench.put(&FILE.replace("host1 60 A", "new 60 A 192.0.2.9\nhost1 60 A"));
+        bench.put(&traffic_file().replace("host1 60 A", "new 60 A 192.0.2.9\nhost1 60 A"));
         let (both, _) = served(&bench.state);
         assert!(both.contains("192.0.2.9") && !both.contains("192.0.2.7"), "{both}");
         let hidden: Vec<_> =
@@ -143,14 +144,15 @@ mod tests {
         assert_eq!(hidden, ["the A records of new.a.example. are in the traffic file"]);
         let zone = &bench.state.config.zones[&"a.example.".parse().unwrap()];
         assert!(bench.state.records_of_zone(zone).iter().count() == zone.records.len());
-        bench.put(FILE);
+        bench.put(&traffic_file());
         assert_eq!(served(&bench.state).0, alone);
         // Repeat the test with a wildcard that a later traffic file adds. The wildcard takes precedence over an
         // existing dynamic record, so it must still match that record's name.
-        let later = "\n[[names]]\nname = \"*.new.a.example\"\npool = \"web\"\n";
+        let mut later = TrafficFile::extending(traffic_file());
+        later.name("*.new.a.example", "web");
         bench.done(update(vec![add("x.new.a.example.", "A", "192.0.2.7")]));
         bench.done(update(vec![add("_y.x.new.a.example.", "TXT", "y")]));
-        bench.put(&FILE.replacen("\n[[zones]]", &format!("{later}[[zones]]"), 1));
+        bench.put(&later.finish());
         assert!(served(&bench.state).1.contains(&"x.new.a.example.".to_owned()));
     }
 }

@@ -137,11 +137,11 @@ mod tests {
     use super::*;
     use crate::Generation;
     use crate::bench::Bench;
-    use crate::records::update_records::tests::{FILE, add, update};
+    use crate::records::update_records::tests::{add, traffic_file, update};
 
     #[test]
     fn zone_scan_and_lookup_find_same_wildcard_copies() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let owners = [
             "_a.b.c", "_d.b.c", "_e.c", "_f", "_g._f", "_h.i._f", "_j.*._f", "_k", "s._l", "!._m",
             "*._m",

@@ -345,18 +345,31 @@ pub(crate) mod tests {
     use crate::{Generation, Grant, Proof, RefusalCode, Role};
     use gslb_model::limits::{INVERSES_MAX, UPDATE_INVERSES_MAX};
     use gslb_model::zone::{parse_rdata, type_number};
+    use gslb_test_traffic::TrafficFile;
 
-    pub(crate) const FILE: &str = "[[regions]]\nid = \"fra\"\n\
-        [[pools]]\nid = \"web\"\n\
-        endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
-        [[pools]]\nid = \"cdn\"\n\
-        endpoints = [{ id = \"c1\", region = \"fra\", alias = \"cdn.example.net\" }]\n\
-        [[names]]\nname = \"cdn.a.example\"\npool = \"cdn\"\n\
-        [[names]]\nname = \"www.a.example\"\npool = \"web\"\n\
-        [[names]]\nname = \"*.w.a.example\"\npool = \"web\"\n\
-        [[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 7 2 3 4 5\n@ 60 NS ns1\n\
-        ns1 60 A 192.0.2.53\nhost1 60 A 192.0.2.54\nalias 60 CNAME host1\nd 60 DNAME b.example.\n\
-        host.up 60 A 192.0.2.55\ncut 60 NS ns.example.net.\n*.w 60 MX 10 host1\n\"\"\"\n";
+    pub(crate) fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records(
+            "@ 60 SOA ns1 host 7 2 3 4 5\n\
+             @ 60 NS ns1\n\
+             ns1 60 A 192.0.2.53\n\
+             host1 60 A 192.0.2.54\n\
+             alias 60 CNAME host1\n\
+             d 60 DNAME b.example.\n\
+             host.up 60 A 192.0.2.55\n\
+             cut 60 NS ns.example.net.\n\
+             *.w 60 MX 10 host1\n",
+        );
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.pool("cdn");
+        file.endpoint("c1", "fra").alias("cdn.example.net");
+        file.name("cdn.a.example", "cdn");
+        file.name("www.a.example", "web");
+        file.name("*.w.a.example", "web");
+        file.finish()
+    }
 
     pub(crate) fn add(name: &str, type_name: &str, data: &str) -> Edit {
         let rtype = type_number(type_name).unwrap();
@@ -383,7 +396,7 @@ pub(crate) mod tests {
 
     #[test]
     fn updates_are_atomic_and_raise_the_serial() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let serial = |bench: &Bench| *bench.state.serials.values().next().unwrap();
         assert_eq!(serial(&bench), 7);
         let x = || add("x.a.example.", "TXT", "one");
@@ -403,7 +416,7 @@ pub(crate) mod tests {
         assert_eq!(bench.state.dynamic_records.len(), 1);
         bench.done(remove("x.a.example.", Some("TXT")));
         assert_eq!((serial(&bench), bench.state.dynamic_records.len()), (9, 0));
-        bench.done(crate::bench::put(&FILE.replace("host 7 2", "host 3 2")));
+        bench.done(crate::bench::put(&traffic_file().replace("host 7 2", "host 3 2")));
         assert_eq!(
             serial(&bench),
             10,
@@ -413,7 +426,7 @@ pub(crate) mod tests {
 
     #[test]
     fn conflicts_with_traffic_file_are_refused() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         for (name, type_name, data, reason) in [
             ("host1.a.example.", "A", "192.0.2.9", "are in the traffic file"),
             ("alias.a.example.", "TXT", "x", "a CNAME stands alone"),
@@ -449,7 +462,7 @@ pub(crate) mod tests {
 
     #[test]
     fn cname_conflict_is_refused_or_ignored_in_dns_update() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         bench.done(update(vec![add("c.a.example.", "CNAME", "x.")]));
         bench.done(update(vec![add("c.a.example.", "CNAME", "y.")]));
         let text = add("c.a.example.", "TXT", "x");
@@ -471,7 +484,7 @@ pub(crate) mod tests {
 
     #[test]
     fn prerequisites_follow_rfc_2136() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let data = |texts: &[&str]| {
             Some(texts.iter().map(|text| parse_rdata(16, text).unwrap()).collect())
         };
@@ -518,10 +531,10 @@ pub(crate) mod tests {
 
     #[test]
     fn only_operators_can_remove_hidden_records() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let name = "new.a.example.";
         bench.done(update(vec![add(name, "A", "192.0.2.7"), add(name, "TXT", "x")]));
-        bench.put(&FILE.replace("host1 60 A", "new 60 A 192.0.2.9\nhost1 60 A"));
+        bench.put(&traffic_file().replace("host1 60 A", "new 60 A 192.0.2.9\nhost1 60 A"));
         let Command::UpdateRecords(mut request) = dynamic(Vec::new()) else { panic!() };
         let data = Some([vec![192, 0, 2, 9]].into());
         let name: DnsName = name.parse().unwrap();
@@ -541,7 +554,7 @@ pub(crate) mod tests {
 
     #[test]
     fn rrset_size_is_limited_to_one_answer() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let address = |n: usize| add("x.a.example.", "A", &format!("10.0.{}.{}", n >> 8, n & 255));
         bench.done(update((0..1_024).map(address).collect()));
         bench.refused_because(update(vec![address(1_024)]), RefusalCode::Limit, "16384 bytes");
@@ -578,12 +591,12 @@ pub(crate) mod tests {
             (put(1, 60, one), vec![(1, 60)]),
             (take(None, None), vec![]),
         ];
-        let mut one_by_one = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut one_by_one = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let mut edits = Vec::new();
         for (edit, expected) in steps {
             edits.push(edit.clone());
             one_by_one.done(dynamic(vec![edit]));
-            let mut together = Bench::new(Generation::NEWEST, 1, FILE);
+            let mut together = Bench::new(Generation::NEWEST, 1, &traffic_file());
             together.done(dynamic(edits.clone()));
             let found: Vec<_> = together
                 .state
@@ -597,7 +610,7 @@ pub(crate) mod tests {
 
     #[test]
     fn removal_frees_rrset_space_within_one_update() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let address = |n: usize| add("x.a.example.", "A", &format!("10.0.{}.{}", n >> 8, n & 255));
         let (name, data) = ("x.a.example.".parse().unwrap(), Some(vec![10, 0, 0, 0]));
         let removal = Edit::Remove { name, rtype: Some(1), data };
@@ -610,7 +623,7 @@ pub(crate) mod tests {
 
     #[test]
     fn serial_skips_zero_and_survives_zone_removal() {
-        let file = FILE.replace("host 7 2", "host 4294967295 2");
+        let file = traffic_file().replace("host 7 2", "host 4294967295 2");
         let mut bench = Bench::new(Generation::NEWEST, 1, &file);
         let serial = |bench: &Bench| {
             *bench.state.serials.get(&"a.example.".parse::<DnsName>().unwrap()).unwrap()
@@ -624,7 +637,7 @@ pub(crate) mod tests {
 
     #[test]
     fn dns_updates_do_not_evict_operator_undo_entries() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         bench.done(update(vec![add("x.a.example.", "TXT", "x")]));
         let own = bench.state.revision();
         bench.actor = "key acme.";
@@ -643,7 +656,7 @@ pub(crate) mod tests {
 
     #[test]
     fn zone_operator_can_set_and_undo_records() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         let zones = |zone: &str| [zone.parse().unwrap()].into();
         for (name, zone) in [("bo", "a.example."), ("cy", "b.example.")] {
             bench.done(user(name, Grant { zones: zones(zone), ..Grant::new(Role::Operator) }));

@@ -123,8 +123,7 @@ impl State {
         whole.or_else(|| {
             // Check each pool too, because a region that is enabled in other pools does not help this pool's clients.
             self.config.pools.values().find_map(|pool| {
-                let there = pool.regions();
-                let here: Vec<&RegionId> = regions.iter().filter(|id| there.contains(id)).collect();
+                let here: Vec<&RegionId> = regions.iter().filter(|id| pool.reaches(id)).collect();
                 let is_in = |state: &Self, id: &RegionId| state.is_enabled_in(pool, id);
                 let violation = self.too_many_out(before, &here, may_be_out, is_in)?;
                 Some(format!("in pool {} {violation}", pool.id))
@@ -176,11 +175,13 @@ impl State {
     }
 
     /// Returns whether a region is enabled in one pool: it has a weight, has an endpoint that is up, and is not being
-    /// drilled.
+    /// drilled. The endpoints that have the region as their site count too.
     fn is_enabled_in(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.share(pool, region) > 0
-            && self.drill_on(&pool.id, region).is_none()
-            && self.region_in(pool, region).up > 0
+        let is_enabled_as_site =
+            || !self.has_runtime_weight_0(&pool.id, region) && self.site_in(pool, region).up > 0;
+        self.drill_on(&pool.id, region).is_none()
+            && ((self.share(pool, region) > 0 && self.region_in(pool, region).up > 0)
+                || is_enabled_as_site())
     }
 
     /// Refuses a command that takes away the last working region of a pool that a steered name uses, since that would
@@ -270,7 +271,10 @@ impl State {
         let regions = self.config.regions.keys();
         let of_regions = regions.map(|id| ((None, id.clone()), self.region_weight(id)));
         let pairs = self.config.pools.values().flat_map(|pool| {
-            pool.regions().into_iter().map(move |region| (pool.id.clone(), region.clone()))
+            pool.regions()
+                .into_iter()
+                .chain(pool.sites())
+                .map(move |region| (pool.id.clone(), region.clone()))
         });
         let of_pools = pairs.map(|(pool, region)| {
             let weight = self.weight(&pool, &region);

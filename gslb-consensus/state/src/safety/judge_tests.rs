@@ -7,6 +7,7 @@ use super::Remaining;
 use crate::bench::{overriding, put, region, set_override, weigh};
 use crate::{EndpointState, Generation, Health, OverrideKind, Proposal, RefusalCode, Reply, State};
 use gslb_model::{Pool, PoolId, RegionId};
+use gslb_test_traffic::TrafficFile;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
@@ -29,25 +30,20 @@ const LAYOUTS: [(&str, &str); 5] = [
 
 /// Returns a traffic file with the pool `web`, and with a pool that no name uses.
 fn traffic_file(settings: &str, regions: &str) -> String {
-    let mut text = r#"
-        regions = [{ id = "fra" }, { id = "iad" }]
-        monitors = [{ id = "m", kind = "icmp" }]
-        names = [{ name = "www.g.example", pool = "web" }]
-        [[zones]]
-        name = "g.example"
-        records = "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-    "#
-    .to_owned();
+    let mut file = TrafficFile::default();
+    file.zone("g.example")
+        .records("@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+    file.region("fra");
+    file.region("iad");
+    file.monitor("m", "icmp");
+    file.name("www.g.example", "web");
     for (pool, settings, regions) in [("unused", "", "fra iad"), ("web", settings, regions)] {
-        text += &format!("[[pools]]\nid = \"{pool}\"\n{settings}\nendpoints = [\n");
+        file.pool(pool).raw(settings);
         for (number, region) in (1..).zip(regions.split(' ')) {
-            text += &format!(
-                "{{ id = \"{pool}{number}\", region = \"{region}\", address = \"192.0.2.{number}\" }},\n"
-            );
+            file.endpoint(format!("{pool}{number}"), region).address(format!("192.0.2.{number}"));
         }
-        text += "]\n";
     }
-    text
+    file.finish()
 }
 
 #[derive(Clone, Debug)]

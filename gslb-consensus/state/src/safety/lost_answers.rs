@@ -112,6 +112,7 @@ mod tests {
     use crate::command::PutConfig;
     use crate::history::Revert;
     use crate::{Command, Generation, Proposal};
+    use gslb_test_traffic::TrafficFile;
 
     fn lost() -> LossDetails {
         let (name, description) = ("a.example".parse().unwrap(), "A is lost".to_owned());
@@ -122,7 +123,9 @@ mod tests {
 
     /// Applies a configuration that differs from every earlier one.
     fn apply(bench: &mut Bench, losses: LossDetails) -> Revision {
-        let config = read(&format!("[[regions]]\nid = \"r{}\"\n", bench.state.index));
+        let mut file = TrafficFile::default();
+        file.region(format!("r{}", bench.state.index));
+        let config = read(&file.finish());
         let mut proposal = Proposal::from(Command::PutConfig(PutConfig::new(config)));
         proposal.details.losses = losses;
         bench.done(proposal);

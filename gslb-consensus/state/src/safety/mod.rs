@@ -30,6 +30,7 @@ mod tests;
 
 pub use default_rules::{DEFAULT_RULES, SetRules};
 pub use lost_answers::{LossCause, LossDetails, LostAnswer, LostAnswers, UnconfirmedLoss};
+pub(crate) use remaining::has_single_region;
 pub use remaining::{Family, Remaining};
 pub use rule::{Freeze, Rule, SafetyRule};
 pub use set_rule::SetRule;

@@ -11,7 +11,7 @@ use crate::{
     Command, EndpointState, Generation, OverrideKind, OverrideTarget, Proposal, RegionInPool,
     Reply, State,
 };
-use gslb_model::{AllDown, Pool, PoolId, RegionId, SteeredName, Target};
+use gslb_model::{AllDown, Endpoint, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -35,25 +35,28 @@ pub enum Family {
 }
 
 impl Family {
-    fn matches(self, target: &Target) -> bool {
+    pub(super) fn matches(self, target: &Target) -> bool {
         matches!(target, Target::Address(address) if address.is_ipv4() == (self == Self::V4))
     }
 }
 
 impl State {
-    /// Returns the status of the best region that remains in a pool if the region `gone` is removed. If `family` is
-    /// given, only endpoints of that address family count.
+    /// Returns the status of the best region that remains in a pool if the region `gone` is removed, together
+    /// with the endpoints that have it as their site. If `family` is given, only endpoints of that address family count.
     pub fn remaining(
         &self,
         pool: &Pool,
         gone: Option<&RegionId>,
         family: Option<Family>,
     ) -> Remaining {
-        let state = |endpoint| self.endpoint_state(pool, endpoint).0;
+        let state = |endpoint: &Endpoint| match gone.is_some_and(|site| endpoint.has_site(site)) {
+            true => EndpointState::Drained,
+            false => self.endpoint_state(pool, endpoint).0,
+        };
         // From format generation 13 on, a forced-up endpoint counts as up even if it fails its probes. In older
         // generations, such an endpoint counts as up only if `gone` is set, as in the checks for drills.
         let counts_forced = self.generation >= Generation::THIRTEENTH || gone.is_some();
-        let is_up = |endpoint| {
+        let is_up = |endpoint: &Endpoint| {
             state(endpoint) == EndpointState::Up
                 && (counts_forced || self.health.is_up(&endpoint.id))
         };
@@ -95,21 +98,21 @@ impl State {
     ) -> Vec<&Arc<Pool>> {
         let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
         if self.generation >= Generation::FOURTEENTH
-            && pools.iter().any(|pool| !has_single_region(pool))
+            && pools.iter().any(|pool| !is_confined_to(pool, region))
         {
-            pools.retain(|pool| !has_single_region(pool));
+            pools.retain(|pool| !is_confined_to(pool, region));
         }
         pools
     }
 
-    /// Returns whether drills skip a pool because it has only one region.
-    pub(crate) fn is_spared_by_drills(&self, pool: &PoolId) -> bool {
+    /// Returns whether drills skip a pool because all its endpoints are in the drilled `region`.
+    pub(crate) fn is_spared_by_drills(&self, pool: &PoolId, region: &RegionId) -> bool {
         // Drills skip single-region pools from format generation 14 on. Also skip them in generation 1, because an
         // observer's state always has that generation, and an observer receives such drills only from members that skip
         // these pools. A real cluster of generation 1 is unaffected, because it has no drills.
         let is_known =
             self.generation >= Generation::FOURTEENTH || self.generation == Generation::FIRST;
-        is_known && self.config.pools.get(pool).is_some_and(|pool| has_single_region(pool))
+        is_known && self.config.pools.get(pool).is_some_and(|pool| is_confined_to(pool, region))
     }
 
     /// Refuses to take out a region that is the only region of all its pools, because no traffic would move.
@@ -132,7 +135,7 @@ impl State {
         };
         let Some((region, pool)) = taken_out(command) else { return Ok(()) };
         let pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if pools.iter().any(|pool| !has_single_region(pool)) {
+        if pools.iter().any(|pool| !is_confined_to(pool, region)) {
             return Ok(());
         }
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
@@ -187,7 +190,14 @@ fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
     }
 }
 
-/// Returns whether all endpoints of a pool are in one region.
-pub(super) fn has_single_region(pool: &Pool) -> bool {
-    pool.endpoints.windows(2).all(|two| matches!(two, [a, b] if a.region == b.region))
+/// Returns whether `region` is the region or the site of every endpoint of a pool.
+fn is_confined_to(pool: &Pool, region: &RegionId) -> bool {
+    pool.endpoints.iter().all(|endpoint| endpoint.is_in(region))
+}
+
+/// Returns whether all endpoints of a pool are physically in one region.
+pub(crate) fn has_single_region(pool: &Pool) -> bool {
+    let is_together =
+        |two: &[Endpoint]| matches!(two, [a, b] if a.physical_region() == b.physical_region());
+    pool.endpoints.windows(2).all(is_together)
 }

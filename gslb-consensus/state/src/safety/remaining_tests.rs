@@ -10,27 +10,28 @@ use crate::{
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }, { id = "spare" }]
-monitors = [{ id = "m", kind = "icmp" }]
-policies = [
-  { id = "nodata", all_down = "nodata" },
-  { id = "servfail", all_down = "servfail" },
-  { id = "sorry", all_down = "fallback", fallback = ["192.0.2.9"] },
-]
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 host 1 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-"#;
+fn base_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns1 host 1 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.region("spare");
+    file.monitor("m", "icmp");
+    file.policy("nodata").string("all_down", "nodata");
+    file.policy("servfail").string("all_down", "servfail");
+    file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.9"]);
+    file.finish()
+}
 
 /// Builds a state from pools and their endpoints, where `fra4` means an IPv4 address in region `fra`. Each pool gets
 /// the steered name `POOL.g.example`.
 fn state(pools: &[(&str, &str)]) -> State {
-    let mut file = TrafficFile::extending(DOCUMENT);
+    let mut file = TrafficFile::extending(base_file());
     for (n, (pool, endpoints)) in pools.iter().enumerate() {
         let name = file.name(format!("{pool}.g.example"), pool);
         // The pools `nodata`, `servfail` and `sorry` each get a steered name that uses the policy of the same name.

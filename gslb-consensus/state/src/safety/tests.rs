@@ -8,36 +8,35 @@ use crate::bench::{
 use crate::drill::StopDrill;
 use crate::{Command, Generation, Grant, OverrideKind, Proof, Proposal, RefusalCode, Role, State};
 use gslb_model::limits::{RULE_REGIONS_MAX, RULES_MAX};
+use gslb_test_traffic::TrafficFile;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-  { id = "s1", region = "sin", address = "192.0.2.4" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.monitor("m", "tcp").port(80);
+    file.pool("web").monitor("m");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("i1", "iad").address("192.0.2.3");
+    file.endpoint("s1", "sin").address("192.0.2.4");
+    file.finish()
+}
 
-/// A zone and a steered name that uses the pool.
-const NAMED: &str = r#"
-[[zones]]
-name = "g.example"
-records = '''
-@ 60 SOA ns1 host 1 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-'''
-[[names]]
-name = "www.g.example"
-pool = "web"
-"#;
+/// Returns a zone and a steered name that uses the pool.
+fn zone_and_name() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns1 host 1 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.name("www.g.example", "web");
+    file.finish()
+}
 
 fn cluster() -> Bench {
-    Bench::new(Generation::NEWEST, 1, DOCUMENT)
+    Bench::new(Generation::NEWEST, 1, &traffic_file())
 }
 
 impl Bench {
@@ -57,9 +56,9 @@ fn drill(id: &str) -> Command {
 
 #[test]
 fn region_count_rules_cover_every_kind_of_removal() {
-    let gone = DOCUMENT.replace(", region = \"iad\"", ", region = \"sin\"");
+    let gone = traffic_file().replace("region = \"iad\"", "region = \"sin\"");
     let no_share = "id = \"web\"\nweights = { fra = 3, iad = 0, sin = 1 }";
-    let no_share = DOCUMENT.replace("id = \"web\"", no_share);
+    let no_share = traffic_file().replace("id = \"web\"", no_share);
     for out in [
         drain(region("iad")),
         set_override(region("iad"), OverrideKind::ForceDown, 60_000),
@@ -87,11 +86,12 @@ fn region_count_rules_cover_every_kind_of_removal() {
 
 #[test]
 fn region_count_rules_apply_per_pool() {
-    let mail = "[[pools]]\nid = \"mail\"\nendpoints = [\n\
-                { id = \"m1\", region = \"fra\", address = \"192.0.2.11\" },\n\
-                { id = \"m2\", region = \"iad\", address = \"192.0.2.12\" },\n]\n";
+    let mut file = TrafficFile::extending(traffic_file());
+    file.pool("mail");
+    file.endpoint("m1", "fra").address("192.0.2.11");
+    file.endpoint("m2", "iad").address("192.0.2.12");
     let mut bench = cluster();
-    bench.done(put(&format!("{DOCUMENT}{mail}")));
+    bench.done(put(&file.finish()));
     bench.rule("never-together fra,iad");
     bench.done(drain(in_pool("web", "fra")));
     bench.assert_blocked(drain(in_pool("web", "iad")), "in pool web 0 of 2 regions would be left");
@@ -102,7 +102,7 @@ fn region_count_rules_apply_per_pool() {
 #[test]
 fn removing_last_region_requires_override() {
     let mut bench = cluster();
-    bench.done(put(&format!("{DOCUMENT}{NAMED}")));
+    bench.done(put(&format!("{}{}", traffic_file(), zone_and_name())));
     bench.done(drain(region("fra")));
     bench.vote(1, false, &["i1"]);
     let force_down = set_override(endpoint("s1"), OverrideKind::ForceDown, 60_000);
@@ -119,7 +119,7 @@ fn removing_last_region_requires_override() {
 #[test]
 fn forced_up_region_counts_as_last_region() {
     let mut bench = cluster();
-    bench.done(put(&format!("{DOCUMENT}{NAMED}")));
+    bench.done(put(&format!("{}{}", traffic_file(), zone_and_name())));
     for endpoint in ["f1", "i1", "s1"] {
         bench.vote(1, false, &[endpoint]);
     }
@@ -151,7 +151,7 @@ fn weight_step_rule_covers_commands_and_configs() {
     bench.assert_blocked(weigh("fra", 39), "the weight of fra would go from 70 to 39");
     bench.done(weigh("fra", 40));
     bench.done(weigh("sin", 1_000));
-    let heavier = DOCUMENT.replace("id = \"iad\" }", "id = \"iad\", weight = 131 }");
+    let heavier = traffic_file().replace("id = \"iad\"", "id = \"iad\"\nweight = 131");
     bench.assert_blocked(put(&heavier), "the weight of iad would go from 100 to 131");
     bench.done(put(&heavier.replace("131", "130")));
 }
@@ -164,7 +164,7 @@ fn freeze_blocks_changes_but_allows_drill_stop() {
     bench.now_ms = 5_000;
     // The next log entry executes the drill steps that are due.
     bench.vote(1, true, &["s1"]);
-    let changed = put(&DOCUMENT.replace("80", "81"));
+    let changed = put(&traffic_file().replace("80", "81"));
     for change in [weigh("iad", 5), drain(region("iad")), changed.clone()] {
         bench.assert_blocked(change, "changes are frozen at this time");
     }

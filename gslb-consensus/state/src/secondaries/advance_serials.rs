@@ -66,7 +66,7 @@ mod tests {
     use super::*;
     use crate::Command;
     use crate::bench::{Bench, golden};
-    use crate::records::update_records::tests::FILE;
+    use crate::records::update_records::tests::traffic_file;
 
     fn advance(theirs: u32) -> Command {
         let past = [("a.example.".parse().unwrap(), theirs)].into();
@@ -86,7 +86,7 @@ mod tests {
             (0, INCREMENT_MAX, 0),
             (0, INCREMENT_MAX + 1, 0),
         ] {
-            let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+            let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
             Arc::make_mut(&mut bench.state.serials).insert(apex.clone(), own);
             for _ in 0..2 {
                 bench.done(advance(theirs));

@@ -12,7 +12,7 @@ use gslb_model::limits::ZONES_MAX;
 use gslb_model::zone::is_newer;
 use std::sync::Arc;
 
-/// Number of serials that every restore skips, for bursts of changes and for clocks that differ.
+/// Number of serials that every restore and every takeover skips, for bursts of changes and for clocks that differ.
 const MARGIN: u32 = 10_000;
 /// The assumed minimum for the average time between two changes of a zone, in ms.
 const CHANGE_INTERVAL_MS: u64 = 10;
@@ -58,6 +58,16 @@ impl State {
         }
         self.serials = serials;
         self
+    }
+
+    /// Skips the serials that the lost nodes may have used since the survivors of a takeover last heard from them.
+    pub(crate) fn skip_recent_serials(&mut self) {
+        let mut serials = Arc::clone(&self.serials);
+        let next = Arc::make_mut(&mut serials);
+        for (apex, serial) in self.serials.iter().filter(|(apex, _)| !self.is_mirror(apex)) {
+            next.insert(apex.clone(), serial.wrapping_add(MARGIN));
+        }
+        self.serials = serials;
     }
 }
 

@@ -51,7 +51,7 @@ impl State {
 mod tests {
     use crate::bench::Bench;
     use crate::feed::{Serving, Versions};
-    use crate::secondary_zones::tests::{FILE, name, put};
+    use crate::secondary_zones::tests::{name, put, traffic_file};
     use crate::{Generation, State};
 
     const APEX: &str = "a.example.";
@@ -68,11 +68,11 @@ mod tests {
     #[test]
     fn earlier_copy_hides_names_from_its_next_transfer() {
         let (mut bench, lines) =
-            (Bench::new(Generation::FOURTEENTH, 1, FILE), "@ DNAME b.example.");
+            (Bench::new(Generation::FOURTEENTH, 1, &traffic_file()), "@ DNAME b.example.");
         put(&mut bench, APEX, 1, lines);
         assert!(!hides(&bench.state));
         bench.state.generation = Generation::FIFTEENTH;
-        bench.put(&FILE.replace("www.a", "other.a"));
+        bench.put(&traffic_file().replace("www.a", "other.a"));
         assert!(!hides(&bench.state));
         put(&mut bench, APEX, 2, lines);
         assert!(hides(&bench.state));
@@ -80,12 +80,12 @@ mod tests {
 
     #[test]
     fn feed_version_6_is_needed_only_while_a_name_is_hidden() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         put(&mut bench, APEX, 1, "d DNAME b.example.\nd TXT x\ne TXT x");
         assert!(!hides(&bench.state));
-        bench.put(&FILE.replace("www.a", "www.d.a"));
+        bench.put(&traffic_file().replace("www.a", "www.d.a"));
         assert!(hides(&bench.state));
-        bench.put(FILE);
+        bench.put(&traffic_file());
         assert!(!hides(&bench.state));
         put(&mut bench, APEX, 2, "d DNAME b.example.\nx.d TXT x");
         assert!(hides(&bench.state));

@@ -150,7 +150,7 @@ mod tests {
     use super::*;
     use crate::Generation;
     use crate::bench::Bench;
-    use crate::secondary_zones::tests::{FILE, name, put, served, version};
+    use crate::secondary_zones::tests::{name, put, served, traffic_file, version};
     use std::sync::Arc;
 
     const APEX: &str = "a.example.";
@@ -187,15 +187,17 @@ mod tests {
                 &["the DNAME record of d [] [*.d]", "the delegation of e [] [e]"],
             ),
         ] {
-            assert_eq!(hidden(FILE, lines), expected, "{lines}");
+            assert_eq!(hidden(&traffic_file(), lines), expected, "{lines}");
         }
     }
 
     #[test]
     fn steered_alias_and_child_zone_are_not_hidden() {
-        let alias = FILE.replace("address = \"192.0.2.1\"", "alias = \"lb.example.net\"");
-        let child =
-            format!("{FILE}[[zones]]\nname = \"www.a.example\"\nprimaries = \"192.0.2.53\"\n");
+        let alias = traffic_file().replace("address = \"192.0.2.1\"", "alias = \"lb.example.net\"");
+        let child = format!(
+            "{}[[zones]]\nname = \"www.a.example\"\nprimaries = \"192.0.2.53\"\n",
+            traffic_file()
+        );
         for file in [alias, child] {
             assert_eq!(hidden(&file, "www NS gtm.invalid."), [""; 0], "{file}");
         }
@@ -203,7 +205,7 @@ mod tests {
 
     #[test]
     fn hidden_steered_name_keeps_the_glue() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
         put(&mut bench, APEX, 1, "www NS www\nwww A 192.0.2.7");
         assert!(served(&bench.state, APEX).contains("192.0.2.7"));
         let zone = bench.state.zone(&name(APEX)).unwrap();

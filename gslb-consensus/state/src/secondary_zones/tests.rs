@@ -4,13 +4,19 @@ use crate::command::StageChunk;
 use crate::feed::Serving;
 use crate::{Command, Generation, Grant, Proof, RefusalCode, Role};
 use gslb_model::zone::{read, write};
+use gslb_test_traffic::TrafficFile;
 
-pub(super) const FILE: &str = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
-    endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
-    [[names]]\nname = \"www.a.example\"\npool = \"web\"\n\
-    [[zones]]\nname = \"a.example\"\nprimaries = \"192.0.2.53\"\n\
-    [[zones]]\nname = \"one.invalid\"\nprimaries = \"192.0.2.53\"\ncatalog = true\n\
-    [[zones]]\nname = \"two.invalid\"\nprimaries = \"192.0.2.54\"\ncatalog = true\n";
+pub(super) fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("a.example").string("primaries", "192.0.2.53");
+    file.zone("one.invalid").string("primaries", "192.0.2.53").value("catalog", true);
+    file.zone("two.invalid").string("primaries", "192.0.2.54").value("catalog", true);
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.name("www.a.example", "web");
+    file.finish()
+}
 
 pub(super) fn name(text: &str) -> DnsName {
     text.parse().unwrap()
@@ -61,7 +67,7 @@ pub(super) fn catalog(bench: &mut Bench, apex: &str, lines: &str) {
 
 #[test]
 fn transfer_logs_differences_and_steered_names_override() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     assert_eq!(served(&bench.state, "a.example."), "");
     let hosts = "$GENERATE 1-9000 host$ A 192.0.2.9\nwww A 192.0.2.7\nwww TXT kept";
     let first = transfer(&mut bench, "a.example.", 4_000_000_000, hosts);
@@ -92,7 +98,7 @@ fn transfer_logs_differences_and_steered_names_override() {
 
 #[test]
 fn zone_expires_after_soa_expire() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     put(&mut bench, "a.example.", 1, "");
     bench.pass(90_000);
     fail(&mut bench, "a.example.");
@@ -106,13 +112,13 @@ fn zone_expires_after_soa_expire() {
 fn expired_zone_keeps_its_last_copy_until_the_next_transfer() {
     let known = |state: &State| state.secondary_zones.get(&name("a.example.")).unwrap().clone();
     for (generation, is_kept) in [(Generation::FOURTEENTH, false), (Generation::FIFTEENTH, true)] {
-        let mut bench = Bench::new(generation, 1, FILE);
+        let mut bench = Bench::new(generation, 1, &traffic_file());
         put(&mut bench, "a.example.", 7, "x TXT x");
         let copy = known(&bench.state).zone.filter(|_| is_kept);
         bench.pass(100_000);
         fail(&mut bench, "a.example.");
         fail(&mut bench, "a.example.");
-        bench.put(&FILE.replace("192.0.2.53", "192.0.2.55"));
+        bench.put(&traffic_file().replace("192.0.2.53", "192.0.2.55"));
         let backup = bench.state.clone().in_previous_format_if_lossless().encode();
         assert_eq!(known(&State::decode(&backup).unwrap()).last_copy(), copy.as_ref());
         assert!(known(&bench.state).accepts_older_serial());
@@ -129,25 +135,28 @@ fn only_a_retransfer_or_a_new_member_label_accepts_an_older_serial() {
         assert!(known.needs_full_transfer);
         known.accepts_older_serial()
     };
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
     put(&mut bench, "a.example.", 20, "");
     put(&mut bench, "b.example.", 20, "");
-    bench.put(&FILE.replace("192.0.2.53", "192.0.2.55"));
+    bench.put(&traffic_file().replace("192.0.2.53", "192.0.2.55"));
     assert!(!accepts(&bench.state, "a.example.") && !accepts(&bench.state, "b.example."));
 
     catalog(&mut bench, "one.invalid.", "y.zones PTR b.example.");
     bench.done(Command::Retransfer(Retransfer { zone: name("a.example."), reason: String::new() }));
-    bench.put(FILE);
+    bench.put(&traffic_file());
     assert!(accepts(&bench.state, "a.example.") && accepts(&bench.state, "b.example."));
 }
 
 #[test]
 fn new_secondary_serves_old_records_until_transfer() {
     let own = "records = \"@ 60 SOA ns host 50 10 5 100 5\\n@ 60 NS invalid.\\nold 60 TXT x\"";
-    let mut bench =
-        Bench::new(Generation::NEWEST, 1, &FILE.replacen("primaries = \"192.0.2.53\"", own, 1));
-    bench.put(FILE);
+    let mut bench = Bench::new(
+        Generation::NEWEST,
+        1,
+        &traffic_file().replacen("primaries = \"192.0.2.53\"", own, 1),
+    );
+    bench.put(&traffic_file());
     assert!(served(&bench.state, "a.example.").contains("old.a.example."));
     assert!(bench.state.secondary_zones.get(&name("a.example.")).unwrap().needs_full_transfer);
     put(&mut bench, "a.example.", 1, "");
@@ -157,13 +166,13 @@ fn new_secondary_serves_old_records_until_transfer() {
 
 #[test]
 fn rfc9432_section_4_1_members_yield_to_traffic_file() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     let lines = "x.zones PTR b.example.\ngroup.x.zones TXT g\ny.zones PTR a.example.\n\
                  z.zones PTR www.a.example.";
     catalog(&mut bench, "one.invalid.", lines);
     assert_eq!(members(&bench), ["b.example. one.invalid."]);
     put(&mut bench, "b.example.", 5, "");
-    bench.put(&FILE.replace("192.0.2.1", "192.0.2.2"));
+    bench.put(&traffic_file().replace("192.0.2.1", "192.0.2.2"));
     assert_eq!(*bench.state.serials.get(&name("b.example.")).unwrap(), 5);
     assert!(!bench.state.secondary_zones.get(&name("b.example.")).unwrap().needs_full_transfer);
     let zones: Vec<_> = bench.state.served_config().zones.keys().map(DnsName::to_string).collect();
@@ -174,7 +183,7 @@ fn rfc9432_section_4_1_members_yield_to_traffic_file() {
 
 #[test]
 fn catalog_adds_only_delegated_subzones() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     let lines = "x.zones PTR mail.a.example.\ny.zones PTR deep.sub.a.example.";
     catalog(&mut bench, "one.invalid.", lines);
     assert!(members(&bench).is_empty());
@@ -190,19 +199,22 @@ fn catalog_adds_only_delegated_subzones() {
 
 #[test]
 fn member_is_retransferred_if_declared_or_dropped() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
     put(&mut bench, "b.example.", 5, "");
-    let without = crate::bench::read(&FILE.replace("one.invalid", "three.invalid"));
+    let without = crate::bench::read(&traffic_file().replace("one.invalid", "three.invalid"));
     let left = bench.state.with_config(without).with_secondary_zones();
     assert_eq!(left.zones.keys().collect::<Vec<_>>(), [&name("a.example.")]);
-    bench.put(&format!("{FILE}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n"));
+    bench.put(&format!(
+        "{}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n",
+        traffic_file()
+    ));
     assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().needs_full_transfer);
 }
 
 #[test]
 fn rfc9432_section_5_1_broken_catalog_changes_nothing() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
     for (lines, reason) in [
         ("", "version"),
@@ -222,7 +234,7 @@ fn rfc9432_section_5_1_broken_catalog_changes_nothing() {
 
 #[test]
 fn rfc9432_section_5_5_member_moves_only_by_coo() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     let member = "x.zones PTR b.example.";
     catalog(&mut bench, "two.invalid.", member);
     put(&mut bench, "b.example.", 5, "");
@@ -237,10 +249,11 @@ fn rfc9432_section_5_5_member_moves_only_by_coo() {
 
 #[test]
 fn zone_operator_cannot_create_a_catalog() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     let zones = [name("b.example.")].into();
     bench.done(user("bo", Grant { zones, ..Grant::new(Role::Operator) }));
-    let own = format!("{FILE}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n");
+    let own =
+        format!("{}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n", traffic_file());
     bench.done_as(Proof::UserCertificate, "bo", crate::bench::put(&own));
     let (_, reason) = bench.refused_as(
         Proof::UserCertificate,
@@ -252,9 +265,11 @@ fn zone_operator_cannot_create_a_catalog() {
 
 #[test]
 fn first_transfer_skips_unaffected_catalogs() {
-    let declare = |n| format!("[[zones]]\nname = \"z{n}.example\"\nprimaries = \"192.0.2.53\"\n");
-    let file = FILE.to_owned() + &(0..4).map(declare).collect::<String>();
-    let mut bench = Bench::new(Generation::NEWEST, 1, &file);
+    let mut file = TrafficFile::extending(traffic_file());
+    for n in 0..4 {
+        file.zone(format!("z{n}.example")).string("primaries", "192.0.2.53");
+    }
+    let mut bench = Bench::new(Generation::NEWEST, 1, &file.finish());
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.\ny.zones PTR sub.z3.example.");
     let evaluation = |bench: &Bench| match &bench.state.secondary_zones.catalogs {
         zone_map::Catalogs::Settled(listed) => Arc::clone(listed),
@@ -276,10 +291,10 @@ fn first_transfer_skips_unaffected_catalogs() {
 
 #[test]
 fn late_catalog_sees_new_delegations() {
-    let without_catalogs = FILE.replace("catalog = true\n", "");
+    let without_catalogs = traffic_file().replace("catalog = true\n", "");
     let mut bench = Bench::new(Generation::NEWEST, 1, &without_catalogs);
     put(&mut bench, "a.example.", 1, "");
-    bench.put(FILE);
+    bench.put(&traffic_file());
     catalog(&mut bench, "one.invalid.", "x.zones PTR sub.a.example.");
     put(&mut bench, "a.example.", 2, "sub NS invalid.");
     assert_eq!(members(&bench), ["sub.a.example. one.invalid."]);
@@ -287,7 +302,7 @@ fn late_catalog_sees_new_delegations() {
 
 #[test]
 fn total_size_tracks_transfers_expiry_and_snapshots() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     let records = |state: &State| state.secondary_zones.total().records;
     put(&mut bench, "a.example.", 1, "x TXT x\ny TXT y");
     catalog(&mut bench, "one.invalid.", "");
@@ -303,7 +318,7 @@ fn total_size_tracks_transfers_expiry_and_snapshots() {
 
 #[test]
 fn transfer_trial_isolates_small_zones() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     let tried = |bench: &mut Bench, apex: &str, lines: &str| {
         let previous = bench.state.clone();
         put(bench, apex, 1, lines);
@@ -323,7 +338,7 @@ fn transfer_trial_isolates_small_zones() {
 
 #[test]
 fn only_a_zone_that_differs_from_its_primary_gets_its_own_serial() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     catalog(&mut bench, "one.invalid", "m.zones PTR b.example.");
     let zones = ["a.example", "b.example"];
     zones.iter().for_each(|apex| put(&mut bench, apex, 5, ""));

@@ -14,8 +14,9 @@
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail, the pending rollback,
 //!            the held and expired zones, the previous targets of endpoints, the unconfirmed losses of answers,
-//!            the former nodes, the endpoints that await a verdict, the settings with an old meaning,
-//!            the time of the last latency rollback,
+//!            the former nodes, the witnesses, the endpoints that await a verdict, the settings with an old meaning,
+//!            the takeovers, the recent changes and revocations, the kept DNSSEC keys,
+//!            the time of the last latency rollback, the records of emergency changes,
 //!            the seeds of sticky names, the health of addresses, the expiries of runtime weights
 //! ```
 
@@ -109,9 +110,12 @@ impl State {
             bytes = append(&self.previous_targets, bytes);
             bytes = append(&self.unconfirmed_losses, bytes);
             bytes = append(&self.former_nodes, bytes);
+            bytes = append(&self.witness_invites(), append(&self.witnesses, bytes));
             bytes = append(&self.awaiting_verdict, bytes);
             bytes = append(&self.legacy, bytes);
+            bytes = self.append_takeover_fields(bytes);
             bytes = append(&self.latency.rolled_back_ms, bytes);
+            bytes = append(&self.emergencies, bytes);
             bytes = append(&self.sticky, bytes);
             bytes = append(&self.excluded_addresses, append(&self.address_health, bytes));
             bytes = append(&self.weights.expiries, bytes);
@@ -170,9 +174,14 @@ impl State {
             state.previous_targets = take(body)?;
             state.unconfirmed_losses = take(body)?;
             state.former_nodes = take(body)?;
+            state.witnesses = take(body)?;
+            take::<Vec<String>>(body)?.iter().for_each(|name| state.mark_witness_invite(name));
             state.awaiting_verdict = take(body)?;
             state.legacy = take(body)?;
+            (state.takeovers, state.changes, state.revocations) = take(body)?;
+            state.set_signed_zone_field(take(body)?, |zone, keys| zone.kept_keys = keys);
             Arc::make_mut(&mut state.latency).rolled_back_ms = take(body)?;
+            state.emergencies = take(body)?;
             state.sticky = take(body)?;
             (state.address_health, state.excluded_addresses) = take(body)?;
             Arc::make_mut(&mut state.weights).expiries = take(body)?;
@@ -189,8 +198,13 @@ impl State {
             && self.audit_retention == AuditRetention::default()
             && self.pending_rollback.is_none()
             && self.former_nodes.is_empty()
+            && self.takeovers.is_empty()
+            && self.dnssec.values().all(|signed| signed.kept_keys.is_empty())
+            && self.witnesses.is_empty()
+            && self.witness_invites().is_empty()
             && !self.secondary_zones_need_format_13()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
+            && self.emergencies.dropped.is_empty()
             && self.sticky.is_empty()
             && self.weights.expiries.is_empty()
             && self.excluded_addresses.is_empty()
@@ -203,6 +217,10 @@ impl State {
             self.legacy = Arc::default();
             // A restore drops these reports anyway.
             self.unconfirmed_losses = Arc::default();
+            // Only the sides of a takeover compare these records, and a restored cluster has no other side.
+            (self.changes, self.revocations) = Default::default();
+            // The remaining records only serve to judge the emergency changes of nodes that a restore leaves behind.
+            self.emergencies = Arc::default();
             // No RTT sample outlives a restore.
             Arc::make_mut(&mut self.latency).rolled_back_ms = 0;
             // No address is excluded, so the answers stay the same until the addresses have been probed again.
@@ -210,6 +228,12 @@ impl State {
             Arc::make_mut(&mut self.inverses).retain_known_in(Generation::FOURTEENTH);
         }
         self
+    }
+
+    fn append_takeover_fields(&self, bytes: Vec<u8>) -> Vec<u8> {
+        let kept_keys = self
+            .signed_zone_field(|signed| Some(&signed.kept_keys).filter(|keys| !keys.is_empty()));
+        append(&(&self.takeovers, &self.changes, &self.revocations, kept_keys), bytes)
     }
 
     /// Collects one optional field of all signed zones into a map, as the snapshot stores it.

@@ -41,7 +41,9 @@ impl State {
             self.record_former_node(*member, details.at_ms.max(self.time_ms));
         }
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
+        self.witnesses = Arc::default();
         self.desired_roles = Arc::default();
+        self.takeovers = Arc::default();
         // Drop all invites, because one may have been used since the backup and must not be usable again.
         let joining = Arc::make_mut(&mut self.joining);
         joining.invites.clear();

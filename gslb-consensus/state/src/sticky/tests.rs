@@ -5,43 +5,47 @@ use crate::bench::{Bench, record};
 use crate::command::SetGeneration;
 use crate::feed::Serving;
 use crate::{Command, Generation, RestoreDetails, State};
+use gslb_test_traffic::TrafficFile;
 
-const HEAD: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }, { id = "syd" }]
-policies = [
-    { id = "keep", filters = [{ kind = "sticky" }] },
-    { id = "draw", filters = [{ kind = "weighted" }] },
-    { id = "order", filters = [{ kind = "failover", order = ["fra"] }, { kind = "sticky" }] },
-]
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 host 1 2 3 4 5
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-via 60 CNAME hop.h.example.
-loop 60 CNAME loop
-"""
-[[zones]]
-name = "h.example"
-records = """
-@ 60 SOA ns1 host 1 2 3 4 5
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-* 60 CNAME a.g.example.
-"""
-"#;
+fn base_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns1 host 1 2 3 4 5\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n\
+         via 60 CNAME hop.h.example.\n\
+         loop 60 CNAME loop\n",
+    );
+    file.zone("h.example").records(
+        "@ 60 SOA ns1 host 1 2 3 4 5\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n\
+         * 60 CNAME a.g.example.\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.region("syd");
+    file.policy("keep");
+    file.filter("sticky");
+    file.policy("draw");
+    file.filter("weighted");
+    file.policy("order");
+    file.filter("failover").strings("order", ["fra"]);
+    file.filter("sticky");
+    file.finish()
+}
 
 const WEST: [&str; 2] = ["fra", "iad"];
 
 /// Returns a steered name with its own pool, whose first region has an alias of `next`.
 fn link(name: &str, policy: &str, [first, second]: [&str; 2], next: &str) -> String {
-    format!(
-        "[[names]]\nname = \"{name}.g.example\"\npool = \"{name}\"\npolicy = \"{policy}\"\n\
-         [[pools]]\nid = \"{name}\"\nendpoints = [\n\
-         {{ id = \"{name}-1\", region = \"{first}\", alias = \"{next}.example\" }},\n\
-         {{ id = \"{name}-2\", region = \"{second}\", alias = \"cdn.example\" }}]\n"
-    )
+    let mut file = TrafficFile::default();
+    file.name(format!("{name}.g.example"), name).policy(policy);
+    file.pool(name);
+    file.endpoint(format!("{name}-1"), first).alias(format!("{next}.example"));
+    file.endpoint(format!("{name}-2"), second).alias("cdn.example");
+    file.finish()
 }
 
 fn inner() -> String {
@@ -49,7 +53,7 @@ fn inner() -> String {
 }
 
 fn bench(generation: Generation, links: &[String]) -> Bench {
-    Bench::new(generation, 1, &format!("{HEAD}{}", links.concat()))
+    Bench::new(generation, 1, &(base_file() + &links.concat()))
 }
 
 fn salts(state: &State) -> String {
@@ -80,11 +84,11 @@ fn only_names_that_would_repeat_a_choice_get_a_salt() {
 fn existing_names_keep_their_salts_when_a_chain_changes() {
     let mut bench = bench(Generation::NEWEST, &[inner()]);
     let outer = link("b", "keep", WEST, "a.g");
-    bench.put(&format!("{HEAD}{}{outer}", inner()));
+    bench.put(&[base_file(), inner(), outer].concat());
     assert_eq!(salts(&bench.state), "b=1");
-    bench.put(&format!("{HEAD}{}{}", inner(), link("b", "keep", WEST, "other")));
+    bench.put(&[base_file(), inner(), link("b", "keep", WEST, "other")].concat());
     assert_eq!(salts(&bench.state), "b=1");
-    bench.put(&format!("{HEAD}{}", inner()));
+    bench.put(&(base_file() + &inner()));
     assert!(bench.state.sticky.is_empty());
 }
 

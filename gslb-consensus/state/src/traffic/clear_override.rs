@@ -64,7 +64,7 @@ impl State {
             // return the same reply.
             OverrideTarget::Endpoint(id) if self.generation > Generation::FIRST => {
                 let (_, endpoint) = self.config.endpoint(id)?;
-                let is_here = endpoint.region == *region;
+                let is_here = endpoint.is_in(region);
                 is_here.then(|| format!("; one stands on endpoint {id}: gslbctl clear {id}"))
             }
             _ => None,

@@ -1,7 +1,7 @@
 //! The effective state of an endpoint and its cause.
 
 use crate::{Override, OverrideKind, OverrideTarget, State};
-use gslb_model::{Endpoint, Pool};
+use gslb_model::{Endpoint, Pool, RegionId, Target};
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,27 @@ pub enum StateSource {
     OwnOverride,
     RegionOverride,
     PoolOverride,
+    SiteOverride,
+    /// An override of the endpoint's site that is limited to its pool.
+    SitePoolOverride,
+    /// The endpoint's site has a runtime weight of 0.
+    SiteWeight,
+    /// A drill of the endpoint's region or site.
     Drill,
+}
+
+impl StateSource {
+    /// Returns whether the source is a drain or a forced state.
+    pub fn is_override(self) -> bool {
+        matches!(
+            self,
+            Self::OwnOverride
+                | Self::RegionOverride
+                | Self::PoolOverride
+                | Self::SiteOverride
+                | Self::SitePoolOverride
+        )
+    }
 }
 
 impl fmt::Display for EndpointState {
@@ -46,8 +66,30 @@ impl fmt::Display for StateSource {
             Self::OwnOverride => "override",
             Self::RegionOverride => "override of its region",
             Self::PoolOverride => "override of its pool in its region",
+            Self::SiteOverride => "override of its site",
+            Self::SitePoolOverride => "override of its pool in its site",
+            Self::SiteWeight => "weight 0 of its site",
             Self::Drill => "drill of its region",
         })
+    }
+}
+
+impl OverrideTarget {
+    /// Returns the targets whose overrides apply to an endpoint, narrowest first.
+    pub fn covering(
+        pool: &Pool,
+        endpoint: &Endpoint,
+    ) -> impl Iterator<Item = (Self, StateSource)> + use<> {
+        let (region, site) = (&endpoint.region, endpoint.site.as_ref());
+        let in_pool = |region: &RegionId| Self::Pool(pool.id.clone(), region.clone());
+        let targets = [
+            Some((Self::Endpoint(endpoint.id.clone()), StateSource::OwnOverride)),
+            Some((in_pool(region), StateSource::PoolOverride)),
+            site.map(|site| (in_pool(site), StateSource::SitePoolOverride)),
+            Some((Self::Region(region.clone()), StateSource::RegionOverride)),
+            site.map(|site| (Self::Region(site.clone()), StateSource::SiteOverride)),
+        ];
+        targets.into_iter().flatten()
     }
 }
 
@@ -55,15 +97,38 @@ impl State {
     /// Returns an endpoint's effective state and its source: an override if there is one, otherwise the committed
     /// health.
     ///
-    /// A drill that has fully removed the region takes precedence, unless the endpoint is forced down anyway.
+    /// A drill that has fully removed the endpoint's region or site takes precedence, unless the endpoint is forced
+    /// down anyway.
     pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, StateSource) {
         let without = self.state_without_drill(pool, endpoint);
-        if without.0 != EndpointState::ForcedDown
-            && self.kept_share(&pool.id, &endpoint.region) == 0
-        {
+        if without.0 != EndpointState::ForcedDown && self.is_removed_by_drill(pool, endpoint) {
             return (EndpointState::Drained, StateSource::Drill);
         }
+        if without.0 == EndpointState::Up && self.is_removed_by_site_weight(pool, endpoint) {
+            return (EndpointState::Drained, StateSource::SiteWeight);
+        }
         without
+    }
+
+    fn is_removed_by_drill(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        endpoint.regions().any(|region| self.kept_share(&pool.id, region) == 0)
+    }
+
+    /// Returns whether a runtime weight of 0 on the endpoint's site takes the endpoint out. Like a region of weight 0,
+    /// the site remains the last resort: it serves while no other endpoint of the same address family can.
+    fn is_removed_by_site_weight(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let is_zero = |region: &RegionId| self.has_runtime_weight_0(&pool.id, region);
+        let can_replace = |other: &Endpoint| {
+            let is_same_family = match (&endpoint.target, &other.target) {
+                (Target::Address(a), Target::Address(b)) => a.is_ipv4() == b.is_ipv4(),
+                _ => true,
+            };
+            is_same_family
+                && !other.regions().any(is_zero)
+                && self.state_without_drill(pool, other).0 == EndpointState::Up
+                && !self.is_removed_by_drill(pool, other)
+        };
+        endpoint.site.as_ref().is_some_and(is_zero) && pool.endpoints.iter().any(can_replace)
     }
 
     /// Returns the states of a pool's endpoints, in pool order.
@@ -92,7 +157,7 @@ impl State {
     }
 
     /// Returns the override that applies to an endpoint. The narrowest override takes precedence: first the endpoint's,
-    /// then the one for its pool in its region, then the region's.
+    /// then the one for its pool in its region or site, then the region's or the site's.
     ///
     /// As an exception, a wider override that takes the endpoint out beats a narrower force-up. A forgotten force-up
     /// therefore cannot keep a drained region in service.
@@ -104,15 +169,8 @@ impl State {
         if self.overrides.is_empty() {
             return None;
         }
-        let region = &endpoint.region;
-        let targets = [
-            (OverrideTarget::Endpoint(endpoint.id.clone()), StateSource::OwnOverride),
-            (OverrideTarget::Pool(pool.id.clone(), region.clone()), StateSource::PoolOverride),
-            (OverrideTarget::Region(region.clone()), StateSource::RegionOverride),
-        ];
-        let mut matching = targets
-            .iter()
-            .filter_map(|(target, source)| Some((self.overrides.get(target)?, *source)));
+        let mut matching = OverrideTarget::covering(pool, endpoint)
+            .filter_map(|(target, source)| Some((self.overrides.get(&target)?, source)));
         let first = matching.next()?;
         let takes_out = |(entry, _): &(&Override, StateSource)| entry.kind != OverrideKind::ForceUp;
         if takes_out(&first) { Some(first) } else { matching.find(takes_out).or(Some(first)) }

@@ -7,6 +7,7 @@
 
 use crate::command::change::Scope;
 use crate::{Command, Generation, State};
+use gslb_model::Pool;
 use std::sync::Arc;
 
 impl State {
@@ -31,10 +32,15 @@ impl State {
         let config = Arc::clone(&self.config);
         self.prune_slow_starts();
         for pool in touched.pools(&config) {
-            self.release_needed(pool);
-            self.update_failback_by_policies(pool);
-            self.update_slow_starts(pool);
+            self.reconcile_pool(pool);
         }
+    }
+
+    /// Updates the derived state of one pool.
+    pub(crate) fn reconcile_pool(&mut self, pool: &Pool) {
+        self.release_needed(pool);
+        self.update_failback_by_policies(pool);
+        self.update_slow_starts(pool);
     }
 
     /// Returns whether the derived state is fully up to date, which must be true after every command.

@@ -41,9 +41,14 @@ mod tests {
     use super::*;
     use crate::bench::{golden, put};
     use crate::{Command, Drill, RefusalCode, Reply, SetLoadShedding};
+    use gslb_test_traffic::TrafficFile;
 
-    const DOCUMENT: &str =
-        "regions = [{ id = \"fra\", capacity = 500, clients_per_answer = 10 }, { id = \"iad\" }]";
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra").value("capacity", 500).value("clients_per_answer", 10);
+        file.region("iad");
+        file.finish()
+    }
 
     fn shed(kept: &[(&str, u16)]) -> Command {
         let kept = kept.iter().map(|(region, kept)| (region.parse().unwrap(), *kept));
@@ -56,7 +61,7 @@ mod tests {
 
     #[test]
     fn shedding_combines_with_drills_until_capacity_is_removed() {
-        let state = State::default().dry_run(put(DOCUMENT)).unwrap();
+        let state = State::default().dry_run(put(&traffic_file())).unwrap();
         let fra: RegionId = "fra".parse().unwrap();
         let region = &state.config.regions[&fra];
         assert_eq!((kept(&state), region.answers_max()), (1_000, Some(50.0)));
@@ -69,13 +74,13 @@ mod tests {
         }
         shedding.drills = Arc::default();
         assert_eq!(kept(&shedding.dry_run(shed(&[])).unwrap()), 1_000);
-        let without = DOCUMENT.replace("capacity = 500, ", "");
+        let without = traffic_file().replace("capacity = 500\n", "");
         assert_eq!(kept(&shedding.dry_run(put(&without)).unwrap()), 1_000);
     }
 
     #[test]
     fn shedding_requires_capacity_and_partial_share() {
-        let state = State::default().dry_run(put(DOCUMENT)).unwrap();
+        let state = State::default().dry_run(put(&traffic_file())).unwrap();
         for (kept, code) in [
             (("fra", 0), RefusalCode::Invalid),
             (("fra", 1_000), RefusalCode::Invalid),

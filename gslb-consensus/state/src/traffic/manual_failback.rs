@@ -86,8 +86,8 @@ impl State {
             changes.extend(up.map(|region| (*region, false)));
         }
         let before = tiers.iter().take(at + 1).flatten().filter(|id| named.contains(*id));
-        let lost =
-            before.filter(|id| self.is_lost(pool, id) && !self.awaits_failback(&pool.id, id));
+        let lost = before
+            .filter(|id| self.is_region_lost(pool, id) && !self.awaits_failback(&pool.id, id));
         changes.extend(lost.map(|region| (*region, true)));
         for (region, is_waiting) in changes {
             let (key, waiting) =
@@ -125,13 +125,13 @@ impl State {
     fn are_others_lost(&self, pool: &Pool) -> bool {
         let regions = pool.regions();
         let mut others = regions.iter().filter(|id| !self.awaits_failback(&pool.id, id)).peekable();
-        others.peek().is_none() || others.any(|id| self.is_lost(pool, id))
+        others.peek().is_none() || others.any(|id| self.is_region_lost(pool, id))
     }
 
     /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. An endpoint
     /// that failed while it was drained, for example during a restart, does not count as failed. This holds even if the
     /// drain ends before the endpoint recovers.
-    fn is_lost(&self, pool: &Pool, region: &RegionId) -> bool {
+    fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         let is_sick = |endpoint: &Endpoint| {
             self.endpoint_state(pool, endpoint).0 == EndpointState::Sick

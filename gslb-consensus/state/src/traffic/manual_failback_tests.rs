@@ -2,40 +2,34 @@
 
 use crate::bench::{Bench, clear, golden, put, record, region, set_override, weigh};
 use crate::{Command, Generation, OverrideKind, RefusalCode, Reply, Report, Resume};
+use gslb_test_traffic::TrafficFile;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
-monitors = [{ id = "m", kind = "icmp", cooldown = "0ms" }]
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[pools]]
-id = "web"
-monitor = "m"
-brake = "off"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.2" },
-  { id = "s1", region = "sin", address = "192.0.2.3" },
-]
-[[policies]]
-id = "order"
-filters = [{ kind = "failover", order = ["fra", "iad"], resume = "manual" }]
-[[names]]
-name = "www.g.example"
-pool = "web"
-policy = "order"
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.monitor("m", "icmp").cooldown("0ms");
+    file.pool("web").monitor("m").string("brake", "off");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("i1", "iad").address("192.0.2.2");
+    file.endpoint("s1", "sin").address("192.0.2.3");
+    file.policy("order");
+    file.filter("failover").strings("order", ["fra", "iad"]).string("resume", "manual");
+    file.name("www.g.example", "web").policy("order");
+    file.finish()
+}
 
 /// Builds a cluster in which one second passes before each command.
 fn cluster() -> Bench {
     let mut bench = Bench { now_ms: 0, tick_ms: 1_000, ..Bench::empty(Generation::NEWEST) };
     bench.done(Command::AddNode(record("n")));
-    bench.put(DOCUMENT);
+    bench.put(&traffic_file());
     bench
 }
 
@@ -99,10 +93,10 @@ fn failed_over_region_waits_until_resumed() {
 
 #[test]
 fn resume_uses_slow_start_if_region_had_no_traffic() {
-    let slow = DOCUMENT.replace("brake = \"off\"", "brake = \"off\"\nslow_start = \"10s\"");
+    let slow = traffic_file().replace("brake = \"off\"", "brake = \"off\"\nslow_start = \"10s\"");
     let unordered_name = "[[names]]\nname = \"all.g.example\"\npool = \"web\"\n";
     for (text, kept) in
-        [(slow.clone(), 100), (slow + unordered_name, 1_000), (DOCUMENT.into(), 1_000)]
+        [(slow.clone(), 100), (slow + unordered_name, 1_000), (traffic_file(), 1_000)]
     {
         let mut bench = cluster();
         bench.put(&text);
@@ -169,7 +163,7 @@ fn overrides_take_precedence_over_probes_for_failback() {
 #[test]
 fn zero_weight_standby_takes_and_keeps_traffic() {
     let mut bench = cluster();
-    bench.put(&DOCUMENT.replace("id = \"iad\"", "id = \"iad\", weight = 0"));
+    bench.put(&traffic_file().replace("id = \"iad\"", "id = \"iad\"\nweight = 0"));
     bench.votes(&[("f1", true), ("i1", true), ("s1", false)]);
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true)]);
@@ -219,7 +213,7 @@ fn stand_in_for_drained_regions_keeps_waiting() {
 #[test]
 fn waiting_region_of_zero_weight_comes_last() {
     let pool = "id = \"web\"\nweights = { fra = 0, iad = 1, sin = 1 }";
-    let without_share = put(&DOCUMENT.replace("id = \"web\"", pool));
+    let without_share = put(&traffic_file().replace("id = \"web\"", pool));
     [weigh("fra", 0), without_share].into_iter().for_each(comes_last);
 }
 
@@ -317,15 +311,15 @@ fn failback_state_is_current_after_any_three_changes() {
 #[test]
 fn config_change_drops_obsolete_failback_entries() {
     for text in [
-        DOCUMENT.replace(", resume = \"manual\"", ""),
-        DOCUMENT.replace("policy = \"order\"", ""),
-        DOCUMENT.replace("order = [\"fra\", \"iad\"]", "order = [\"iad\"]"),
+        traffic_file().replace("resume = \"manual\"", ""),
+        traffic_file().replace("policy = \"order\"", ""),
+        traffic_file().replace("order = [\"fra\", \"iad\"]", "order = [\"iad\"]"),
     ] {
         let mut bench = cluster();
         bench.votes(&[("f1", true), ("i1", true)]);
         bench.votes(&[("f1", false)]);
         assert_eq!(bench.waiting().len(), 1);
-        bench.put(DOCUMENT);
+        bench.put(&traffic_file());
         assert_eq!(bench.waiting().len(), 1);
         bench.put(&text);
         assert!(bench.waiting().is_empty(), "{text}");

@@ -22,6 +22,8 @@ mod weight_expiry;
 #[cfg(test)]
 mod manual_failback_tests;
 #[cfg(test)]
+mod site_tests;
+#[cfg(test)]
 mod slow_start_tests;
 #[cfg(test)]
 mod weight_expiry_tests;

@@ -77,13 +77,13 @@ impl OverrideTarget {
         refuse!(NotFound, message)
     }
 
-    pub(super) fn scope(&self, state: &State) -> Scope {
+    pub(crate) fn scope(&self, state: &State) -> Scope {
         match self {
             Self::Region(region) => Scope::Traffic(region.clone(), None),
             Self::Pool(pool, region) => Scope::Traffic(region.clone(), Some(pool.clone())),
             Self::Endpoint(id) => match state.config.endpoint(id) {
                 Some((pool, endpoint)) => {
-                    Scope::Within(endpoint.region.clone(), Some(pool.id.clone()))
+                    Scope::Within(endpoint.physical_region().clone(), Some(pool.id.clone()))
                 }
                 None => Scope::Regions(Vec::new()),
             },

@@ -97,6 +97,17 @@ impl State {
         found
     }
 
+    /// Returns the status of the endpoints of a pool that declare `site`. One of them is enough for the site to be up.
+    pub fn site_in(&self, pool: &Pool, site: &RegionId) -> RegionInPool {
+        let mut found = RegionInPool { needs: 1, ..self.empty_region(pool, site) };
+        for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.has_site(site)) {
+            found.up += usize::from(self.is_endpoint_served(pool, endpoint));
+            found.healthy += usize::from(self.health.is_up(&endpoint.id));
+            found.declared += 1;
+        }
+        found
+    }
+
     /// Returns a region's status with all endpoint counts at zero.
     fn empty_region(&self, pool: &Pool, region: &RegionId) -> RegionInPool {
         RegionInPool {

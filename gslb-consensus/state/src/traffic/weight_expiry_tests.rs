@@ -6,19 +6,20 @@ use crate::feed::{Serving, Versions};
 use crate::history::RevertTarget;
 use crate::{Command, Generation, RefusalCode, Revert, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
+use gslb_test_traffic::TrafficFile;
 
-const FILE: &str = r#"
-regions = [{ id = "fra", weight = 100 }, { id = "iad" }]
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.2" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra").weight(100);
+    file.region("iad");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("i1", "iad").address("192.0.2.2");
+    file.finish()
+}
 
 fn bench() -> Bench {
-    Bench::new(Generation::NEWEST, 1, FILE)
+    Bench::new(Generation::NEWEST, 1, &traffic_file())
 }
 
 fn timed(pool: Option<&str>, weight: Option<u16>, for_ms: u64) -> Command {
@@ -138,8 +139,8 @@ fn undo_after_the_original_expiry_restores_the_previous_weight() {
 
 #[test]
 fn apply_that_ends_a_temporary_weight_can_be_undone() {
-    let redeclared = FILE.replace("weight = 100", "weight = 80");
-    for next in [redeclared, FILE.replace("fra", "ams")] {
+    let redeclared = traffic_file().replace("weight = 100", "weight = 80");
+    for next in [redeclared, traffic_file().replace("fra", "ams")] {
         let mut bench = bench();
         bench.done(weigh("fra", 50));
         bench.done(weigh_for(20, 60_000));
@@ -197,7 +198,7 @@ fn expiry_survives_a_snapshot_and_a_backup() {
 
 #[test]
 fn observers_need_no_newer_feed() {
-    let mut bench = Bench::new(Generation::FOURTEENTH, 1, FILE);
+    let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     bench.state.raise_generation(Generation::FIFTEENTH);
     bench.done(weigh_for(20, 60_000));
     assert!(Versions::for_state(&bench.state).contains(5));
@@ -207,7 +208,7 @@ fn observers_need_no_newer_feed() {
 #[test]
 fn temporary_weight_needs_generation_15() {
     assert_eq!(weigh_for(7, 5).generation(), Generation::FIFTEENTH);
-    let mut upgrading = Bench::new(Generation::FOURTEENTH, 1, FILE);
+    let mut upgrading = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     upgrading.refused_because(weigh_for(7, 5), RefusalCode::UpgradeUnfinished, "version 0.4");
     golden(weigh_for(7, 5), 241, b"\x03fra\x00\x01\x07\x00\x01\x05\x00");
 }

@@ -91,8 +91,7 @@ impl Weights {
         };
         self.regions.retain(|region, weight| is_valid(region, weight));
         self.pools.retain(|(pool, region), weight| {
-            is_valid(region, weight)
-                && config.pools.get(pool).is_some_and(|p| p.regions().contains(region))
+            is_valid(region, weight) && config.pool_reaches(pool, region)
         });
         let mut dials = std::mem::take(&mut self.dials);
         dials.retain(|key| self.get(key).is_some());
@@ -186,6 +185,12 @@ impl State {
         runtime.map_or(Dial::WHOLE, |runtime| Dial::from_weights(runtime.weight, runtime.declared))
     }
 
+    /// Returns whether an operator has set a region's weight in a pool to 0.
+    pub(crate) fn has_runtime_weight_0(&self, pool: &PoolId, region: &RegionId) -> bool {
+        let own = self.weights.pools.get(&(pool.clone(), region.clone()));
+        own.or_else(|| self.weights.regions.get(region)).is_some_and(|runtime| runtime.weight == 0)
+    }
+
     /// Returns a region's effective weight in pools that have no runtime weight of their own.
     pub fn region_weight(&self, region: &RegionId) -> u16 {
         let declared = || self.config.regions.get(region).map_or(0, |r| r.weight);
@@ -199,13 +204,15 @@ mod tests {
     use crate::bench::{Bench, put, weigh};
     use crate::command::SetWeight;
     use crate::{Command, Generation};
+    use gslb_test_traffic::TrafficFile;
 
-    const DOCUMENT: &str = r#"
-regions = [{ id = "fra", weight = 100 }]
-[[pools]]
-id = "web"
-endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
-"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra").weight(100);
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.finish()
+    }
 
     fn set(pool: Option<&str>, weight: Option<u16>, dial: bool) -> Command {
         let (region, pool) = ("fra".parse().unwrap(), pool.map(|id| id.parse().unwrap()));
@@ -226,18 +233,18 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
     #[test]
     fn dial_lasts_until_cleared_or_replaced() {
         let state = State { generation: Generation::NEWEST, ..State::default() };
-        let state = state.dry_run(put(DOCUMENT)).unwrap();
+        let state = state.dry_run(put(&traffic_file())).unwrap();
         let steps = [
             (set(None, Some(20), true), 200_000),
             // A per-pool weight takes precedence over the region's weight, whether or not they are traffic dials.
             (set(Some("web"), Some(50), false), 1_000_000),
             (set(Some("web"), Some(50), true), 500_000),
             (set(Some("web"), None, false), 200_000),
-            (put(&DOCUMENT.replace("192.0.2.1", "192.0.2.2")), 200_000),
+            (put(&traffic_file().replace("192.0.2.1", "192.0.2.2")), 200_000),
             (set(None, Some(20), false), 1_000_000),
             (set(None, Some(0), true), 0),
             // Changing the configured weight drops the runtime weight.
-            (put(&DOCUMENT.replace("weight = 100", "weight = 30")), 1_000_000),
+            (put(&traffic_file().replace("weight = 100", "weight = 30")), 1_000_000),
         ];
         steps.into_iter().fold(state, |state, (command, expected)| {
             let next = state.dry_run(&command).unwrap();
@@ -250,8 +257,11 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
     #[test]
     fn weight_from_generation_2_is_never_a_dial() {
         let state = State { generation: Generation::SECOND, ..State::default() };
-        let state =
-            state.dry_run(put(DOCUMENT)).unwrap().dry_run(set(None, Some(20), false)).unwrap();
+        let state = state
+            .dry_run(put(&traffic_file()))
+            .unwrap()
+            .dry_run(set(None, Some(20), false))
+            .unwrap();
         let mut read = State::decode(&state.encode()).unwrap();
         read.generation = Generation::NEWEST;
         let read = State::decode(&read.encode()).unwrap();
@@ -261,12 +271,16 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
 
     #[test]
     fn runtime_weight_scales_pool_weights() {
-        let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[regions]]\nid = \"sin\"\nweight = 0\n\
-                    [[pools]]\nid = \"web\"\nweights = { fra = 3, iad = 1, sin = 2 }\nendpoints = [\n\
-                    { id = \"f\", region = \"fra\", address = \"192.0.2.1\" },\n\
-                    { id = \"i\", region = \"iad\", address = \"192.0.2.2\" },\n\
-                    { id = \"s\", region = \"sin\", address = \"192.0.2.3\" }]\n";
-        let mut bench = Bench::new(Generation::NEWEST, 1, text);
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.region("sin").weight(0);
+        file.pool("web").value("weights", "{ fra = 3, iad = 1, sin = 2 }");
+        file.endpoint("f", "fra").address("192.0.2.1");
+        file.endpoint("i", "iad").address("192.0.2.2");
+        file.endpoint("s", "sin").address("192.0.2.3");
+        let text = file.finish();
+        let mut bench = Bench::new(Generation::NEWEST, 1, &text);
         let shares = |bench: &Bench| {
             let pool = &bench.state.config.pools["web"];
             ["fra", "iad", "sin"].map(|region| bench.state.share(pool, &region.parse().unwrap()))
@@ -278,6 +292,6 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
         assert_eq!(shares(&bench), [499, 333, 666]);
         bench.done(weigh("fra", 0));
         assert_eq!(shares(&bench), [0, 333, 666]);
-        assert_eq!(put(text).generation(), Generation::FOURTEENTH);
+        assert_eq!(put(&text).generation(), Generation::FOURTEENTH);
     }
 }

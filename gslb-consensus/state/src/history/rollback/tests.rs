@@ -5,7 +5,7 @@ use crate::bench::{
     Bench, drill, endpoint, put, read, record, region, rule, set_override, user, weigh,
 };
 use crate::command::{PutConfig, StageChunk};
-use crate::history::tests::SHOP;
+use crate::history::tests::shop_file;
 use crate::history::{Revert, RevertTarget};
 use crate::{
     Command, Generation, Grant, OverrideKind, Proof, Proposal, RefusalCode, RestoreDetails,
@@ -16,11 +16,11 @@ use gslb_model::limits::{APPLIED_MAX, ROLLBACK_MS_MAX, ROLLBACK_MS_MIN};
 const WINDOW_MS: u64 = 5_000;
 
 fn shop() -> Bench {
-    Bench::new(Generation::NEWEST, 1, SHOP)
+    Bench::new(Generation::NEWEST, 1, &shop_file())
 }
 
 fn renumbered() -> String {
-    SHOP.replace("192.0.2.1\"", "192.0.2.9\"")
+    shop_file().replace("192.0.2.1\"", "192.0.2.9\"")
 }
 
 fn with(rollback: Rollback, command: Command) -> Proposal {
@@ -68,7 +68,7 @@ fn unconfirmed_change_is_rolled_back_at_the_deadline() {
     bench.pass(1);
     assert!(bench.state.is_rollback_due() && bench.state.next_expiry().is_none());
     roll_back(&mut bench);
-    assert_eq!(bench.state.config, read(SHOP));
+    assert_eq!(bench.state.config, read(&shop_file()));
     let entry = bench.last_audit_entry();
     assert_eq!(
         entry.change,
@@ -90,7 +90,7 @@ fn confirmation_wins_against_a_rollback_that_is_committed_later() {
     bench.done(confirm(revision));
     assert_eq!(bench.refused_as(Proof::Node, "leader", rollback).0, RefusalCode::Conflict);
     assert_eq!(bench.state.config, read(&renumbered()));
-    bench.put(SHOP);
+    bench.put(&shop_file());
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn deadline_is_within_limits_and_needs_a_change() {
         assert_eq!(shop().state.dry_run(proposal).is_ok(), is_valid, "{ms}");
     }
     let mut bench = shop();
-    try_out(&mut bench, SHOP);
+    try_out(&mut bench, &shop_file());
     assert_eq!(bench.state.pending_rollback, None);
 }
 
@@ -116,27 +116,28 @@ fn another_apply_is_refused_but_a_way_back_is_not() {
     let first = bench.state.revision();
     let revision = try_out(&mut bench, &renumbered());
     let again = with(Rollback::After(WINDOW_MS), revert(RevertTarget::At(first)));
-    for proposal in [put(SHOP).into(), put(&renumbered()).into(), again] {
+    for proposal in [put(&shop_file()).into(), put(&renumbered()).into(), again] {
         let hint = format!("gslbctl confirm {revision}");
         bench.refused_because(proposal, RefusalCode::Conflict, &hint);
     }
     for to in [RevertTarget::Undo(revision), RevertTarget::At(first)] {
         let after = bench.state.dry_run(revert(to)).unwrap();
-        assert_eq!((after.config, after.pending_rollback), (read(SHOP), None));
+        assert_eq!((after.config, after.pending_rollback), (read(&shop_file()), None));
     }
 }
 
 #[test]
 fn no_rule_freeze_or_drill_blocks_the_rollback() {
     let mut bench = shop();
-    let revision = try_out(&mut bench, &SHOP.replace("\"iad\" }", "\"iad\", weight = 900 }"));
+    let revision =
+        try_out(&mut bench, &shop_file().replace("id = \"iad\"", "id = \"iad\"\nweight = 900"));
     bench.done(Command::StartDrill(drill("fra")));
     bench.done(rule("steps", Some("max-weight-step 10")));
     bench.done(rule("frozen", Some("freeze 0/99999999999999")));
     bench.refused_because(revert(RevertTarget::Undo(revision)), RefusalCode::SafetyRule, "rule");
     assert!(bench.state.dry_run(confirm(revision)).is_ok());
     roll_back(&mut bench);
-    assert_eq!(bench.state.config, read(SHOP));
+    assert_eq!(bench.state.config, read(&shop_file()));
 }
 
 #[test]
@@ -144,7 +145,9 @@ fn drains_and_weights_stay_unless_their_object_is_removed() {
     let mut bench = shop();
     let drain = |target| set_override(target, OverrideKind::Drain, None::<u64>);
     bench.done(weigh("iad", 70));
-    let next = SHOP.replace("\"iad\" }", "\"iad\", weight = 50 }").replace("\"f1\"", "\"f2\"");
+    let next = shop_file()
+        .replace("id = \"iad\"", "id = \"iad\"\nweight = 50")
+        .replace("\"f1\"", "\"f2\"");
     bench.done(drain(endpoint("f1")));
     try_out(&mut bench, &next);
     bench.done(weigh("iad", 20));
@@ -171,7 +174,8 @@ fn confirmation_needs_the_rights_of_the_apply() {
     }
     bench.done_as(Proof::UserCertificate, "fran", confirm(revision));
 
-    let forced = PutConfig { overrules: true, reason: "x".into(), ..PutConfig::new(read(SHOP)) };
+    let forced =
+        PutConfig { overrules: true, reason: "x".into(), ..PutConfig::new(read(&shop_file())) };
     bench.done(with(Rollback::After(WINDOW_MS), Command::PutConfig(forced)));
     let revision = bench.state.revision();
     let (_, message) = bench.refused_as(Proof::UserCertificate, "fran", confirm(revision));
@@ -185,7 +189,11 @@ fn rollback_approves_no_endpoint_for_secret_headers() {
     bench.done_as(Proof::UserCertificate, "fran", put(&renumbered()));
     let withheld = bench.state.secrets_withheld.clone();
     assert_eq!(withheld.len(), 1);
-    bench.done_as(Proof::UserCertificate, "fran", with(Rollback::After(WINDOW_MS), put(SHOP)));
+    bench.done_as(
+        Proof::UserCertificate,
+        "fran",
+        with(Rollback::After(WINDOW_MS), put(&shop_file())),
+    );
     roll_back(&mut bench);
     assert_eq!(bench.state.secrets_withheld, withheld);
 }
@@ -193,7 +201,7 @@ fn rollback_approves_no_endpoint_for_secret_headers() {
 #[test]
 fn undos_of_other_changes_stay_and_cannot_evict_the_change() {
     let mut bench = shop();
-    bench.put(&SHOP.replace("\"DE\"", "\"FR\""));
+    bench.put(&shop_file().replace("\"DE\"", "\"FR\""));
     let mut other = bench.state.revision();
     try_out(&mut bench, &renumbered().replace("\"DE\"", "\"FR\""));
     // An odd number of undos leaves the other change undone.
@@ -202,14 +210,14 @@ fn undos_of_other_changes_stay_and_cannot_evict_the_change() {
         other = bench.state.revision();
     }
     roll_back(&mut bench);
-    assert_eq!(bench.state.config, read(SHOP));
+    assert_eq!(bench.state.config, read(&shop_file()));
 }
 
 #[test]
 fn whole_configuration_is_restored_if_an_undo_removed_a_needed_object() {
     let policy = "[[policies]]\nid = \"p\"\nfilters = [{ kind = \"weighted\" }]\n";
-    let unused = format!("{SHOP}{policy}");
-    let used = unused.replace("pool = \"web\" }", "pool = \"web\", policy = \"p\" }");
+    let unused = format!("{}{policy}", shop_file());
+    let used = unused.replace("pool = \"web\"", "pool = \"web\"\npolicy = \"p\"");
     let mut bench = shop();
     bench.put(&unused);
     let added = bench.state.revision();
@@ -230,7 +238,7 @@ fn staged_configuration_is_rolled_back() {
     bench.done(with(Rollback::After(WINDOW_MS), Command::PutStaged(cut.put)));
     assert_eq!(bench.state.config, read(&renumbered()));
     roll_back(&mut bench);
-    assert_eq!(bench.state.config, read(SHOP));
+    assert_eq!(bench.state.config, read(&shop_file()));
 }
 
 #[test]

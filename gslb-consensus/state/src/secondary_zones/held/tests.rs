@@ -1,7 +1,9 @@
 use super::*;
 use crate::bench::{Bench, user};
 use crate::feed::Serving;
-use crate::secondary_zones::tests::{FILE, catalog, fail, members, name, put, served, version};
+use crate::secondary_zones::tests::{
+    catalog, fail, members, name, put, served, traffic_file, version,
+};
 use crate::secondary_zones::{PutTransfer, Retransfer};
 use crate::{ChunkBytes, Command, Generation, Grant, Proof, RefusalCode, Role};
 
@@ -9,7 +11,7 @@ const APEX: &str = "a.example.";
 
 /// Returns a cluster that serves serial 1 of `APEX`, with the names `mail` and `shop`.
 fn serving() -> Bench {
-    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     put(&mut bench, APEX, 1, "mail A 192.0.2.7\nshop A 192.0.2.8");
     bench
 }
@@ -42,7 +44,7 @@ fn held_version_is_stored_and_audited_but_served_only_once_accepted() {
     assert_eq!(served(Serving::from_state(&bench.state).state(), APEX), before);
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     assert_eq!(bench.state.clone().in_previous_format_if_lossless(), bench.state);
-    bench.put(&FILE.replace("192.0.2.1", "192.0.2.2"));
+    bench.put(&traffic_file().replace("192.0.2.1", "192.0.2.2"));
 
     bench.done(accept(APEX, None));
     assert_eq!(bench.last_audit_entry().after, "serial 2 is served");

@@ -129,9 +129,9 @@ impl OverrideAddresses {
         state.endpoints_at(self.range, self.pool.as_ref())
     }
 
-    /// Returns the regions of [`Self::endpoints`].
+    /// Returns the physical regions of [`Self::endpoints`].
     pub fn regions(&self, state: &State) -> BTreeSet<RegionId> {
-        let region = |id: &EndpointId| Some(state.config.endpoint(id)?.1.region.clone());
+        let region = |id: &EndpointId| Some(state.config.endpoint(id)?.1.physical_region().clone());
         self.endpoints(state).iter().filter_map(region).collect()
     }
 

@@ -8,48 +8,43 @@ use crate::{
     Revision, Role,
 };
 use gslb_model::limits::OVERRIDES_MAX;
+use gslb_test_traffic::TrafficFile;
 
-const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
-names = [{ name = "www.a.example", pool = "web" }, { name = "api.a.example", pool = "api" }]
-policies = [{ id = "sorry", all_down = "fallback", fallback = ["192.0.2.77"] }]
-[[zones]]
-name = "a.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 203.0.113.53
-one 60 A 203.0.113.1
-one 60 AAAA 2001:db8:3::1
-two 60 A 203.0.113.1
-two 60 A 203.0.113.2
-"""
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "w1", region = "fra", address = "192.0.2.1" },
-  { id = "w2", region = "fra", address = "192.0.2.2" },
-  { id = "w3", region = "iad", address = "198.51.100.1" },
-  { id = "w6", region = "fra", address = "2001:db8:1::1" },
-]
-[[pools]]
-id = "api"
-endpoints = [
-  { id = "a1", region = "sin", address = "192.0.2.1" },
-  { id = "a3", region = "iad", address = "198.51.100.1" },
-]
-[[pools]]
-id = "hosts"
-endpoints = [
-  { id = "h1", region = "fra", alias = "one.a.example" },
-  { id = "h2", region = "iad", alias = "two.a.example" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("a.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 203.0.113.53\n\
+         one 60 A 203.0.113.1\n\
+         one 60 AAAA 2001:db8:3::1\n\
+         two 60 A 203.0.113.1\n\
+         two 60 A 203.0.113.2\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.pool("web");
+    file.endpoint("w1", "fra").address("192.0.2.1");
+    file.endpoint("w2", "fra").address("192.0.2.2");
+    file.endpoint("w3", "iad").address("198.51.100.1");
+    file.endpoint("w6", "fra").address("2001:db8:1::1");
+    file.pool("api");
+    file.endpoint("a1", "sin").address("192.0.2.1");
+    file.endpoint("a3", "iad").address("198.51.100.1");
+    file.pool("hosts");
+    file.endpoint("h1", "fra").alias("one.a.example");
+    file.endpoint("h2", "iad").alias("two.a.example");
+    file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.77"]);
+    file.name("www.a.example", "web");
+    file.name("api.a.example", "api");
+    file.finish()
+}
 
 const DRAIN: AddressAction = AddressAction::Set { kind: OverrideKind::Drain, for_ms: Some(60_000) };
 
 fn cluster() -> Bench {
-    Bench::new(Generation::NEWEST, 1, DOCUMENT)
+    Bench::new(Generation::NEWEST, 1, &traffic_file())
 }
 
 fn in_pool(range: &str, pool: Option<&str>, action: AddressAction) -> Command {
@@ -202,19 +197,14 @@ fn precondition_compares_the_newest_override() {
 
 #[test]
 fn overrides_are_limited_and_the_audit_record_stays_short() {
-    let row = |at: usize| {
-        format!(
-            "{{ id = \"e{at}\", region = \"fra\", address = \"10.0.{}.{}\" }}",
-            at / 250,
-            at % 250
-        )
-    };
-    let pool = |number: usize| {
-        let rows: Vec<String> = (number * 50..(number + 1) * 50).map(row).collect();
-        format!("[[pools]]\nid = \"p{number}\"\nendpoints = [{}]\n", rows.join(", "))
-    };
-    let pools: String = (0..OVERRIDES_MAX / 50).map(pool).collect();
-    let mut bench = Bench::new(Generation::NEWEST, 1, &format!("{DOCUMENT}{pools}"));
+    let mut file = TrafficFile::extending(traffic_file());
+    for pool in 0..OVERRIDES_MAX / 50 {
+        file.pool(format!("p{pool}"));
+        for n in pool * 50..(pool + 1) * 50 {
+            file.endpoint(format!("e{n}"), "fra").address(format!("10.0.{}.{}", n / 250, n % 250));
+        }
+    }
+    let mut bench = Bench::new(Generation::NEWEST, 1, &file.finish());
     bench.done(at("10.0.0.0/8", DRAIN));
     let after = &bench.last_audit_entry().after;
     assert!(after.len() < 300 && after.contains("and 9980 more"), "{after}");

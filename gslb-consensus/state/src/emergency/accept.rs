@@ -1,0 +1,216 @@
+//! Checks a proposal without a quorum, and turns it into an emergency change.
+
+use super::change::{Action, Seen};
+use super::merge::Moment;
+use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
+use crate::command::{AddressAction, AfterExpiry};
+use crate::{Command, Envelope, Generation, Health, Proof, Proposal, Reply, State, Subject};
+use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_MS_MAX, REASON_LEN_MAX};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const UNSUPPORTED: &str = "--emergency is only for drain, force, set-weight and clear";
+
+/// A request for an emergency change, with the local inputs of the node that received it.
+#[derive(Clone, Copy, Debug)]
+pub struct Submission<'s> {
+    /// The proposal and its author. The timestamp is the node's current time.
+    pub envelope: &'s Envelope,
+    pub node: u64,
+    pub node_name: &'s str,
+    /// The verdicts of the node's own probes: `true` for up.
+    pub own_verdicts: &'s BTreeMap<Subject, bool>,
+    /// The recent ordinary requests for overrides and weights that went through the node.
+    pub recent_requests: &'s [RequestTag],
+}
+
+/// Checks the kind, the reason and the duration of a proposal that was sent with `--emergency`.
+pub fn check_emergency_proposal(proposal: &Proposal) -> Result<(), Reply> {
+    emergency_duration(&proposal.command).map(drop)
+}
+
+/// Returns the duration of a valid emergency command in ms, or `None` if the command clears a setting.
+fn emergency_duration(command: &Command) -> Result<Option<u64>, Reply> {
+    let (sets, for_ms) = match command {
+        Command::SetOverride(set) => (true, set.for_ms),
+        Command::ClearOverride(_) => (false, None),
+        Command::OverrideAddresses(change) => match change.action {
+            AddressAction::Set { for_ms, .. } => (true, for_ms),
+            AddressAction::Clear => (false, None),
+            AddressAction::Restore(_) => refuse!(Invalid, UNSUPPORTED),
+        },
+        Command::SetWeight(set) => match &set.limit {
+            Some(limit) if limit.then != AfterExpiry::Previous => refuse!(Invalid, UNSUPPORTED),
+            limit => (set.weight.is_some(), limit.as_ref().map(|limit| limit.for_ms)),
+        },
+        _ => refuse!(Invalid, UNSUPPORTED),
+    };
+    let reason = command.reason();
+    if reason.trim().is_empty() || reason.len() > REASON_LEN_MAX {
+        refuse!(
+            Invalid,
+            "an emergency change needs a reason of 1 to {REASON_LEN_MAX} bytes: --reason \"...\""
+        );
+    }
+    if sets && !for_ms.is_some_and(|for_ms| (1..=EMERGENCY_MS_MAX).contains(&for_ms)) {
+        refuse!(
+            Invalid,
+            "an emergency change needs an expiry of at most 24h, such as --for 4h; repeat the command to renew it"
+        );
+    }
+    Ok(for_ms)
+}
+
+impl Action {
+    fn new(command: &Command, state: &State) -> Option<Self> {
+        Some(match command {
+            Command::SetOverride(set) => {
+                Self::Override { target: set.target.clone(), kind: Some(set.kind) }
+            }
+            Command::ClearOverride(clear) => {
+                Self::Override { target: clear.target.clone(), kind: None }
+            }
+            Command::OverrideAddresses(change) => Self::Addresses {
+                range: change.range,
+                pool: change.pool.clone(),
+                endpoints: change.endpoints(state),
+                kind: match change.action {
+                    AddressAction::Set { kind, .. } => Some(kind),
+                    _ => None,
+                },
+            },
+            Command::SetWeight(set) => Self::Weight {
+                key: set.key(),
+                weight: set.weight,
+                is_dial: set.is_dial(),
+                declared: state.config.regions.get(&set.region)?.weight,
+            },
+            _ => return None,
+        })
+    }
+}
+
+impl EmergencyView {
+    /// Checks a request against the effective state, and returns the emergency change that carries it out.
+    ///
+    /// # Errors
+    /// Returns the refusal that the ordinary change would get, either with the committed health or with the failures
+    /// that the node's own probes add.
+    pub fn accept(&self, submission: Submission<'_>) -> Result<EmergencyChange, Reply> {
+        let (state, envelope) = (&*self.state, submission.envelope);
+        let (command, now_ms) = (&envelope.proposal.command, envelope.stamp_ms);
+        let for_ms = emergency_duration(command)?;
+        if state.generation < Generation::FIFTEENTH {
+            refuse!(
+                UpgradeUnfinished,
+                "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
+            );
+        }
+        state.check_as_ordinary(envelope, submission.own_verdicts)?;
+        if self.changes.len() >= EMERGENCY_CHANGES_MAX {
+            refuse!(
+                Limit,
+                "{EMERGENCY_CHANGES_MAX} emergency changes are waiting for a quorum, which is the limit: restart \
+                 the lost nodes, or run gslbctl cluster take-over"
+            );
+        }
+        let Some(action) = Action::new(command, state) else { refuse!(Invalid, UNSUPPORTED) };
+        let newest_pending = self.changes.last().map(|pending| pending.change.id);
+        let newest = state.emergencies.newest_id().max(newest_pending);
+        let at_ms = newest.map_or(now_ms, |id| now_ms.max(id.at_ms.saturating_add(1)));
+        let request = RequestTag::new(envelope.client, envelope.seq);
+        let change = EmergencyChange {
+            id: EmergencyId { at_ms, node: submission.node },
+            author: envelope.actor.clone(),
+            caller: envelope.caller.clone().unwrap_or_default(),
+            node_name: submission.node_name.to_owned(),
+            made_ms: now_ms,
+            for_ms,
+            reason: command.reason().to_owned(),
+            overrides_safety: envelope.proposal.override_safety.is_some(),
+            request,
+            action,
+            seen: Seen {
+                revision: state.revision(),
+                time_ms: state.time_ms,
+                emergency: newest,
+                requests: [submission.recent_requests, &[request]].concat(),
+            },
+            aborted_drills: state.drills_aborted_by(&envelope.proposal),
+        };
+        let at = Moment { now_ms, revision: state.revision() };
+        let verdict = state.clone().merge_emergency(&change, at);
+        if verdict.outcome != Outcome::Applied {
+            refuse!(
+                SafetyRule,
+                "the change would be dropped: {}. If it is intended, an admin can use --override-safety --reason",
+                verdict.detail
+            );
+        }
+        Ok(change)
+    }
+}
+
+impl State {
+    /// Returns the running drills that end if `proposal` is applied as an ordinary change.
+    fn drills_aborted_by(&self, proposal: &Proposal) -> Vec<u64> {
+        if self.drills.running.is_empty() {
+            return Vec::new();
+        }
+        let Ok(after) = self.clone().without_freezes().dry_run(proposal) else { return Vec::new() };
+        let running = self.drills.running.keys().copied();
+        running.filter(|id| !after.drills.running.contains_key(id)).collect()
+    }
+
+    /// Refuses an expired token. The state still contains it, because only a leader removes it.
+    fn check_token_expiry(&self, envelope: &Envelope) -> Result<(), Reply> {
+        let is_token = envelope.caller.as_ref().is_some_and(|caller| caller.proof == Proof::Token);
+        let token = self.access.tokens.get(&envelope.actor).filter(|_| is_token);
+        if token.and_then(|token| token.expires_ms).is_some_and(|at_ms| at_ms <= envelope.stamp_ms)
+        {
+            refuse!(Forbidden, "the token {} has expired", envelope.actor);
+        }
+        Ok(())
+    }
+
+    /// Runs the checks of an ordinary change, first with the committed health and then with the node's own failures.
+    fn check_as_ordinary(
+        &self,
+        envelope: &Envelope,
+        own_verdicts: &BTreeMap<Subject, bool>,
+    ) -> Result<(), Reply> {
+        self.role_for(envelope)?;
+        self.check_token_expiry(envelope)?;
+        self.check_something_moves(&envelope.proposal)?;
+        // Set the time for change freezes, but expire nothing. Without a leader, ordinary overrides stay in the answers.
+        let mut state = Self { time_ms: envelope.stamp_ms, ..self.clone() };
+        let dry_run = |state: &Self| {
+            state.clone().apply_authorized(envelope, String::new(), &envelope.proposal)
+        };
+        if let Some(drill) = self.conflicting_drill(&envelope.proposal.command)
+            && envelope.proposal.override_safety.is_none()
+        {
+            refuse!(
+                Drill,
+                "drill {} is running on {}, and gslbctl drill stop needs a quorum. An admin can end the drill by \
+                 adding --override-safety",
+                drill.id,
+                drill.scope()
+            );
+        }
+        if let refused @ Reply::Refused { .. } = dry_run(&state) {
+            return Err(refused);
+        }
+        let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
+        for (subject, _) in down {
+            let health = Health { up: false, since_ms: self.time_ms };
+            Arc::make_mut(&mut state.health).agreed.insert(subject.endpoint.clone(), health);
+        }
+        match dry_run(&state) {
+            Reply::Done { .. } => Ok(()),
+            Reply::Refused { code, message, .. } => {
+                Err(Reply::refused(code, format!("according to this node's own probes, {message}")))
+            }
+        }
+    }
+}

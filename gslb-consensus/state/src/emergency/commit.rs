@@ -1,0 +1,85 @@
+//! Commits an emergency change once there is a quorum.
+
+use super::merge::Moment;
+use super::outcome::Verdict;
+use super::{DroppedChange, EmergencyChange, Outcome};
+use crate::command::change::{Change, Sender};
+use crate::{AuditEntry, Generation, Reply, State};
+use gslb_model::moment::utc;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// Settles an emergency change: applies it or drops it, and audits it under its original author. The leader sends this
+/// command, which does nothing for a change that is already settled.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitEmergency {
+    pub change: Box<EmergencyChange>,
+}
+
+impl Change for CommitEmergency {
+    fn summary(&self, _: Generation) -> String {
+        format!("commit emergency change {}", self.change.id)
+    }
+
+    fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
+        self.change.proposal().command.before_and_after(before, after)
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let change = &*self.change;
+        if state.emergencies.outcome(change.id).is_some() {
+            return Ok(None);
+        }
+        let (before, proposal) = (state.clone(), change.proposal());
+        let at = Moment { now_ms: state.time_ms, revision: state.revision() };
+        let verdict = state.merge_emergency(change, at);
+        state.reconcile_after_command(&before, &proposal.command);
+        if verdict.outcome == Outcome::Applied {
+            state.record_inverse(&before, &proposal, &change.author);
+        }
+        let record = self.audit_record(&before, state, &verdict);
+        state.audit_action(record);
+        state.note_audited_change(Some(change.id));
+        let is_allowed = state.check_emergency_author(change).is_ok();
+        let emergencies = Arc::make_mut(&mut state.emergencies);
+        if is_allowed {
+            emergencies.supersede_dropped(change);
+        }
+        emergencies.note_audited(change, state.audit.count);
+        emergencies.settle(change.id, verdict.outcome);
+        if let Outcome::Dropped(cause) = verdict.outcome {
+            let (change, detail) = (change.clone(), verdict.detail);
+            emergencies.add_dropped(DroppedChange { change, cause, detail, at_ms: at.now_ms });
+        }
+        Ok(None)
+    }
+}
+
+impl CommitEmergency {
+    /// Builds the audit record. The original time is part of its text, because the records' own times never decrease.
+    fn audit_record(&self, before: &State, after: &State, verdict: &Verdict) -> AuditEntry {
+        let change = &*self.change;
+        let mut text = format!(
+            "{} (emergency change {}, made at {} on node {})",
+            change.summary(),
+            change.id,
+            utc(change.made_ms),
+            change.node_name
+        );
+        if verdict.outcome != Outcome::Applied {
+            text = format!("{}: {text}: {}", verdict.outcome, verdict.detail);
+        }
+        let grant = before.grant_for(&change.author, change.caller.proof);
+        let (before, after) = self.before_and_after(before, after);
+        AuditEntry {
+            actor: change.author.clone(),
+            role: grant.map(|grant| grant.to_string()).unwrap_or_default(),
+            caller: change.caller.clone(),
+            change: text,
+            reason: change.reason.clone(),
+            before,
+            after,
+            ..AuditEntry::default()
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Ends the settings that emergency changes have made.
+//!
+//! Only a leader expires a committed setting. A committed emergency change must also end on time during a second loss of
+//! the quorum, so the history of its target records the expiry, and the overlay ends the setting.
+
+use super::EmergencyTarget;
+use crate::traffic::PreviousWeight;
+use crate::{Revision, RuntimeWeight, State, WeightKey};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The end of a setting that an emergency change has made. Observers receive it, unlike the expiry of a weight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SettingExpiry {
+    /// The expiry in ms since 1970.
+    at_ms: u64,
+    /// The revision of the setting. The expiry does not apply to any other setting of the target.
+    set_at: Revision,
+    next_weight: Option<NextWeight>,
+}
+
+/// The runtime weight that returns when a temporary weight expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct NextWeight {
+    weight: u16,
+    is_dial: bool,
+}
+
+impl SettingExpiry {
+    pub(super) fn new(at_ms: u64, set_at: Revision, previous: Option<&PreviousWeight>) -> Self {
+        let next_weight =
+            previous.map(|it| NextWeight { weight: it.runtime.weight, is_dial: it.is_dial });
+        Self { at_ms, set_at, next_weight }
+    }
+}
+
+impl State {
+    /// Returns the first expiry of a setting that an emergency change has made, in ms since 1970.
+    pub fn next_emergency_expiry(&self) -> Option<u64> {
+        self.emergency_expiries().map(|(_, at_ms)| at_ms).min()
+    }
+
+    fn emergency_expiries(&self) -> impl Iterator<Item = (&EmergencyTarget, u64)> {
+        self.emergencies.targets.iter().filter_map(|(target, history)| {
+            let expiry = history.expiry.filter(|it| target.set_at(self) == Some(it.set_at))?;
+            Some((target, expiry.at_ms))
+        })
+    }
+
+    /// Ends the settings of emergency changes that have expired at `now_ms`, in the order of their expiries.
+    pub(super) fn expire_emergency_settings(&mut self, now_ms: u64) {
+        let due = self.emergency_expiries().filter(|(_, at_ms)| *at_ms <= now_ms);
+        let mut due: Vec<(u64, EmergencyTarget)> =
+            due.map(|(target, at_ms)| (at_ms, target.clone())).collect();
+        due.sort();
+        for same_time in due.chunk_by(|a, b| a.0 == b.0) {
+            let targets: Vec<_> = same_time.iter().map(|(_, target)| target.clone()).collect();
+            let at_ms = same_time.first().map_or(now_ms, |(at_ms, _)| *at_ms);
+            self.end_settings(&targets, at_ms, now_ms);
+        }
+    }
+
+    /// Ends the settings of `targets` as of `at_ms`, and updates the state that is derived from them.
+    pub(super) fn end_settings(&mut self, targets: &[EmergencyTarget], at_ms: u64, now_ms: u64) {
+        for target in targets {
+            self.end_setting(target);
+            let histories = Arc::make_mut(&mut Arc::make_mut(&mut self.emergencies).targets);
+            if let Some(history) = histories.get_mut(target) {
+                history.expiry = None;
+            }
+        }
+        let pools = self.pools_of_targets(targets);
+        self.reconcile_as_of(&pools, at_ms, now_ms);
+    }
+
+    /// Removes an override, or replaces a temporary weight with the weight that follows it.
+    fn end_setting(&mut self, target: &EmergencyTarget) {
+        match target {
+            EmergencyTarget::Override(target) => {
+                Arc::make_mut(&mut self.overrides).remove(target);
+            }
+            EmergencyTarget::Weight(key) => {
+                let previous = self.weight_to_restore(key);
+                let is_dial = previous.as_ref().is_some_and(|previous| previous.is_dial);
+                let runtime = previous.map(|previous| previous.runtime);
+                Arc::make_mut(&mut self.weights).set(key.clone(), runtime, is_dial, None);
+            }
+        }
+    }
+
+    /// Returns the runtime weight that follows a temporary weight for `key`. Unlike [`State::lasting_weight`], this
+    /// also recognizes a committed emergency weight as temporary on an observer.
+    pub(super) fn weight_to_restore(&self, key: &WeightKey) -> Option<PreviousWeight> {
+        let current = self.weights.get(key)?;
+        let history = self.emergencies.targets.get(&EmergencyTarget::Weight(key.clone()));
+        let expiry = history.and_then(|it| it.expiry).filter(|it| it.set_at == current.changed);
+        let Some(expiry) = expiry.filter(|_| !self.weights.expiries.contains_key(key)) else {
+            return self.lasting_weight(key);
+        };
+        let NextWeight { weight, is_dial } = expiry.next_weight?;
+        Some(PreviousWeight { runtime: RuntimeWeight { weight, ..current.clone() }, is_dial })
+    }
+}

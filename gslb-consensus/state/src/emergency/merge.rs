@@ -1,0 +1,263 @@
+//! Applies one emergency change to a state, unless the state takes precedence. The overlay and the commit both use
+//! [`State::merge_emergency`].
+
+use super::change::Action;
+use super::expiry::SettingExpiry;
+use super::outcome::Verdict;
+use super::{DropCause, EmergencyChange, EmergencyTarget, TargetHistory};
+use crate::safety::{Remaining, has_single_region};
+use crate::traffic::WeightExpiry;
+use crate::{Generation, Override, Proof, Reply, Revision, RuntimeWeight, State};
+use gslb_model::limits::OVERRIDES_MAX;
+use gslb_model::{Pool, PoolId};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The time and the revision at which a change is merged.
+#[derive(Clone, Copy)]
+pub(super) struct Moment {
+    pub(super) now_ms: u64,
+    pub(super) revision: Revision,
+}
+
+impl State {
+    /// Applies an emergency change. A dropped or superseded change leaves the state as it was.
+    pub(super) fn merge_emergency(&mut self, change: &EmergencyChange, at: Moment) -> Verdict {
+        let mut targets = self.unsuperseded_targets(change, false);
+        if targets.is_empty() {
+            return Verdict::superseded();
+        }
+        targets.retain(|target| target.exists(self));
+        let conflict = self.find_conflict(change, &targets);
+        if let Some(expires_ms) = change.expires_ms().filter(|at_ms| *at_ms <= at.now_ms) {
+            if conflict.is_none() {
+                self.end_earlier_emergencies(change, targets, expires_ms, at.now_ms);
+            }
+            return Verdict::expired();
+        }
+        if let Some(conflict) = conflict {
+            return conflict;
+        }
+        let mut after = self.clone();
+        after.abort_conflicting_drill(&change.proposal().command, &change.author);
+        for id in &change.aborted_drills {
+            after.end_drill(*id, &format!("emergency change {}: {}", change.id, change.summary()));
+        }
+        // All targets of a change have the same expiry.
+        let mut expiry = None;
+        for target in &targets {
+            expiry = after.write_setting(change, target, at);
+        }
+        if after.overrides.len() > OVERRIDES_MAX {
+            let detail = format!("there would be more than {OVERRIDES_MAX} overrides");
+            return Verdict::dropped(DropCause::TooManyOverrides, detail);
+        }
+        let pools = self.pools_of_targets(&targets);
+        if let Some(pool) = pools.iter().find(|pool| self.loses_last_region(&after, pool, change)) {
+            let detail =
+                format!("together with other changes, it leaves pool {} without a region", pool.id);
+            return Verdict::dropped(DropCause::PoolWithoutRegion, detail);
+        }
+        after.reconcile_as_of(&pools, change.made_ms.min(at.now_ms), at.now_ms);
+        Arc::make_mut(&mut after.emergencies).update_targets(targets, at.now_ms, |history| {
+            (history.emergency, history.is_set_in_emergency) = (Some(change.id), true);
+            history.expiry = expiry;
+        });
+        *self = after;
+        Verdict::applied()
+    }
+
+    /// Returns the targets of `change` that no later emergency change has replaced. `is_merged` states whether this
+    /// state is meant to contain `change`. If not, a target that already records its ID counts as replaced.
+    pub(super) fn unsuperseded_targets(
+        &self,
+        change: &EmergencyChange,
+        is_merged: bool,
+    ) -> Vec<EmergencyTarget> {
+        let mut targets = change.targets();
+        targets.retain(|target| {
+            let newest = self.history_of(target).and_then(|history| history.emergency);
+            newest.is_none_or(|id| id < change.id || (is_merged && id == change.id))
+        });
+        targets
+    }
+
+    fn history_of(&self, target: &EmergencyTarget) -> Option<&TargetHistory> {
+        self.emergencies.targets.get(target)
+    }
+
+    /// Checks that the author of `change` has the rights for it in this state.
+    ///
+    /// # Errors
+    /// Returns the reason for the refusal.
+    pub fn check_emergency_author(&self, change: &EmergencyChange) -> Result<(), String> {
+        let (author, proof) = (&change.author, change.caller.proof);
+        let grant = self.grant_for(author, proof)?;
+        // The author used an earlier token of the same name if the accepting node had not seen this token.
+        let token = self.access.tokens.get(author).filter(|_| proof == Proof::Token);
+        if token.is_some_and(|token| token.at_ms > change.seen.time_ms) {
+            return Err(format!("the token {author} was replaced meanwhile"));
+        }
+        match self.authorize(author, &grant, &change.proposal()) {
+            Err(Reply::Refused { message, .. }) => Err(message),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the verdict if the author's rights, the configuration, an operator or a drill rule out the change.
+    fn find_conflict(
+        &self,
+        change: &EmergencyChange,
+        targets: &[EmergencyTarget],
+    ) -> Option<Verdict> {
+        if let Err(message) = self.check_emergency_author(change) {
+            return Some(Verdict::dropped(DropCause::Forbidden, message));
+        }
+        if targets.is_empty() {
+            let detail = "the configuration no longer contains its target".to_owned();
+            return Some(Verdict::dropped(DropCause::TargetGone, detail));
+        }
+        if let Some(detail) = targets.iter().find_map(|target| self.unseen_change(change, target)) {
+            return Some(Verdict::dropped(DropCause::ChangedByOperator, detail));
+        }
+        let drill = self
+            .conflicting_drill(&change.proposal().command)
+            .filter(|_| !change.overrides_safety)?;
+        let detail = format!("drill {} is running on {}", drill.id, drill.scope());
+        Some(Verdict::dropped(DropCause::Drill, detail))
+    }
+
+    /// Describes an ordinary change of `target` that the node which accepted `change` had not seen.
+    fn unseen_change(&self, change: &EmergencyChange, target: &EmergencyTarget) -> Option<String> {
+        if let Action::Weight { key: (_, region), weight: Some(_), declared, .. } = &change.action
+            && self.config.regions.get(region).is_some_and(|region| region.weight != *declared)
+        {
+            return Some(format!("the declared weight of region {region} was changed meanwhile"));
+        }
+        let revision = match self.history_of(target) {
+            Some(history) => history.unseen_operator_change(&change.seen)?.revision,
+            None if self.emergencies.forgotten_ms > change.seen.time_ms => {
+                return Some(format!("the cluster no longer records whether {target} was changed"));
+            }
+            // An observer may have no histories, but the current setting shows every change except a clear.
+            None => target.set_at(self).filter(|revision| *revision > change.seen.revision)?,
+        };
+        let actor = self.audit.at(revision).map_or("an operator", |entry| entry.actor.as_str());
+        Some(format!("{actor} changed {target} meanwhile, at revision {revision}"))
+    }
+
+    /// Writes or clears the setting of one target, and returns the expiry of the new setting.
+    fn write_setting(
+        &mut self,
+        change: &EmergencyChange,
+        target: &EmergencyTarget,
+        at: Moment,
+    ) -> Option<SettingExpiry> {
+        // A change from a clock that is ahead must not last longer than its duration.
+        let since_ms = change.made_ms.min(at.now_ms);
+        let expires_ms = change.for_ms.map(|for_ms| since_ms.saturating_add(for_ms));
+        let (author, changed) = (change.author.clone(), at.revision);
+        let mut previous = None;
+        match (&change.action, target) {
+            (Action::Weight { key, weight, is_dial, declared }, _) => {
+                let runtime = weight.map(|weight| RuntimeWeight {
+                    weight,
+                    declared: *declared,
+                    actor: author,
+                    at_ms: since_ms,
+                    changed,
+                });
+                previous = self.weight_to_restore(key);
+                let expiry =
+                    expires_ms.map(|at_ms| WeightExpiry { at_ms, previous: previous.clone() });
+                Arc::make_mut(&mut self.weights).set(key.clone(), runtime, *is_dial, expiry);
+            }
+            (
+                Action::Override { kind, .. } | Action::Addresses { kind, .. },
+                EmergencyTarget::Override(target),
+            ) => {
+                let (overrides, reason) =
+                    (Arc::make_mut(&mut self.overrides), change.reason.clone());
+                if let Some(kind) = *kind {
+                    let new =
+                        Override { kind, reason, owner: author, since_ms, expires_ms, changed };
+                    overrides.insert(target.clone(), new);
+                } else {
+                    overrides.remove(target);
+                }
+            }
+            (_, EmergencyTarget::Weight(_)) => {}
+        }
+        Some(SettingExpiry::new(expires_ms?, changed, previous.as_ref()))
+    }
+
+    /// Ends the emergency settings that an expired change had replaced, so that they do not return. Ordinary settings
+    /// stay, because a node that returns with an old change must not move traffic.
+    fn end_earlier_emergencies(
+        &mut self,
+        change: &EmergencyChange,
+        targets: Vec<EmergencyTarget>,
+        expires_ms: u64,
+        now_ms: u64,
+    ) {
+        let mut ended = targets.clone();
+        ended.retain(|target| self.history_of(target).is_some_and(|it| it.is_set_in_emergency));
+        self.end_settings(&ended, expires_ms, now_ms);
+        Arc::make_mut(&mut self.emergencies)
+            .update_targets(targets, now_ms, |history| history.emergency = Some(change.id));
+    }
+
+    pub(super) fn pools_of_targets(&self, targets: &[EmergencyTarget]) -> Vec<Arc<Pool>> {
+        let pools = targets.iter().flat_map(|target| target.pools(self));
+        let pools: BTreeMap<&PoolId, &Arc<Pool>> = pools.map(|pool| (&pool.id, pool)).collect();
+        pools.into_values().cloned().collect()
+    }
+
+    /// Updates the derived state of `pools` as of `since_ms`, and advances the slow starts to `now_ms`. The commit of a
+    /// change therefore neither restarts a region's ramp nor changes which regions await a failback.
+    pub(super) fn reconcile_as_of(&mut self, pools: &[Arc<Pool>], since_ms: u64, now_ms: u64) {
+        let cluster_ms = std::mem::replace(&mut self.time_ms, since_ms);
+        pools.iter().for_each(|pool| self.reconcile_pool(pool));
+        self.time_ms = now_ms;
+        self.advance_slow_starts();
+        self.time_ms = cluster_ms;
+    }
+
+    /// Returns whether `change`, which turns this state into `after`, combines with other changes to take away the last
+    /// region of a pool.
+    ///
+    /// Failed probes alone never drop a change. After a partition, each side has marked the other side's endpoints as
+    /// down, although they are about to recover.
+    fn loses_last_region(&self, after: &Self, pool: &Pool, change: &EmergencyChange) -> bool {
+        if after.remaining(pool, None, None) == Remaining::Region
+            || has_single_region(pool)
+            || !self.config.names.values().any(|name| name.pool == pool.id)
+        {
+            return false;
+        }
+        let is_worse = |ignores_health: bool| {
+            let remaining = |state: &Self| {
+                // The state of an observer has no format generation.
+                let mut state = Self { generation: Generation::NEWEST, ..state.clone() };
+                if ignores_health {
+                    (state.health, state.server_shares) = (Arc::default(), Arc::default());
+                }
+                state.remaining(pool, None, None).max(Remaining::Down)
+            };
+            remaining(after) < remaining(self)
+        };
+        match self.has_unseen_change_in(pool, change) {
+            true => is_worse(true) || is_worse(false),
+            false => is_worse(true) && !change.overrides_safety,
+        }
+    }
+
+    /// Returns whether a pool has an override or weight change that the node which accepted `change` had not seen.
+    fn has_unseen_change_in(&self, pool: &Pool, change: &EmergencyChange) -> bool {
+        self.emergencies.targets.iter().any(|(target, history)| {
+            let is_unseen = history.unseen_operator_change(&change.seen).is_some()
+                || history.emergency > change.seen.emergency;
+            is_unseen && target.pools(self).iter().any(|affected| affected.id == pool.id)
+        })
+    }
+}

@@ -1,0 +1,76 @@
+//! Overlays the uncommitted emergency changes on a committed state.
+
+use super::merge::Moment;
+use super::outcome::Verdict;
+use super::{EmergencyChange, EmergencyId, Outcome};
+use crate::State;
+use std::sync::Arc;
+
+/// An uncommitted emergency change, with its effect on this node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingChange {
+    pub change: Arc<EmergencyChange>,
+    pub outcome: Outcome,
+    /// The reason why the change is not applied. Empty for an applied change.
+    pub detail: String,
+}
+
+/// A committed state together with the emergency changes that it has not settled.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EmergencyView {
+    /// The effective state, from which the node answers. It has the revision and the time of the committed state.
+    pub state: Arc<State>,
+    /// The uncommitted changes, in the order of their IDs.
+    pub changes: Vec<PendingChange>,
+    /// Whether `state` can differ from the committed state, because of `changes` or because a committed emergency
+    /// change has expired.
+    pub is_overlaid: bool,
+}
+
+impl EmergencyView {
+    /// Ends the expired emergency changes in `committed`, and applies the unsettled `changes` in the order of their IDs,
+    /// as the leader will commit them.
+    pub fn new<'c>(
+        committed: &Arc<State>,
+        changes: impl IntoIterator<Item = &'c Arc<EmergencyChange>>,
+        now_ms: u64,
+    ) -> Self {
+        let mut changes: Vec<&Arc<EmergencyChange>> = changes.into_iter().collect();
+        changes.retain(|change| committed.emergencies.outcome(change.id).is_none());
+        changes.sort_by_key(|change| change.id);
+        changes.dedup_by_key(|change| change.id);
+        if changes.is_empty() && committed.next_emergency_expiry().is_none_or(|at| at > now_ms) {
+            return Self { state: Arc::clone(committed), changes: Vec::new(), is_overlaid: false };
+        }
+        let mut state = State::clone(committed);
+        state.expire_emergency_settings(now_ms);
+        let verdicts: Vec<Verdict> = changes
+            .iter()
+            .map(|change| {
+                state.merge_emergency(change, Moment { now_ms, revision: change.seen.revision })
+            })
+            .collect();
+        let pending = changes.into_iter().zip(verdicts).map(|(change, verdict)| {
+            let is_replaced = verdict.outcome == Outcome::Applied
+                && state.unsuperseded_targets(change, true).is_empty();
+            let Verdict { outcome, detail } =
+                if is_replaced { Verdict::superseded() } else { verdict };
+            PendingChange { change: Arc::clone(change), outcome, detail }
+        });
+        let changes = pending.collect();
+        Self { state: Arc::new(state), changes, is_overlaid: true }
+    }
+
+    pub fn pending(&self, id: EmergencyId) -> Option<&PendingChange> {
+        self.changes.iter().find(|pending| pending.change.id == id)
+    }
+
+    /// Returns the first time after `now_ms` at which a change expires or a slow start advances, in ms since 1970.
+    pub fn next_update_ms(&self, now_ms: u64) -> Option<u64> {
+        let expiries = self.changes.iter().filter_map(|pending| pending.change.expires_ms());
+        let expiries = expiries.chain(self.state.next_emergency_expiry());
+        let steps = self.state.slow_starts.values().filter(|_| self.is_overlaid);
+        let steps = steps.flat_map(|start| &start.ahead).map(|step| step.at_ms);
+        expiries.chain(steps).filter(|at_ms| *at_ms > now_ms).min()
+    }
+}
