@@ -3,6 +3,7 @@
 //! ```text
 //! background  threads for blocking work
 //! dial        HTTP clients for calls to other nodes
+//! emergency   the changes that a node has accepted or received without a quorum
 //! follow      the feed to observers: sending and receiving side
 //! raft        openraft, storage and transport: how commands reach every node in one order
 //! trail       the complete audit trail, in local files
@@ -18,6 +19,7 @@
 
 pub mod background;
 pub mod dial;
+pub mod emergency;
 pub mod follow;
 pub mod raft;
 pub mod trail;

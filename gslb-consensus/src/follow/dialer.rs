@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use super::error::FollowError;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use gslb_identity::{Identity, IdentityError, NodeTls};
+use gslb_state::{NodeRecord, State};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -74,18 +75,25 @@ impl Dialer {
         Self { transport: Transport::Simulated(caller), addresses: Arc::default() }
     }
 
-    /// Records the `host:port` address for a member's cluster-internal host name.
-    pub(crate) fn add_address(&self, host: String, address: &str) {
+    /// Returns the upstream address of each member: its cluster-internal host name and its port. Also records the
+    /// `host:port` to which each of these host names resolves.
+    pub(crate) fn member_addresses(&self, identity: &Identity, state: &State) -> Vec<String> {
         let mut addresses = self.addresses.0.write().ignore_poison();
-        addresses.insert(host, address.to_owned());
+        let member = |(id, record): (&u64, &NodeRecord)| {
+            let host = identity.host_of(*id);
+            addresses.insert(host.clone(), record.raft.clone());
+            let port = record.raft.rsplit_once(':').map_or("443", |(_, port)| port);
+            format!("{host}:{port}")
+        };
+        state.nodes.iter().map(member).collect()
     }
 
     pub(crate) async fn get(&self, upstream: &str, path: &str) -> Result<Response, FollowError> {
         self.call(upstream, Method::GET, path, Bytes::new()).await
     }
 
-    /// Sends a request and waits for the response headers. `upstream` is either `host:port` or a host name registered
-    /// with `add_address`.
+    /// Sends a request and waits for the response headers. `upstream` is either `host:port` or an address from
+    /// `member_addresses`.
     pub(crate) async fn call(
         &self,
         upstream: &str,

@@ -106,7 +106,8 @@ impl Follower {
     pub(crate) async fn run(mut self) {
         let mut round = Round::default();
         loop {
-            let order = Round::order(&self.upstreams, &self.members());
+            let members = self.dialer.member_addresses(&self.identity, &self.states.borrow());
+            let order = Round::order(&self.upstreams, &members);
             let mut followed = false;
             // Follow a node that is itself cut off from the quorum only if no other node is available.
             for is_last_resort in [false, true] {
@@ -163,17 +164,6 @@ impl Follower {
             tracing::warn!(upstream = at, reason, "fetching the whole state again");
             force_full = true;
         }
-    }
-
-    fn members(&self) -> Vec<String> {
-        let state = Arc::clone(&self.states.borrow());
-        let member = |(id, record): (&u64, &gslb_state::NodeRecord)| {
-            let host = self.identity.host_of(*id);
-            self.dialer.add_address(host.clone(), &record.raft);
-            let port = record.raft.rsplit_once(':').map_or("443", |(_, port)| port);
-            format!("{host}:{port}")
-        };
-        state.nodes.iter().map(member).collect()
     }
 
     /// Requests the feed. The feed starts with the full state if `force_full` is set.

@@ -192,6 +192,7 @@ impl Cluster {
                 Err(_) => return Err(ProposeError::Busy),
             },
         };
+        core.note_request(&proposal, &origin);
         // Run on the cluster's runtime, so that the command is not cancelled if the caller drops this future.
         let proposed = self.core.runtime.spawn(async move {
             let reply = match &proposal.command {

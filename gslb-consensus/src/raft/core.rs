@@ -12,9 +12,11 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::cluster::Gate;
+use super::emergency::EmergencyPart;
 use super::observer::ObserverPart;
 use super::simulation::FaultInjector;
 use super::status::{Member, RaftStatus, Role};
+use super::takeover::TakeoverPart;
 use super::timers::Timers;
 use super::types::{Raft, TypeConfig};
 use super::view::View;
@@ -71,6 +73,8 @@ pub(crate) struct Core {
     pub(crate) feed_server: FeedServer,
     /// Observer-specific state. `None` on a member.
     pub(crate) observer: Option<ObserverPart>,
+    pub(crate) emergency: EmergencyPart,
+    pub(crate) takeover: TakeoverPart,
     pub(crate) store: Mutex<Option<LogStore>>,
     /// Limits the number of concurrent operator commands. The node's own commands need no permit.
     pub(crate) operator_permits: Arc<Semaphore>,

@@ -10,6 +10,7 @@ use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 
 use super::simulation::FaultInjector;
+use super::takeover::Branch;
 use super::types::{LogData, LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use super::view::View;
 use crate::background::{in_background, in_low_priority, in_place};
@@ -71,6 +72,10 @@ impl StateMachine {
         self.meta.last_log_id
     }
 
+    pub(crate) fn branch(&self) -> Branch {
+        Branch::of(&self.state)
+    }
+
     /// Rejects a snapshot that belongs to another data directory.
     pub(crate) fn check_owner(&self, node: u64, data_uuid: &str) -> Result<(), String> {
         check_owner(&self.meta, node, data_uuid)
@@ -84,7 +89,7 @@ impl StateMachine {
     }
 
     fn publish(&self) {
-        self.view.publish(&self.state, self.applied().map(|id| id.index));
+        self.view.publish(&self.state, &self.meta);
     }
 
     /// Applies one command. If this version cannot decode the command, blocks until the node shuts down.
@@ -197,7 +202,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 let reason = "the received snapshot is not the announced one";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
             }
-            Ok((snapshots.adopt(&wanted, &snapshot)?, state))
+            Ok((snapshots.adopt(&wanted, Branch::of(&state), &snapshot)?, state))
         })
         .await?;
         self.load_snapshot(meta.clone(), state, file);

@@ -14,7 +14,8 @@
 //! As the disk of the data directory fills up, `space_keeper` takes the steps defined in `space`: it transfers
 //! leadership, and stops Raft before a write can fail. `write_latency` detects a slow disk. `search` lets nodes without
 //! a quorum find nodes whose address has changed. [`restore()`] restarts a cluster from a [`gslb_backup`], and
-//! [`verify_data`] checks a data directory without modifying it.
+//! [`verify_data`] checks a data directory without modifying it. `takeover` lets the surviving members continue without
+//! the lost majority, in the running process.
 //!
 //! `large_config` sends a large configuration in chunks, as a difference from the previous configuration. `simulation`
 //! runs the same node on a simulated network, disk and clock.
@@ -27,6 +28,7 @@ mod changes;
 mod cluster;
 mod core;
 mod disk;
+mod emergency;
 mod errors;
 mod founding;
 mod leader;
@@ -35,6 +37,7 @@ mod observer;
 mod start;
 mod status;
 mod supervisor;
+mod takeover;
 mod timers;
 mod transport;
 mod types;
@@ -58,9 +61,13 @@ pub use disk::log::{
 };
 pub use disk::restore::{Restore, RestoreError, Restored, restore};
 pub use disk::space::{SpaceLimits, free_bytes};
+pub use emergency::EmergencyRequest;
 pub use errors::{PeerError, ProposeError, ReadError, StartError, TransferError};
 pub use leader::wall_clock::{Reading, WallClock};
 pub use observer::FeedConfig;
 pub use status::{Member, RaftStatus, Role};
+pub use takeover::{
+    ChoicePlan, SideConflict, Survivor, TakeoverError, TakeoverPlan, TakeoverStatus,
+};
 pub use timers::Timers;
 pub use transport::peer_client::PeerClient;

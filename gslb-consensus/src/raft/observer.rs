@@ -33,6 +33,9 @@ const FED_HOPS_MAX: usize = 2;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Timeout for fetching signatures from the node that passed on an emergency change.
+const EMERGENCY_FETCH_TIMEOUT: Duration = Duration::from_secs(2);
+
 #[derive(Clone, Debug, Default)]
 pub struct FeedConfig {
     /// The `host:port` addresses of the cluster listeners that an observer follows, in order of preference.
@@ -47,8 +50,8 @@ pub struct FeedConfig {
 }
 
 pub(crate) struct ObserverPart {
-    dialer: Arc<Dialer>,
-    upstreams: Vec<String>,
+    pub(super) dialer: Arc<Dialer>,
+    pub(super) upstreams: Vec<String>,
     progress: Arc<watch::Sender<FeedProgress>>,
     places: watch::Sender<GeoIpEdition>,
     probes: watch::Sender<(Revision, Probes)>,
@@ -114,10 +117,11 @@ impl Core {
             .set_status_source(Arc::new(move || core.upgrade()?.feeder_status()));
     }
 
-    fn feeder_status(&self) -> Option<FeederStatus> {
+    pub(super) fn feeder_status(&self) -> Option<FeederStatus> {
         let own = FeedHop { id: self.identity.node_id, name: self.identity.name.clone() };
         let (age, mut path) = match &self.observer {
-            None => (self.quorum_age(), Vec::new()),
+            // A removed node reports no quorum, so that its observers move to another node at once.
+            None => (self.quorum_age().filter(|_| !self.is_removed_by_takeover()), Vec::new()),
             Some(part) => {
                 let current = part.progress.borrow();
                 // Return `None` until the first heartbeat arrives, because the feed's path from a member is unknown
@@ -127,7 +131,9 @@ impl Core {
             }
         };
         path.push(own);
-        let feeds = path.len() <= FED_HOPS_MAX && self.view.state().index > 0;
+        // A witness sends no feed, because it has neither signatures nor GeoIP files.
+        let feeds =
+            path.len() <= FED_HOPS_MAX && self.view.state().index > 0 && !self.identity.witness;
         feeds.then(|| FeederStatus { quorum_age_ms: age.map(ms), path })
     }
 
@@ -324,8 +330,23 @@ impl Cluster {
         self.fetch(Method::GET, "/feed/v1/signed-zones", Vec::new()).await
     }
 
+    /// Fetches signatures from the upstream node. While there are emergency changes, first tries the node that passed
+    /// them on, because the upstream node may be gone or may not have them.
     pub async fn fetch_signatures(&self, signed: Vec<u8>) -> Result<Bytes, String> {
-        self.fetch(Method::POST, "/feed/v1/signatures", signed).await
+        const PATH: &str = "/feed/v1/signatures";
+        let Some(source) = self.core.emergency_source() else {
+            return self.fetch(Method::POST, PATH, signed).await;
+        };
+        let from_source = self.fetch_from(source, Method::POST, PATH, signed.clone());
+        match timeout(EMERGENCY_FETCH_TIMEOUT, from_source).await {
+            Ok(Ok(signatures)) if !signatures.is_empty() => Ok(signatures),
+            // The source may only need a moment to sign, so do not wait long for an upstream node that is gone.
+            Ok(Ok(none)) => {
+                let fetched = self.fetch(Method::POST, PATH, signed);
+                timeout(self.core.timers.heartbeat() * 2, fetched).await.unwrap_or(Ok(none))
+            }
+            _ => self.fetch(Method::POST, PATH, signed).await,
+        }
     }
 
     pub async fn fetch_cookie_secrets(&self) -> Result<Bytes, String> {
@@ -343,7 +364,18 @@ impl Cluster {
         path: &'static str,
         body: Vec<u8>,
     ) -> Result<Bytes, String> {
-        let (part, upstream) = self.upstream().map_err(|error| error.to_string())?;
+        let (_, upstream) = self.upstream().map_err(|error| error.to_string())?;
+        self.fetch_from(upstream, method, path, body).await
+    }
+
+    async fn fetch_from(
+        &self,
+        upstream: String,
+        method: Method,
+        path: &'static str,
+        body: Vec<u8>,
+    ) -> Result<Bytes, String> {
+        let part = self.core.observer.as_ref().ok_or("this node is not an observer")?;
         let dialer = Arc::clone(&part.dialer);
         let fetched = self.core.runtime.spawn(async move {
             let answer = dialer.call(&upstream, method, path, body.into()).await;

@@ -14,11 +14,13 @@ use tokio::time::Instant;
 
 use super::cluster::ClusterConfig;
 use super::core::Core;
+use super::emergency::{self, EmergencyPart};
 use super::errors::StartError;
 use super::observer;
 use super::simulation::World;
 use super::status::RaftStatus;
 use super::supervisor::{Running, supervise};
+use super::takeover::{self, TakeoverPart};
 use super::timers::SNAPSHOT_ENTRIES;
 use crate::raft::disk::log::DataDir;
 use crate::raft::disk::snapshots::SnapshotDir;
@@ -51,7 +53,7 @@ pub(super) fn new_core(
     let simulated = world.as_ref().map(World::upstream);
     let (messenger, log_entries, fault_injector) = match world {
         Some(World { post, log_entries, fault_injector, .. }) => {
-            (Messenger::Simulated(post), log_entries, fault_injector)
+            (Messenger::simulated(post), log_entries, fault_injector)
         }
         None => (Messenger::new(&config.identity, &addresses, config.timers)?, None, None),
     };
@@ -71,6 +73,7 @@ pub(super) fn new_core(
         site: config.site.clone(),
         view: Arc::default(),
         addresses,
+        emergency: EmergencyPart::open(config, &messenger)?,
         messenger: Arc::new(messenger),
         snapshots: Arc::new(snapshots),
         gate: config.gate.clone(),
@@ -86,6 +89,7 @@ pub(super) fn new_core(
         lost_entries: Arc::default(),
         feed_server,
         observer,
+        takeover: TakeoverPart::default(),
         store: Mutex::default(),
         operator_permits: Arc::new(Semaphore::new(PROPOSALS_MAX)),
         receiving: Semaphore::new(MAX_INCOMING_SNAPSHOTS),
@@ -130,13 +134,15 @@ where
 /// Starts Raft and its background tasks. On an observer, starts the feed tasks instead.
 pub(super) async fn start_tasks(
     core: &Arc<Core>,
-    data_dir: DataDir,
+    mut data_dir: DataDir,
 ) -> Result<JoinSet<()>, StartError> {
     core.register_feeder_status();
     if core.observer.is_some() {
-        return core.start_observing(data_dir);
+        let mut tasks = core.start_observing(data_dir)?;
+        tasks.spawn(restart_on_panic(Arc::clone(core), emergency::run));
+        return Ok(tasks);
     }
-    let running = match Running::start(core, &data_dir).await {
+    let running = match Running::start(core, &mut data_dir).await {
         Ok(running) => Some(running),
         Err(StartError::Halted(_)) => None,
         Err(error) => return Err(error),
@@ -149,6 +155,11 @@ pub(super) async fn start_tasks(
     tasks.spawn(restart_on_panic(Arc::clone(core), membership::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), clock_check::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), format_upgrade::run));
-    tasks.spawn(Arc::clone(core).feed());
+    tasks.spawn(restart_on_panic(Arc::clone(core), takeover::exchange::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), takeover::rejoin::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), emergency::run));
+    if !core.identity.witness {
+        tasks.spawn(Arc::clone(core).feed());
+    }
     Ok(tasks)
 }

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //!  start --> running -- storage error, panic, full disk --> stopped -- free space, 1..60 s --> restart
+//!               |------- pause for a takeover ---------> stopped -- the pause ends ------> restart
 //!               |                                       |
 //!               +------------- node shuts down ---------+--> closed: log and directory released
 //! ```
@@ -36,6 +37,13 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 const LOG_AGE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
+/// The reason why a Raft instance ends.
+enum Stop {
+    Closed,
+    Paused,
+    Failed(String),
+}
+
 pub(crate) struct Running {
     raft: Raft,
     store: LogStore,
@@ -43,7 +51,9 @@ pub(crate) struct Running {
 
 impl Running {
     /// Opens the log and the state machine, and starts Raft. All committed entries have been applied when this returns.
-    pub(crate) async fn start(core: &Core, data_dir: &DataDir) -> Result<Self, StartError> {
+    pub(crate) async fn start(core: &Core, data_dir: &mut DataDir) -> Result<Self, StartError> {
+        core.finish_switch(data_dir)?;
+        let data_dir = &*data_dir;
         // redb may panic on a corrupt file.
         let panicked = |_| StartError::Raft("it panicked".to_owned());
         let open = AssertUnwindSafe(|| LogStore::open(data_dir, &core.disk));
@@ -83,7 +93,9 @@ impl Running {
         }
         let config = core.timers.openraft(&core.identity.cluster, core.log_entries);
         let config = config.validate().map_err(|error| raft_error(&error))?;
+        core.messenger.set_branch(machine.branch());
         let network = Network {
+            branch: machine.branch(),
             own_id: core.identity.node_id,
             append_timeout: core.timers.election(),
             messenger: Arc::clone(&core.messenger),
@@ -156,15 +168,27 @@ pub(crate) async fn supervise(core: Arc<Core>, mut data_dir: DataDir, first: Opt
     loop {
         core.raft.send_replace(Some(running.raft.clone()));
         core.refresh_status();
-        let failure = monitor(&core, &running).await;
+        let stop = monitor(&core, &running).await;
         core.raft.send_replace(None);
         core.set_store(None);
+        let log = running.store.clone();
         running.stop().await;
-        let Some(reason) = failure else { break };
-        tracing::error!(%reason, "Raft has stopped on this node and will be restarted");
-        core.view.set_halted(Some(reason));
-        core.refresh_status();
-        match restart(&core, &mut data_dir).await {
+        let delay = match stop {
+            Stop::Closed => break,
+            Stop::Paused => {
+                core.refresh_status();
+                core.stay_paused(log).await;
+                Duration::ZERO
+            }
+            Stop::Failed(reason) => {
+                drop(log);
+                tracing::error!(%reason, "Raft has stopped on this node and will be restarted");
+                core.view.set_halted(Some(reason));
+                core.refresh_status();
+                BACKOFF.0
+            }
+        };
+        match restart(&core, &mut data_dir, delay).await {
             Some(restarted) => running = restarted,
             None => break,
         }
@@ -173,9 +197,8 @@ pub(crate) async fn supervise(core: Arc<Core>, mut data_dir: DataDir, first: Opt
     drop(data_dir);
 }
 
-/// Restarts Raft, retrying with backoff until it runs. Returns `None` if the node shuts down first.
-async fn restart(core: &Core, data_dir: &mut DataDir) -> Option<Running> {
-    let mut pause = BACKOFF.0;
+/// Restarts Raft after `pause`, retrying with backoff until it runs. Returns `None` if the node shuts down first.
+async fn restart(core: &Core, data_dir: &mut DataDir, mut pause: Duration) -> Option<Running> {
     loop {
         core.wait_for_space().await;
         core.sleep_unless_closed(pause).await;
@@ -195,13 +218,12 @@ async fn restart(core: &Core, data_dir: &mut DataDir) -> Option<Running> {
                 core.refresh_status();
             }
         }
-        pause = (pause * 2).min(BACKOFF.1);
+        pause = (pause * 2).clamp(BACKOFF.0, BACKOFF.1);
     }
 }
 
-/// Publishes status changes and triggers snapshots while Raft runs. Returns the reason why Raft failed, or `None` if
-/// the node shuts down.
-async fn monitor(core: &Core, running: &Running) -> Option<String> {
+/// Publishes status changes and triggers snapshots while Raft runs. Returns once Raft must stop.
+async fn monitor(core: &Core, running: &Running) -> Stop {
     let raft = &running.raft;
     let mut metrics = raft.metrics();
     let mut snapshot = None;
@@ -215,10 +237,10 @@ async fn monitor(core: &Core, running: &Running) -> Option<String> {
             changed = metrics.changed() => {
                 let state = metrics.borrow_watched().running_state.clone();
                 if let Err(fatal) = state {
-                    return Some(fatal.to_string());
+                    return Stop::Failed(fatal.to_string());
                 }
                 if changed.is_err() {
-                    return Some("its tasks have stopped".to_owned());
+                    return Stop::Failed("its tasks have stopped".to_owned());
                 }
                 let newest = metrics.borrow_watched().snapshot.map(|id| id.index);
                 if newest != snapshot {
@@ -244,9 +266,10 @@ async fn monitor(core: &Core, running: &Running) -> Option<String> {
                     }
                 }
             }
-            full = until_full(&mut space) => return Some(full),
+            full = until_full(&mut space) => return Stop::Failed(full),
             _ = halted.changed() => {}
-            () = core.closed() => return None,
+            () = core.pause_requested() => return Stop::Paused,
+            () = core.closed() => return Stop::Closed,
         }
         core.refresh_status();
     }

@@ -17,7 +17,7 @@ use crate::raft::disk::tests::identity;
 use gslb_identity::{Authority, Identity, Peer};
 use gslb_slowdown::scaled;
 use gslb_state::command::PassTime;
-use gslb_state::{Command, Generation, NodeRecord, Reply, State};
+use gslb_state::{Command, Generation, NodeRecord, ObserverRecord, Reply, State};
 
 /// Timeout for any step of a test, long enough for a busy machine.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -148,6 +148,48 @@ impl TestCluster {
         }
         [one, two, three]
     }
+}
+
+/// Adds an observer that follows `upstream`. Unless `is_dialable` is set, the members have no address for it.
+pub(super) async fn add_observer(
+    lab: &TestCluster,
+    upstream: &Cluster,
+    name: &str,
+    is_dialable: bool,
+) -> Cluster {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let advertise = listener.local_addr().unwrap().to_string();
+    let feed = if is_dialable { advertise.clone() } else { String::new() };
+    let record = ObserverRecord { name: name.to_owned(), feed, api: String::new() };
+    let reply = upstream.propose(Command::AddObserver(record), Origin::new("test")).await;
+    let Ok(Reply::Done { id: Some(id), .. }) = reply else { panic!("{reply:?}") };
+    let dir = lab.dir.path().join(name);
+    lab.authority.issue_observer(id, name, &["127.0.0.1".to_owned()]).unwrap().save(&dir).unwrap();
+    let config = ClusterConfig {
+        data_dir: lab.data(id),
+        identity: Arc::new(Identity::load(&dir).unwrap()),
+        advertise,
+        peers: Vec::new(),
+        api: String::new(),
+        site: String::new(),
+        timers: Timers::Patient,
+        extra: Router::new(),
+        space: SpaceLimits::default(),
+        clock: WallClock::system(),
+        gate: None,
+        feed: FeedConfig { upstreams: vec![member_host(lab, upstream)], ..FeedConfig::default() },
+    };
+    let observer = Cluster::start(config, listener).unwrap();
+    // The members' certificates name no IP address, so give the observer the addresses of their internal host names.
+    let part = observer.core.observer.as_ref().unwrap();
+    part.dialer.member_addresses(&observer.core.identity, &upstream.state());
+    until(&observer, "the observer is fed", |_, state| state.observers.contains_key(&id)).await;
+    observer
+}
+
+fn member_host(lab: &TestCluster, member: &Cluster) -> String {
+    let identity = &member.core.identity;
+    format!("{}:{}", identity.host_of(identity.node_id), lab.ports[identity.node_id as usize])
 }
 
 pub(super) fn voters(status: &RaftStatus) -> Vec<u64> {

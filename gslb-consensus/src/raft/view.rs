@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 
+use super::takeover::Branch;
+use super::types::SnapshotMeta;
 use gslb_state::{PreparedConfig, State};
 
 /// The last log index that the state machine has applied, or `None` if it has applied nothing.
@@ -15,6 +17,8 @@ type Applied = Option<u64>;
 pub(crate) struct View {
     state: watch::Sender<Arc<State>>,
     applied: watch::Sender<Applied>,
+    /// The last log ID and the membership of the published state. Locked while the state is replaced.
+    meta: Mutex<SnapshotMeta>,
     halted: watch::Sender<Option<String>>,
     /// Command bytes applied since the last snapshot. Counting them lets a few large commands trigger a snapshot too.
     unsaved_bytes: AtomicU64,
@@ -24,16 +28,38 @@ pub(crate) struct View {
 
 impl View {
     /// Publishes a state, unless a later state is already published. After a restart, Raft replays its log and passes
-    /// through older states, which must not be published again.
-    pub(crate) fn publish(&self, state: &State, applied: Applied) {
-        if applied < *self.applied.borrow() {
+    /// through older states, which must not be published again. Neither must a late state of a branch that this node
+    /// has left.
+    pub(crate) fn publish(&self, state: &State, meta: &SnapshotMeta) {
+        let mut published = self.meta.lock().ignore_poison();
+        let applied = meta.last_log_id.map(|id| id.index);
+        let is_other_branch =
+            published.last_log_id.is_some() && Branch::of(state) != Branch::of(&self.state());
+        if is_other_branch || applied < self.applied() {
             return;
         }
+        published.clone_from(meta);
         if self.state.borrow().index != state.index || self.state.borrow().history != state.history
         {
             self.state.send_replace(Arc::new(state.clone()));
         }
         self.applied.send_replace(applied);
+    }
+
+    /// Publishes the first state of another branch, whose log index may be lower than the published one.
+    pub(crate) fn enter_branch(&self, state: State, meta: SnapshotMeta) {
+        let mut published = self.meta.lock().ignore_poison();
+        self.set_prepared(None);
+        self.reset_unsaved();
+        self.state.send_replace(Arc::new(state));
+        self.applied.send_replace(meta.last_log_id.map(|id| id.index));
+        *published = meta;
+    }
+
+    /// Returns the published state together with its last log ID and membership.
+    pub(crate) fn committed(&self) -> (SnapshotMeta, Arc<State>) {
+        let published = self.meta.lock().ignore_poison();
+        (published.clone(), self.state())
     }
 
     pub(crate) fn publish_from_feed(&self, state: Arc<State>) {

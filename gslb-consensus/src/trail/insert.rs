@@ -32,6 +32,9 @@ const TAIL: &str = "tail";
 impl Writer {
     /// Writes the newest missing records of a gap to a new file, and returns that file's number.
     pub(super) fn insert(&mut self, gap: &Gap, entries: &[AuditEntry]) -> io::Result<u64> {
+        if !read::path(self.dir(), gap.file).exists() {
+            return Err(io::Error::other("the audit files were replaced during the repair"));
+        }
         // The records after the gap must start a file. If they start in the middle of a file, split that file. Line 1
         // is the header.
         let next_file = if gap.line > 2 { self.split(gap.file, gap.line)? } else { gap.file };

@@ -12,9 +12,10 @@
 //! A node that joins late starts with the oldest record in the state that it receives. A node that misses more records
 //! than the state holds has a gap. [`Trail::verify`] reports missing records. Another node's [`Trail::page`]s fill the
 //! [`Gap`], and every record is verified before it is written. [`Trail::delete_expired`] removes records from the start
-//! of the trail.
+//! of the trail. After a takeover, `fork` sets aside the files that belong to another side.
 
 mod expire;
+mod fork;
 mod gap;
 mod insert;
 mod line;
@@ -28,6 +29,8 @@ pub use trail_handle::Trail;
 
 #[cfg(test)]
 mod expire_tests;
+#[cfg(test)]
+mod fork_tests;
 #[cfg(test)]
 mod gap_tests;
 #[cfg(test)]

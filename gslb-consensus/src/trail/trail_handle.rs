@@ -1,5 +1,6 @@
 //! The handle through which the node writes and reads its audit trail.
 
+use super::fork::Chain;
 use super::gap::{self, FillError, Gap};
 use super::verify::verify;
 use super::{expire, read, writer::Writer};
@@ -7,6 +8,7 @@ use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::TrailVerification;
 use gslb_state::{Audit, AuditEntry, AuditHash, State};
 use gslb_sync::IgnorePoison;
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -26,6 +28,24 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of records that are queued while writes fail. Older records are dropped, which leaves a gap in the
 /// files.
 const WAITING_MAX: usize = 100_000;
+
+/// New records for the files.
+struct Batch {
+    /// The chain to which the records belong, if the previous batch may belong to another chain.
+    chain: Option<Chain>,
+    records: Vec<Arc<AuditEntry>>,
+}
+
+/// Adds a batch to the queue. Consecutive batches of one chain are joined, so that they need only one write.
+fn enqueue(waiting: &mut VecDeque<Batch>, batch: Batch) {
+    match waiting.back_mut().filter(|_| batch.chain.is_none()) {
+        Some(Batch { records, .. }) => {
+            records.extend(batch.records);
+            records.drain(..records.len().saturating_sub(WAITING_MAX));
+        }
+        None => waiting.push_back(batch),
+    }
+}
 
 /// A handle to the audit trail in this node's data directory. Clones share the same trail.
 #[derive(Clone)]
@@ -69,18 +89,26 @@ impl Trail {
     ///
     /// Collecting and writing run separately, so that a slow disk does not cause records to be missed.
     pub async fn follow(self, mut states: watch::Receiver<Arc<State>>) {
-        let (records, arriving) = channel();
+        let (batches, arriving) = channel();
         // The writer task ends when the channel's sender is dropped.
         drop(spawn_blocking(move || self.write_incoming(&arriving)));
-        let mut seen = (0, 0, 0);
+        let (mut seen, mut known_lineage) = ((0, 0, 0), None);
         loop {
-            let audit = Arc::clone(&states.borrow_and_update().audit);
-            for entry in audit.after(0).cloned() {
-                if entry.sort_key() <= seen {
-                    continue;
-                }
-                seen = entry.sort_key();
-                if records.send(entry).is_err() {
+            let (lineage, audit) = {
+                let state = states.borrow_and_update();
+                (state.lineage(), Arc::clone(&state.audit))
+            };
+            // The empty state of a node that is starting belongs to no side.
+            let is_other_side = audit.count > 0 && known_lineage.as_ref() != Some(&lineage);
+            if is_other_side {
+                (seen, known_lineage) = ((0, 0, 0), Some(lineage.clone()));
+            }
+            let records: Vec<_> =
+                audit.after(0).filter(|entry| entry.sort_key() > seen).cloned().collect();
+            if let Some(newest) = records.last() {
+                seen = newest.sort_key();
+                let chain = is_other_side.then_some(Chain { lineage, audit });
+                if batches.send(Batch { chain, records }).is_err() {
                     return;
                 }
             }
@@ -91,33 +119,30 @@ impl Trail {
     }
 
     /// Writes incoming records in batches. After a failed write, the records stay queued and are retried.
-    fn write_incoming(&self, arriving: &Receiver<Arc<AuditEntry>>) {
-        let mut waiting: Vec<Arc<AuditEntry>> = Vec::new();
+    fn write_incoming(&self, arriving: &Receiver<Batch>) {
+        let mut waiting = VecDeque::new();
         let mut failing = false;
         loop {
             let (first, is_last) = if waiting.is_empty() {
                 match arriving.recv() {
-                    Ok(entry) => (Some(entry), false),
+                    Ok(batch) => (Some(batch), false),
                     Err(_) => return,
                 }
             } else {
                 match arriving.recv_timeout(RETRY_DELAY) {
-                    Ok(entry) => (Some(entry), false),
+                    Ok(batch) => (Some(batch), false),
                     Err(error) => (None, error == RecvTimeoutError::Disconnected),
                 }
             };
-            waiting.extend(first.into_iter().chain(arriving.try_iter()));
-            let surplus = waiting.len().saturating_sub(WAITING_MAX);
-            waiting.drain(..surplus);
+            for batch in first.into_iter().chain(arriving.try_iter()) {
+                enqueue(&mut waiting, batch);
+            }
             // Release the writer lock before notifying, because the waiters lock the writer to check its progress.
-            let (done, gaps) = {
-                let mut writer = self.writer();
-                (writer.append(&waiting), writer.gaps())
-            };
+            let done = self.write_batches(&mut waiting);
+            let gaps = self.writer().gaps();
             self.gaps.send_if_modified(|known| std::mem::replace(known, gaps) != gaps);
             match done {
                 Ok(()) => {
-                    waiting.clear();
                     failing = false;
                     self.written.send_modify(|count| *count += 1);
                 }
@@ -132,6 +157,19 @@ impl Trail {
                 return;
             }
         }
+    }
+
+    /// Writes the queued batches in order, and removes those that were written.
+    fn write_batches(&self, waiting: &mut VecDeque<Batch>) -> io::Result<()> {
+        while let Some(batch) = waiting.front() {
+            if let Some(chain) = &batch.chain {
+                let _order = self.renumbering.write().ignore_poison();
+                self.writer().switch_to(chain)?;
+            }
+            self.writer().append(&batch.records)?;
+            waiting.pop_front();
+        }
+        Ok(())
     }
 
     /// Waits, with a timeout, until the files contain the newest record of `audit`.

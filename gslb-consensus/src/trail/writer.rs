@@ -89,6 +89,17 @@ impl Writer {
         }
     }
 
+    /// Updates the writer after all files were moved away. File numbers keep rising, so that a position in a moved file
+    /// never refers to a new file.
+    pub(super) fn on_emptied(&mut self) {
+        (self.file, self.last) = (None, None);
+    }
+
+    /// Returns the hash of the newest record in the files.
+    pub(super) fn last_hash(&self) -> Option<AuditHash> {
+        self.last.map(|(_, hash)| hash)
+    }
+
     /// Returns whether the files contain this record or a later record.
     pub(super) fn holds(&self, entry: &AuditEntry) -> bool {
         self.last.is_some_and(|(position, _)| position >= entry.sort_key())

@@ -71,6 +71,13 @@ fn check(
             && !state.desired_roles.role(**voter).learner
     };
     let rest: BTreeSet<u64> = voters.iter().filter(stays).copied().collect();
+    let can_lead = |voter: &u64| state.is_serving_member(*voter) && alive.contains(voter);
+    if has_majority(&rest, &alive) && !rest.iter().any(can_lead) {
+        return Err(format!(
+            "without {} the only reachable voters would be witnesses, which do not lead: add or start another voter first",
+            name(&id)
+        ));
+    }
     if has_majority(&rest, &alive) {
         return Ok(());
     }
@@ -80,8 +87,8 @@ fn check(
     let unreachable: Vec<String> = rest.difference(&alive).map(name).collect();
     Err(format!(
         "without {} there would be {} voters, and a quorum needs {}, but these are unreachable: {}. \
-         Start them, or remove them first. If the quorum is lost for good: gslbctl snapshot restore \
-         --help",
+         Start them, or remove them first. If they cannot return soon: gslbctl cluster take-over \
+         --plan",
         name(&id),
         rest.len(),
         rest.len() / 2 + 1,
@@ -115,7 +122,11 @@ mod tests {
         let drained = DesiredRole { drained: true, ..DesiredRole::default() };
         let standby = DesiredRole { learner: true, ..DesiredRole::default() };
         let (three, two, one): (&[u64], &[u64], &[u64]) = (&[1, 2, 3], &[1, 2], &[1]);
+        let witness = || State { witnesses: Arc::new([2].into()), ..state(&[]) };
         let cases = [
+            ("the witness", remove(2), witness(), two, two, None),
+            ("beside a witness", remove(1), witness(), two, two, Some("would be witnesses")),
+            ("drained beside a witness", drain(1), witness(), two, two, Some("become leader")),
             ("one of three", remove(2), state(&[]), three, three, None),
             ("the silent one", remove(3), state(&[]), three, two, None),
             ("a needed one", remove(2), state(&[]), three, two, Some("unreachable: n3")),

@@ -22,9 +22,10 @@ use crate::background::in_low_priority;
 use crate::raft::core::Core;
 use crate::raft::disk::space::refusal;
 use crate::raft::errors::ProposeError;
+use crate::raft::leader::witness::needs_serving_leader;
 use crate::raft::transport::client::{CallError, Lane};
 use crate::raft::types::LogData;
-use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
+use gslb_state::{Caller, Command, Envelope, Generation, Proposal, RefusalCode, Reply};
 
 /// Timeout for one attempt to commit a command on the leader, after which the command is retried. It excludes the time
 /// for a configuration's dry run.
@@ -147,6 +148,17 @@ impl Core {
                     return Err(unknown.map_or(ProposeError::Stopped { reason }, unknown_error));
                 }
                 Attempt::Stopped(_) => {}
+                // An older leader cannot read the command, so it cannot refuse the command with a useful message.
+                Attempt::Unsupported(_)
+                    if envelope.proposal.generation() == Generation::FIFTEENTH
+                        && self.view.state().generation < Generation::FIFTEENTH =>
+                {
+                    let message = format!(
+                        "{} needs version 0.4 on every node. Finish the upgrade (gslbctl status), then try again",
+                        envelope.proposal.summary()
+                    );
+                    return Ok(Reply::refused(RefusalCode::UpgradeUnfinished, message));
+                }
                 Attempt::Unsupported(reason) => return Err(ProposeError::Unsupported { reason }),
             }
             let lost = self.has_lost_quorum();
@@ -231,7 +243,8 @@ impl Core {
         if let Some(reason) = self.view.halted() {
             return Attempt::Stopped(reason);
         }
-        if self.awaits_founder(&envelope.proposal.command) {
+        let command = &envelope.proposal.command;
+        if self.awaits_founder(command) || self.identity.witness && needs_serving_leader(command) {
             return Attempt::NotLeader(None);
         }
         let space = *self.space.borrow();
@@ -289,7 +302,7 @@ impl Core {
         let founders = || self.identity.founders.iter().map(|founder| founder.id);
         let is_early = || self.identity.founder && state.nodes.is_empty();
         match command {
-            Command::AddNode(_) | Command::AddObserver(_) => {
+            Command::AddNode(_) | Command::AddWitness(_) | Command::AddObserver(_) => {
                 is_early() || founders().any(|id| id > state.last_node_id)
             }
             // A command that records another node's address must wait until the initial members with lower IDs are

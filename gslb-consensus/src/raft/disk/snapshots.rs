@@ -8,17 +8,23 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{RwLock, RwLockReadGuard};
 
+use crate::raft::takeover::Branch;
 use crate::raft::transport::wire::Wire;
 use crate::raft::types::SnapshotMeta;
 use gslb_identity::write_atomic;
 use gslb_state::State;
+use gslb_sync::IgnorePoison;
 
 /// The first bytes of a snapshot file. The last character is the format version.
 const MAGIC: &[u8; 8] = b"GSLBSNP1";
 
 /// Number of snapshots that are kept. The older snapshot is the fallback if the newest is corrupt.
 const RETAINED_SNAPSHOTS: usize = 2;
+
+/// The name of the first snapshot of a branch, until the log and the snapshots of the previous branch are gone.
+pub(crate) const NEXT_BRANCH: &str = "next-branch";
 
 pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 4 << 30;
 
@@ -30,11 +36,10 @@ pub(crate) struct SnapshotFile {
 impl SnapshotFile {
     /// Reads and verifies the snapshot, and returns its metadata and state.
     pub(crate) fn read(&self) -> io::Result<(SnapshotMeta, State)> {
-        let bytes = fs::read(&self.path)?;
-        let (meta, body) = split_file(&bytes).map_err(|reason| damaged(&self.path, &reason))?;
-        let state = State::decode(body)
-            .map_err(|reason| io::Error::new(io::ErrorKind::Unsupported, reason.to_string()))?;
-        Ok((meta, state))
+        decode_file(&fs::read(&self.path)?).map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => damaged(&self.path, &error.to_string()),
+            _ => error,
+        })
     }
 
     pub(crate) fn read_meta(&self) -> io::Result<SnapshotMeta> {
@@ -46,6 +51,9 @@ impl SnapshotFile {
 pub(crate) struct SnapshotDir {
     dir: PathBuf,
     received: AtomicU64,
+    /// The branch that this process last moved to. A thread of the stopped Raft instance may still be writing a snapshot
+    /// of the previous branch, which must not be stored.
+    branch: RwLock<Option<Branch>>,
 }
 
 impl SnapshotDir {
@@ -59,7 +67,7 @@ impl SnapshotDir {
 
     /// Opens the snapshot directory without modifying it.
     pub(crate) fn open_without_cleanup(dir: PathBuf) -> Self {
-        Self { dir, received: AtomicU64::new(0) }
+        Self { dir, received: AtomicU64::new(0), branch: RwLock::default() }
     }
 
     pub(crate) fn spool_path(&self) -> PathBuf {
@@ -70,6 +78,7 @@ impl SnapshotDir {
     /// Writes a snapshot and deletes the oldest surplus snapshots.
     pub(crate) fn write(&self, meta: &SnapshotMeta, state: &State) -> io::Result<SnapshotFile> {
         let bytes = encode_file(meta, state).map_err(io::Error::other)?;
+        let _branch = self.stay_on(Branch::of(state))?;
         let path = self.dir.join(file_name(meta));
         write_atomic(&path, &bytes, 0o600)?;
         self.remove_old()?;
@@ -80,8 +89,10 @@ impl SnapshotDir {
     pub(crate) fn adopt(
         &self,
         meta: &SnapshotMeta,
+        branch: Branch,
         file: &SnapshotFile,
     ) -> io::Result<SnapshotFile> {
+        let _branch = self.stay_on(branch)?;
         let path = self.dir.join(file_name(meta));
         if path != file.path {
             File::open(&file.path)?.sync_all()?;
@@ -90,6 +101,39 @@ impl SnapshotDir {
             self.remove_old()?;
         }
         Ok(SnapshotFile { path })
+    }
+
+    /// Keeps the directory on `branch` until the guard is dropped. Fails if this node has left that branch.
+    fn stay_on(&self, branch: Branch) -> io::Result<RwLockReadGuard<'_, Option<Branch>>> {
+        let current = self.branch.read().ignore_poison();
+        if current.is_some_and(|current| current != branch) {
+            return Err(io::Error::other("the snapshot belongs to the history before a takeover"));
+        }
+        Ok(current)
+    }
+
+    /// Stores the first snapshot of another branch, which the next start of Raft moves to.
+    pub(crate) fn write_next_branch(&self, meta: &SnapshotMeta, state: &State) -> io::Result<()> {
+        let bytes = encode_file(meta, state).map_err(io::Error::other)?;
+        write_atomic(&self.dir.join(NEXT_BRANCH), &bytes, 0o600)
+    }
+
+    pub(crate) fn next_branch(&self) -> io::Result<Option<(SnapshotMeta, State)>> {
+        let file = SnapshotFile { path: self.dir.join(NEXT_BRANCH) };
+        match file.read() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    /// Replaces all snapshots with the first snapshot of the next branch.
+    pub(crate) fn enter_next_branch(&self, meta: &SnapshotMeta, branch: Branch) -> io::Result<()> {
+        *self.branch.write().ignore_poison() = Some(branch);
+        self.list()?.into_iter().try_for_each(fs::remove_file)?;
+        // Make the deletions durable first, because an old snapshot may have a higher index than the new one.
+        File::open(&self.dir)?.sync_all()?;
+        fs::rename(self.dir.join(NEXT_BRANCH), self.dir.join(file_name(meta)))?;
+        File::open(&self.dir)?.sync_all()
     }
 
     /// Returns the newest intact snapshot, or `None` if there is none.
@@ -157,7 +201,7 @@ pub(crate) fn file_name(meta: &SnapshotMeta) -> String {
     format!("{index:020}-{term:020}-{node}.snp")
 }
 
-fn encode_file(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
+pub(crate) fn encode_file(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
     let meta = meta.encode().map_err(|error| error.to_string())?;
     let meta_len = u32::try_from(meta.len()).map_err(|_| "the membership is too large")?;
     let mut bytes = MAGIC.to_vec();
@@ -173,6 +217,14 @@ fn encode_file(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
     }
     bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
     Ok(bytes)
+}
+
+pub(crate) fn decode_file(bytes: &[u8]) -> io::Result<(SnapshotMeta, State)> {
+    let (meta, body) =
+        split_file(bytes).map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))?;
+    let state = State::decode(body)
+        .map_err(|reason| io::Error::new(io::ErrorKind::Unsupported, reason.to_string()))?;
+    Ok((meta, state))
 }
 
 /// Verifies the checksum of a snapshot file, and splits the file into metadata and body.
@@ -223,6 +275,18 @@ mod tests {
         assert_eq!(snapshots.list().unwrap().len(), 2);
         let (found, state, _) = snapshots.newest().unwrap().unwrap();
         assert_eq!((found, state.index), (meta(100), 100));
+    }
+
+    #[test]
+    fn late_snapshot_of_the_previous_branch_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let snapshots = open_dir(dir.path());
+        snapshots.write(&meta(9), &State::default()).unwrap();
+        snapshots.write_next_branch(&meta(5), &State::default()).unwrap();
+        snapshots.enter_next_branch(&meta(5), Branch(7)).unwrap();
+        assert!(snapshots.write(&meta(10), &State::default()).is_err());
+        assert_eq!(snapshots.newest().unwrap().unwrap().0, meta(5));
+        assert!(snapshots.next_branch().unwrap().is_none());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! Autopilot acts only if all of these conditions hold: it is enabled; a voter has been unreachable for the configured
 //! time while this node was leader; the remaining voters have a reachable majority; and a standby learner that is not
-//! drained has caught up and is stable.
+//! drained has caught up and is stable. Only a witness replaces a witness, and a witness replaces no other voter.
 //!
 //! It acts at most once in ten minutes, and never reduces the number of voters. The dead node remains a member, and
 //! becomes a standby learner when it returns.
@@ -84,7 +84,8 @@ fn choose(
     }
     let is_standby = |id: &&u64| {
         let role = state.desired_roles.role(**id);
-        state.nodes.contains_key(*id) && role.learner && !role.drained
+        let is_same_kind = state.is_witness(**id) == state.is_witness(dead);
+        state.nodes.contains_key(*id) && role.learner && !role.drained && is_same_kind
     };
     let free =
         |id: &&u64| !voters.contains(*id) && state.desired_roles.role(**id).replaced_by.is_none();
@@ -110,6 +111,16 @@ mod tests {
 
     fn set<const N: usize>(ids: [u64; N]) -> BTreeSet<u64> {
         ids.into_iter().collect()
+    }
+
+    #[test]
+    fn standby_replaces_only_a_voter_of_its_kind() {
+        let sight = Liveness { alive: set([1, 2, 4, 5]), stable: set([4, 5]) };
+        let cases = [(set([3]), None), (set([4]), Some((3, 5))), (set([3, 5]), Some((3, 5)))];
+        for (witnesses, wanted) in cases {
+            let state = State { witnesses: Arc::new(witnesses), ..state() };
+            assert_eq!(choose(&state, &set([1, 2, 3]), &set([3]), &sight), wanted);
+        }
     }
 
     #[test]

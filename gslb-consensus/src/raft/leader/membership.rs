@@ -27,6 +27,9 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// immediately.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The interval while a leading witness waits for another voter to catch up.
+const WITNESS_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Reconciles the Raft membership until the node shuts down. The task is idle while another node is the leader.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut state = core.view.watch_state();
@@ -35,16 +38,20 @@ pub(crate) async fn run(core: Arc<Core>) {
     while !*core.closing.borrow() {
         state.mark_unchanged();
         status.mark_unchanged();
+        let mut interval = POLL_INTERVAL;
         match (core.metrics(), core.raft()) {
             (Some(metrics), Some(raft)) if metrics.state == ServerState::Leader => {
                 let liveness = tracker.observe(&core, &metrics);
-                core.reconcile(&raft, &metrics, &liveness).await;
+                let has_stepped = core.reconcile(&raft, &metrics, &liveness).await;
+                if core.identity.witness && !has_stepped {
+                    interval = WITNESS_POLL_INTERVAL;
+                }
                 tracker.autopilot.round(&core, &metrics, &liveness).await;
             }
             _ => tracker = MemberTracker::default(),
         }
         tokio::select! {
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = tokio::time::sleep(interval) => {}
             _ = state.changed() => {}
             _ = status.changed() => {}
             () = core.closed() => {}
@@ -88,26 +95,32 @@ impl Core {
     }
 
     /// Tries the pending membership steps in order until one succeeds, so that an unreachable new node does not block
-    /// the other steps.
-    async fn reconcile(self: &Arc<Self>, raft: &Raft, metrics: &Metrics, liveness: &Liveness) {
+    /// the other steps. Returns whether a step succeeded.
+    async fn reconcile(
+        self: &Arc<Self>,
+        raft: &Raft,
+        metrics: &Metrics,
+        liveness: &Liveness,
+    ) -> bool {
         for step in steps(&self.view.state(), metrics, liveness) {
             let description = format!("{step:?}");
             let result = tokio::select! {
                 result = timeout(STEP_TIMEOUT, self.execute_step(step, raft, metrics)) => {
                     result.unwrap_or_else(|_| Err("timed out".to_owned()))
                 }
-                () = self.closed() => return,
+                () = self.closed() => return false,
             };
             match result {
                 Ok(()) => {
                     tracing::info!(step = description, "the membership has changed");
-                    return;
+                    return true;
                 }
                 Err(reason) => {
                     tracing::debug!(step = description, %reason, "the membership has not changed")
                 }
             }
         }
+        false
     }
 
     async fn execute_step(

@@ -16,6 +16,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::witness::successors;
 use crate::raft::core::Metrics;
 use crate::raft::types::Dial;
 use gslb_state::State;
@@ -83,7 +84,8 @@ pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, liveness: &Livene
         due.extend(planner.step_for_member(*id, dial));
     }
     for (id, record) in state.nodes.iter() {
-        if !members.contains_key(id) {
+        // A lost node is added once it has rejoined.
+        if !members.contains_key(id) && !state.is_lost(*id) {
             due.push(Step::Add(*id, record.raft.clone()));
         }
     }
@@ -98,11 +100,11 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    /// Returns a leadership transfer if this node is drained, removed, demoted or being replaced.
+    /// Returns a leadership transfer if this node is a witness, or is drained, removed, demoted or being replaced.
     fn hand_over(&self) -> Option<Step> {
         let own = self.metrics.id;
         let role = self.state.desired_roles.role(own);
-        let leaves = !self.state.nodes.contains_key(&own)
+        let leaves = !self.state.is_serving_member(own)
             || role.drained
             || role.learner
             || role.replaced_by.is_some_and(|by| self.voters.contains(&by) || self.is_ready(by));
@@ -110,8 +112,8 @@ impl Planner<'_> {
     }
 
     fn next_leader(&self) -> Option<u64> {
-        let may_lead = |id: &u64| may_lead(self.state, self.liveness, self.metrics.id, *id);
-        self.voters.iter().copied().find(may_lead)
+        let voters = self.voters.iter().copied();
+        successors(self.state, self.liveness, self.metrics.id, voters).first().copied()
     }
 
     fn step_for_member(&self, id: u64, dial: &Dial) -> Option<Step> {
@@ -172,7 +174,7 @@ impl Planner<'_> {
 /// Returns whether the voter `id` is eligible to take over leadership from the node `own`.
 pub(in crate::raft) fn may_lead(state: &State, liveness: &Liveness, own: u64, id: u64) -> bool {
     let role = state.desired_roles.role(id);
-    let stays = state.nodes.contains_key(&id) && !role.drained && !role.learner;
+    let stays = state.is_serving_member(id) && !role.drained && !role.learner;
     id != own && stays && role.replaced_by.is_none() && liveness.alive.contains(&id)
 }
 
@@ -261,7 +263,10 @@ mod tests {
         let half = metrics(&[&[1], &[1, 2]], &[1, 2]);
         let pair = || metrics(&[&[1, 2]], &[1, 2]);
         let removed = vec![Step::RemoveVoter(2), Step::RemoveLearner(3)];
+        let mut taken_over = state(&[1, 2, 3]);
+        Arc::make_mut(&mut taken_over.takeovers).lost.insert(2);
         let cases = [
+            ("a lost node", taken_over, metrics(&[&[1]], &[1]), vec![add(3)]),
             ("all as it should be", state(&[1, 2]), pair(), vec![]),
             ("nobody recorded yet", state(&[]), metrics(&[&[1]], &[1]), vec![]),
             ("new nodes", state(&[1, 2, 3]), metrics(&[&[1]], &[1]), vec![add(2), add(3)]),

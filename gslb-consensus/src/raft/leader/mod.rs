@@ -11,6 +11,7 @@ pub(in crate::raft) mod tasks;
 pub(in crate::raft) mod transfer;
 pub(in crate::raft) mod transfer_target;
 pub(in crate::raft) mod wall_clock;
+pub(in crate::raft) mod witness;
 
 #[cfg(test)]
 pub(in crate::raft) mod transfer_tests;

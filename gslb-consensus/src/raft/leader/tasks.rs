@@ -85,9 +85,9 @@ pub(crate) async fn run(core: Arc<Core>) {
 impl Core {
     /// Transfers leadership if this node has halted on a command that it does not support.
     async fn hand_over_if_halted(&self, raft: &Raft, metrics: &Metrics) {
+        let is_other = |id: &u64| *id != metrics.id && !self.view.state().is_witness(*id);
         if self.view.halted().is_some()
-            && let Some(next_leader) =
-                metrics.membership_config.voter_ids().find(|id| *id != metrics.id)
+            && let Some(next_leader) = metrics.membership_config.voter_ids().find(is_other)
         {
             let _ = raft.trigger().transfer_leader(next_leader).await;
         }

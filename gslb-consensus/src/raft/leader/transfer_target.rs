@@ -1,7 +1,7 @@
 //! Chooses the next leader, preferring a voter that has free disk space and an up-to-date log.
 //!
 //! ```text
-//!  eligible (not drained, not leaving), responsive --> query its disk space: /cluster/v1/space
+//!  eligible (serving, not drained, not leaving), responsive --> query its disk space: /cluster/v1/space
 //!     no response: not a target     404 (an older version): assume enough space
 //!     --> among caught-up voters, the best space level wins, then the longest log
 //! ```
@@ -11,7 +11,8 @@ use std::cmp::Reverse;
 use futures::future::join_all;
 use reqwest::StatusCode;
 
-use super::membership_steps::{Liveness, has_caught_up, may_lead};
+use super::membership_steps::{Liveness, has_caught_up};
+use super::witness::successors;
 use crate::raft::core::{Core, Metrics};
 use gslb_state::nodes::{Space, SpaceLevel};
 
@@ -42,8 +43,8 @@ impl Core {
         let state = self.view.state();
         let liveness = Liveness { alive: self.alive(metrics), ..Liveness::default() };
         let matched = |id: u64| metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
-        let others = metrics.membership_config.voter_ids();
-        let others = others.filter(|id| may_lead(&state, &liveness, metrics.id, *id));
+        let voters = metrics.membership_config.voter_ids();
+        let others = successors(&state, &liveness, metrics.id, voters).into_iter();
         // Skip voters that have not responded recently, because querying them would only waste time.
         let responsive = others.filter(|id| {
             Self::time_since_response(metrics, *id)

@@ -21,6 +21,8 @@ pub struct EntrySummary {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RaftObservation {
+    /// The ID of the takeover that started this log, or 0. Terms and indexes are comparable only within one branch.
+    pub branch: u64,
     /// The node's vote, as term and node ID.
     pub vote: (u64, u64),
     /// Whether the node considers itself the leader.
@@ -43,6 +45,7 @@ pub fn observe_raft(cluster: &Cluster, from: u64) -> Option<RaftObservation> {
     metrics.running_state.as_ref().ok()?;
     let (purged, last, entries) = store.entries_from(from);
     Some(RaftObservation {
+        branch: cluster.core.messenger.branch().0,
         vote: (metrics.vote.leader_id.term, metrics.vote.leader_id.node_id),
         leads: metrics.state == ServerState::Leader,
         voters: metrics.membership_config.membership().get_joint_config().clone(),

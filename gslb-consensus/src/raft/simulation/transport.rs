@@ -16,6 +16,7 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 
 use crate::follow::SimulatedUpstream;
+use crate::raft::takeover::{BRANCH_HEADER, Branch};
 use crate::raft::transport::client::{Callee, DATA_HEADER, Lane};
 use gslb_identity::{Peer, node_of_host};
 
@@ -30,6 +31,8 @@ pub struct Call {
     pub from_observer: bool,
     /// The data directory UUID that the receiver must have. Empty if any is accepted.
     pub data_uuid: String,
+    /// The ID of the last takeover in the sender's history. Empty if there was none.
+    pub branch: String,
     pub body: Bytes,
     pub ttl: Duration,
 }
@@ -88,6 +91,9 @@ impl Routes {
         if !call.data_uuid.is_empty() {
             request = request.header(DATA_HEADER, call.data_uuid);
         }
+        if !call.branch.is_empty() {
+            request = request.header(BRANCH_HEADER, call.branch);
+        }
         let request = request.extension(from).body(Body::from(call.body));
         let request = request.map_err(|_| DeliveryError::Unreachable)?;
         match TowerToHyperService::new(self.0.clone()).call(request).await {
@@ -102,7 +108,7 @@ pub(in crate::raft) async fn deliver_request(
     lane: Lane,
     method: Method,
     path: &str,
-    Callee { node: to, data_uuid }: Callee<'_>,
+    Callee { node: to, data_uuid, branch }: Callee<'_>,
     body: reqwest::Body,
     ttl: Duration,
 ) -> CallResult {
@@ -114,6 +120,7 @@ pub(in crate::raft) async fn deliver_request(
         path: path.to_owned(),
         from_observer: false,
         data_uuid: data_uuid.to_owned(),
+        branch: branch.map(Branch::header).unwrap_or_default(),
         body: body.map_err(|_| DeliveryError::Unreachable)?,
         ttl,
     };
@@ -135,9 +142,18 @@ impl SimulatedUpstream for SimulatedFeed {
             return Box::pin(std::future::ready(Err(reason)));
         };
         let path = path.to_owned();
-        let (data_uuid, ttl) = (String::new(), Duration::MAX);
-        let call =
-            Call { to, urgent: false, method, path, from_observer: true, data_uuid, body, ttl };
+        let (data_uuid, branch, ttl) = (String::new(), String::new(), Duration::MAX);
+        let call = Call {
+            to,
+            urgent: false,
+            method,
+            path,
+            from_observer: true,
+            data_uuid,
+            branch,
+            body,
+            ttl,
+        };
         let opening = self.0.open(call);
         Box::pin(async move {
             let lost = |lost: DeliveryError| format!("{lost:?}");

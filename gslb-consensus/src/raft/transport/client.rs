@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use tokio_rustls::TlsConnector;
 use super::address_book::AddressBook;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use crate::raft::simulation::{DeliveryError, Transport, deliver_request};
+use crate::raft::takeover::{BRANCH_HEADER, Branch};
 use crate::raft::timers::Timers;
 use gslb_identity::{Identity, IdentityError, NodeTls, classify_tls_error};
 
@@ -66,12 +68,18 @@ impl fmt::Display for CallError {
 
 impl std::error::Error for CallError {}
 
-pub(crate) enum Messenger {
+pub(crate) struct Messenger {
+    carrier: Carrier,
+    /// The [`Branch`] on which Raft was last started.
+    branch: AtomicU64,
+}
+
+enum Carrier {
     Http(Box<Clients>),
     Simulated(Arc<dyn Transport>),
 }
 
-pub(crate) struct Clients {
+struct Clients {
     identity: Arc<Identity>,
     lanes: CurrentClients<Lanes>,
 }
@@ -122,11 +130,13 @@ pub(crate) struct Callee<'a> {
     pub(crate) node: u64,
     /// The data directory UUID that the node must have. Empty if any is accepted.
     pub(crate) data_uuid: &'a str,
+    /// The branch that the node must be on to accept a Raft request. `None` stands for this node's current branch.
+    pub(crate) branch: Option<Branch>,
 }
 
 impl From<u64> for Callee<'static> {
     fn from(node: u64) -> Self {
-        Self { node, data_uuid: "" }
+        Self { node, data_uuid: "", branch: None }
     }
 }
 
@@ -139,7 +149,25 @@ impl Messenger {
         let (addresses, base_timeout) = (Arc::clone(addresses), timers.election());
         let factory = move |tls: &NodeTls| Lanes::new(tls, &addresses, base_timeout);
         let lanes = CurrentClients::new(identity, Box::new(factory))?;
-        Ok(Self::Http(Box::new(Clients { identity: Arc::clone(identity), lanes })))
+        let carrier = Carrier::Http(Box::new(Clients { identity: Arc::clone(identity), lanes }));
+        Ok(Self { carrier, branch: AtomicU64::default() })
+    }
+
+    pub(crate) fn simulated(post: Arc<dyn Transport>) -> Self {
+        Self { carrier: Carrier::Simulated(post), branch: AtomicU64::default() }
+    }
+
+    pub(crate) fn is_simulated(&self) -> bool {
+        matches!(self.carrier, Carrier::Simulated(_))
+    }
+
+    pub(crate) fn branch(&self) -> Branch {
+        Branch(self.branch.load(Ordering::SeqCst))
+    }
+
+    /// Sets the branch of this node's requests. Call this only while Raft is stopped.
+    pub(crate) fn set_branch(&self, branch: Branch) {
+        self.branch.store(branch.0, Ordering::SeqCst);
     }
 
     /// Sends a request to a node. Returns the response for any status except 421 and 503, which count as unreachable.
@@ -152,10 +180,11 @@ impl Messenger {
         body: impl Into<Body>,
         ttl: Duration,
     ) -> Result<(StatusCode, Bytes), CallError> {
-        let (to, body) = (to.into(), body.into());
-        let (status, body) = match self {
-            Self::Http(clients) => clients.call(lane, method, path, to, body, ttl).await?,
-            Self::Simulated(post) => {
+        let (mut to, body): (Callee<'a>, Body) = (to.into(), body.into());
+        to.branch = to.branch.or(Some(self.branch()));
+        let (status, body) = match &self.carrier {
+            Carrier::Http(clients) => clients.call(lane, method, path, to, body, ttl).await?,
+            Carrier::Simulated(post) => {
                 match timeout(ttl, deliver_request(post, lane, method, path, to, body, ttl)).await {
                     Ok(Ok(answer)) => answer,
                     Ok(Err(DeliveryError::Unreachable)) => {
@@ -178,7 +207,7 @@ impl Messenger {
     /// Returns whether `node` listens at `address`, as proven by its certificate. Only a TLS handshake is performed,
     /// and no request is sent.
     pub(crate) async fn answers_at(&self, node: u64, address: &str, within: Duration) -> bool {
-        let Self::Http(clients) = self else { return false };
+        let Carrier::Http(clients) = &self.carrier else { return false };
         matches!(timeout(within, clients.tls_handshake(node, address)).await, Ok(Ok(())))
     }
 }
@@ -201,7 +230,7 @@ impl Clients {
         lane: Lane,
         method: Method,
         path: &str,
-        Callee { node, data_uuid }: Callee<'_>,
+        Callee { node, data_uuid, branch }: Callee<'_>,
         body: Body,
         ttl: Duration,
     ) -> Result<(StatusCode, Bytes), CallError> {
@@ -210,6 +239,9 @@ impl Clients {
             self.lanes.get(|lanes| lanes.client(lane)).request(method, url).body(body).timeout(ttl);
         if !data_uuid.is_empty() {
             request = request.header(DATA_HEADER, data_uuid);
+        }
+        if let Some(branch) = branch.filter(|branch| *branch != Branch::ORIGINAL) {
+            request = request.header(BRANCH_HEADER, branch.header());
         }
         let response = request.send().await.map_err(|error| classify_error(&error))?;
         let status = response.status();

@@ -24,6 +24,7 @@ use super::client::{CallError, Callee, Lane, Messenger};
 use super::lost_entries::{Confirmed, LostEntries, index_range};
 use super::wire::Wire;
 use crate::raft::disk::snapshots::SnapshotFile;
+use crate::raft::takeover::Branch;
 use crate::raft::types::{Dial, Snapshot, TypeConfig, Vote, command_len};
 use gslb_model::digest::hex;
 
@@ -35,6 +36,8 @@ const SLOWEST_BYTES_PER_MS: usize = 1_000;
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) own_id: u64,
+    /// The branch of this Raft instance. Its tasks may briefly outlive the move to another branch.
+    pub(crate) branch: Branch,
     /// Timeout for the response to log entries, in addition to the time needed to transmit them.
     pub(crate) append_timeout: Duration,
     pub(crate) messenger: Arc<Messenger>,
@@ -79,6 +82,10 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    fn callee(&self) -> Callee<'_> {
+        Callee { node: self.target, data_uuid: &self.data_uuid, branch: Some(self.network.branch) }
+    }
+
     async fn send<Q: Wire, A: Wire>(
         &self,
         lane: Lane,
@@ -89,7 +96,7 @@ impl Link {
     ) -> Result<A, RPCError<TypeConfig>> {
         let network = |error| RPCError::Network(NetworkError::new(&error));
         let body = request.encode().map_err(network)?;
-        let node = Callee { node: self.target, data_uuid: &self.data_uuid };
+        let node = self.callee();
         let answer = self.network.messenger.call(lane, Method::POST, path, node, body, ttl).await;
         if let Err(CallError::Timeout(_)) = answer {
             let (id, target) = (self.network.own_id, self.target);
@@ -204,7 +211,7 @@ impl Link {
         // The vote is sent in the path, because the body is the unmodified snapshot file.
         let vote = vote.encode().map_err(|error| network(error.to_string()))?;
         let path = format!("/raft/v1/snapshot/{}", hex(&vote));
-        let node = Callee { node: self.target, data_uuid: &self.data_uuid };
+        let node = self.callee();
         let ttl = ttl + Duration::from_millis(bytes / SLOWEST_BYTES_PER_MS as u64);
         let body = Body::wrap_stream(chunks(file));
         let answer =

@@ -25,7 +25,9 @@ use crate::follow;
 use crate::raft::changes::propose::Attempt;
 use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
+use crate::raft::emergency;
 use crate::raft::founding;
+use crate::raft::takeover::{self, BRANCH_HEADER};
 use crate::raft::types::{Raft, Snapshot, TypeConfig, Vote};
 use gslb_identity::{Peer, recreate_file};
 use gslb_model::digest::unhex;
@@ -65,6 +67,7 @@ type Answer = Result<Vec<u8>, Refusal>;
 /// Builds the router with the Raft and cluster routes. `extra` contains the daemon's own routes.
 pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
     let feed = follow::router(core.feed_server.clone());
+    let extra = extra.merge(emergency::router(Arc::clone(&core)));
     if core.observer.is_some() {
         // An observer serves no Raft routes.
         return feed.merge(extra);
@@ -84,9 +87,11 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route("/cluster/v1/propose", post(propose))
         .route("/cluster/v1/read-index", get(read_index))
         .route("/cluster/v1/lead/{id}", post(hand_over))
+        .merge(takeover::routes::member_routes())
         .layer(DefaultBodyLimit::max(MESSAGE_MAX_BYTES))
         .with_state(Arc::clone(&core));
-    own.merge(feed).merge(extra).layer(from_fn_with_state(core, refuse_removed))
+    let standing = takeover::routes::standing_route().with_state(Arc::clone(&core));
+    standing.merge(own.merge(feed).merge(extra).layer(from_fn_with_state(core, refuse_removed)))
 }
 
 /// Refuses removed nodes and users. The check runs on every request, because a connection may predate the removal.
@@ -123,8 +128,8 @@ async fn refuse_removed(
     next.run(request).await
 }
 
-/// A request from another node to a Raft route. It is accepted only if the sender is a node, and if this node has the
-/// data directory that the sender expects.
+/// A request from another node to a Raft route. It is accepted only if the sender is a node on the same branch, and
+/// if this node has the data directory that the sender expects.
 struct Call<B = Bytes> {
     core: Arc<Core>,
     from: u64,
@@ -138,11 +143,27 @@ impl<B: FromRequest<Arc<Core>>> FromRequest<Arc<Core>> for Call<B> {
     async fn from_request(request: Request, core: &Arc<Core>) -> Result<Self, Response> {
         let peer = request.extensions().get::<Peer>().cloned();
         let expected_uuid = request.headers().get(DATA_HEADER).cloned();
+        let branch = request.headers().get(BRANCH_HEADER).cloned();
+        let is_hello = request.uri().path() == founding::PATH;
         let body = B::from_request(request, core).await.map_err(IntoResponse::into_response)?;
         let admitted = admit(core, peer.as_ref(), expected_uuid.as_ref());
         let (from, raft) = admitted.map_err(IntoResponse::into_response)?;
+        // Check the branch after taking the Raft handle. In the other order, a move to another branch could fall between
+        // the two steps.
+        check_branch(core, branch.as_ref(), is_hello).map_err(IntoResponse::into_response)?;
         Ok(Self { core: Arc::clone(core), from, raft, body })
     }
+}
+
+/// Refuses a request from the other side of a takeover. The sender treats this node as unreachable, except that a
+/// founder without data takes the refusal of its hello as proof that the cluster exists.
+fn check_branch(core: &Core, theirs: Option<&HeaderValue>, is_hello: bool) -> Result<(), Refusal> {
+    let theirs = theirs.map(HeaderValue::as_bytes).unwrap_or_default();
+    if theirs == core.messenger.branch().header().as_bytes() {
+        return Ok(());
+    }
+    let status = if is_hello { StatusCode::FORBIDDEN } else { StatusCode::MISDIRECTED_REQUEST };
+    Err(Refusal::new(status, "a takeover has separated the Raft logs of the two nodes"))
 }
 
 fn admit(

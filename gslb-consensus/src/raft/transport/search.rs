@@ -69,7 +69,7 @@ impl Core {
 
     /// Returns the other nodes with their expected addresses, taken from the state or, if the state has none, from this
     /// node's identity.
-    fn others(&self) -> Vec<(u64, String)> {
+    pub(in crate::raft) fn others(&self) -> Vec<(u64, String)> {
         let (state, own) = (self.view.state(), self.identity.node_id);
         let recorded = state.nodes.iter().map(|(id, record)| (*id, record.raft.clone()));
         let mut others: Vec<(u64, String)> = recorded.collect();
@@ -102,10 +102,16 @@ impl Core {
         true
     }
 
-    /// Returns whether this node has never been a member and the other nodes expect it at a different address.
+    /// Returns whether this node is not in the Raft membership yet, and the other nodes expect it at a different
+    /// address. Such a node is new, or has just rejoined after a takeover.
     fn is_expected_elsewhere(&self) -> bool {
-        let own = self.identity.members.iter().find(|known| known.id == self.identity.node_id);
-        self.view.state().nodes.is_empty() && own.is_some_and(|own| own.raft != self.advertise)
+        let (state, id) = (self.view.state(), self.identity.node_id);
+        if let Some(record) = state.nodes.get(&id) {
+            let is_member = self.status.borrow().members.iter().any(|member| member.id == id);
+            return !is_member && record.raft != self.advertise;
+        }
+        let own = self.identity.members.iter().find(|known| known.id == id);
+        state.nodes.is_empty() && own.is_some_and(|own| own.raft != self.advertise)
     }
 
     /// Announces this node's address to the nodes in `found`. Sends the command to each of them in turn, until the

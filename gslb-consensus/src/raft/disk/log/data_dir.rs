@@ -172,6 +172,13 @@ impl DataDir {
         self.manifest.check_age(log).map_err(older)
     }
 
+    pub(super) fn clear_watermarks(&mut self) -> Result<(), OpenError> {
+        self.manifest =
+            Manifest { format: FORMAT, voted_term: 0, purged_below: 0, ..self.manifest.clone() };
+        let watermarks = self.watermarks();
+        watermarks.write().map_err(|source| OpenError::File { path: watermarks.path, source })
+    }
+
     pub(in crate::raft) fn watermarks(&self) -> Watermarks {
         Watermarks { path: self.root.join("data.toml"), manifest: self.manifest.clone() }
     }

@@ -206,10 +206,22 @@ pub(crate) fn write_restored(data_dir: &DataDir, last: LogId) -> Result<(), Open
     let path = data_dir.log_path();
     let (database, _) = Database::open(data_dir)?;
     let vote = Vote { leader_id: last.leader_id, committed: false };
-    let changes = [Change::Vote(vote), Change::Purge(last), Change::Committed(Some(last))];
+    let changes = [
+        Change::TruncateFrom(0),
+        Change::Vote(vote),
+        Change::Purge(last),
+        Change::Committed(Some(last)),
+    ];
     database.commit(&changes).map_err(|error| classify_error(&path, &error))?;
     let raised = data_dir.watermarks().raise(Some(last.leader_id.term), Some(last.index + 1));
     raised.map_err(|source| OpenError::File { path, source })
+}
+
+/// Replaces a closed log with an empty one that starts after the snapshot at `last`, which belongs to another branch.
+/// Terms and indexes start again on that branch, so the watermarks in `data.toml` are lowered first.
+pub(crate) fn reset_log(data_dir: &mut DataDir, last: LogId) -> Result<(), OpenError> {
+    data_dir.clear_watermarks()?;
+    write_restored(data_dir, last)
 }
 
 /// Returns whether a log is unchanged since [`write_restored`]. A node votes when it starts, so an unchanged log means

@@ -35,6 +35,6 @@ pub use verify::{DataReport, FileReport, NON_RAFT_ENTRIES, Verdict, verify_data}
 
 pub(crate) use data_dir::DataDir;
 pub(in crate::raft) use database::read_entries;
-pub(crate) use database::{is_as_restored, last_entry, write_restored};
+pub(crate) use database::{is_as_restored, last_entry, reset_log, write_restored};
 pub(in crate::raft) use dir_lock::lock;
 pub(crate) use log_store::LogStore;

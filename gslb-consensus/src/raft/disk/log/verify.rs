@@ -17,15 +17,17 @@ use serde::{Deserialize, Serialize};
 use super::data_dir::Manifest;
 use super::database::{Contents, Database};
 use super::dir_lock;
-use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
+use crate::raft::disk::snapshots::{NEXT_BRANCH, SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
 /// The entries of the data directory that do not belong to Raft. Each entry is verified by the module that owns it.
-pub const NON_RAFT_ENTRIES: [&str; 10] = [
+pub const NON_RAFT_ENTRIES: [&str; 12] = [
     "audit",
     "backups",
     "builds",
+    "discarded",
     "dnstap",
+    "emergency",
     "load",
     "places",
     "queries",
@@ -211,13 +213,13 @@ fn check_snapshots(
     let mut newest = None;
     for name in if dir.is_dir() { names(&dir)? } else { BTreeSet::new() } {
         let shown = format!("snapshots/{name}");
-        if !name.ends_with(".snp") {
+        if !name.ends_with(".snp") && name != NEXT_BRANCH {
             report.add(&shown, Verdict::Foreign, describe_foreign_file(&name));
             continue;
         }
         let checked = SnapshotFile { path: dir.join(&name) }.read().and_then(|(meta, state)| {
             let foreign = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
-            if file_name(&meta) != name {
+            if file_name(&meta) != name && name != NEXT_BRANCH {
                 return Err(foreign(format!("its name should be {}", file_name(&meta))));
             }
             if let Some(manifest) = manifest {

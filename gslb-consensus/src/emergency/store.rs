@@ -1,0 +1,180 @@
+//! Adds and removes a node's emergency changes, and keeps the file and the published snapshot in step.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::file::ChangeFile;
+use super::held::{Changes, HeldChanges};
+use super::{EmergencyError, EmergencyPlan};
+use crate::background::in_place;
+use gslb_model::limits::EMERGENCY_HELD_MAX;
+use gslb_state::State;
+use gslb_state::emergency::{EmergencyChange, EmergencyId};
+use gslb_sync::IgnorePoison;
+
+/// How long a node keeps a change that it no longer needs. After a crash, the stored state can lag behind the state that
+/// settled the change.
+const RETENTION: Duration = Duration::from_secs(60);
+
+/// Difference between two clocks above which the time of a change is corrected, in ms. A smaller difference cannot be
+/// told apart from the delay of a message.
+const SKEW_MS_MAX: u64 = 5_000;
+
+pub(crate) struct EmergencyStore {
+    file: ChangeFile,
+    held: watch::Sender<Arc<HeldChanges>>,
+    /// The last instant at which each change was needed. The lock is held during every update of the changes.
+    needed_at: Mutex<BTreeMap<EmergencyId, Instant>>,
+    /// The error of the last write, if the file lacks some of the held changes.
+    write_error: Mutex<Option<String>>,
+    has_damaged_file: bool,
+}
+
+impl EmergencyStore {
+    pub(crate) fn open(data_dir: &Path, cluster_uuid: &str, now_ms: u64) -> Self {
+        let file = ChangeFile::new(data_dir, cluster_uuid);
+        let held = watch::Sender::new(Arc::new(HeldChanges::new(file.load(), now_ms)));
+        let has_damaged_file = file.damaged_path().exists();
+        let (needed_at, write_error) = (Mutex::default(), Mutex::default());
+        Self { file, held, needed_at, write_error, has_damaged_file }
+    }
+
+    pub(crate) fn held(&self) -> Arc<HeldChanges> {
+        Arc::clone(&self.held.borrow())
+    }
+
+    pub(crate) fn watch(&self) -> watch::Receiver<Arc<HeldChanges>> {
+        self.held.subscribe()
+    }
+
+    /// Describes a failed write or a damaged file.
+    pub(crate) fn file_error(&self) -> Option<String> {
+        let (path, damaged) = (self.file.path(), self.file.damaged_path());
+        if let Some(error) = &*self.write_error.lock().ignore_poison() {
+            return Some(format!(
+                "cannot write {}: {error}. A restart would lose this node's emergency changes",
+                path.display()
+            ));
+        }
+        (self.has_damaged_file && damaged.exists()).then(|| {
+            format!(
+                "the stored emergency changes were unreadable, and are lost unless another node has them. Check \
+                 gslbctl emergency list, then delete {}",
+                damaged.display()
+            )
+        })
+    }
+
+    /// Stores the change that `plan` returns, and publishes it once it is on disk. No other update runs in between.
+    pub(crate) fn add_own(
+        &self,
+        now_ms: u64,
+        plan: impl FnOnce() -> Result<EmergencyPlan, EmergencyError>,
+    ) -> Result<EmergencyPlan, EmergencyError> {
+        in_place(|| {
+            let _updating = self.needed_at.lock().ignore_poison();
+            let plan = plan()?;
+            let mut changes = self.held().changes.clone();
+            changes.insert(plan.change.id, Arc::clone(&plan.change));
+            self.file.save(&changes).map_err(|error| {
+                EmergencyError::Storage(format!("{}: {error}", self.file.path().display()))
+            })?;
+            self.publish(changes, now_ms);
+            Ok(plan)
+        })
+    }
+
+    /// Adds the changes of another node that `committed` has not settled. `sender_ms` and `now_ms` are the times on the
+    /// two nodes. Each change keeps its remaining duration, however much the clocks differ.
+    pub(crate) fn add_received(
+        &self,
+        received: Vec<Arc<EmergencyChange>>,
+        committed: &State,
+        sender_ms: u64,
+        now_ms: u64,
+    ) {
+        in_place(|| {
+            let mut needed_at = self.needed_at.lock().ignore_poison();
+            let is_unsettled = |id: &EmergencyId| committed.emergencies.outcome(*id).is_none();
+            let held = self.held();
+            let mut changes = held.changes.clone();
+            let mut unsettled = changes.keys().filter(|id| is_unsettled(id)).count();
+            for mut change in received.into_iter().filter(|change| is_unsettled(&change.id)) {
+                needed_at.remove(&change.id);
+                if changes.contains_key(&change.id) || unsettled >= EMERGENCY_HELD_MAX {
+                    continue;
+                }
+                if sender_ms.abs_diff(now_ms) > SKEW_MS_MAX {
+                    let age_ms = sender_ms.saturating_sub(change.made_ms);
+                    Arc::make_mut(&mut change).made_ms = now_ms.saturating_sub(age_ms);
+                }
+                tracing::warn!(id = %change.id, change = change.summary(), "received an emergency change");
+                changes.insert(change.id, change);
+                unsettled += 1;
+            }
+            if changes.len() > held.changes.len() {
+                self.replace(changes, now_ms);
+            }
+        });
+    }
+
+    /// Publishes expiries, retries a failed write, and removes the changes for which `is_needed` has returned false for
+    /// [`RETENTION`].
+    pub(crate) fn maintain(
+        &self,
+        committed: &Arc<State>,
+        now_ms: u64,
+        is_needed: impl Fn(EmergencyId) -> bool,
+    ) {
+        in_place(|| {
+            let mut needed_at = self.needed_at.lock().ignore_poison();
+            let (held, now) = (self.held(), Instant::now());
+            let mut changes = held.changes.clone();
+            changes.retain(|id, _| {
+                let at = needed_at.entry(*id).or_insert(now);
+                if is_needed(*id) {
+                    *at = now;
+                }
+                now.saturating_duration_since(*at) < RETENTION
+            });
+            needed_at.retain(|id, _| changes.contains_key(id));
+            // If the clock was set back, a change would otherwise last longer than its duration.
+            let latest_ms = now_ms.saturating_add(SKEW_MS_MAX);
+            for change in changes.values_mut().filter(|change| change.made_ms > latest_ms) {
+                Arc::make_mut(change).made_ms = now_ms;
+            }
+            let next_update_ms = held.view(committed).next_update_ms(held.now_ms);
+            if changes != held.changes {
+                self.replace(changes, now_ms);
+            } else if next_update_ms.is_some_and(|at_ms| at_ms <= now_ms) {
+                self.publish(changes, now_ms);
+            } else if self.write_error.lock().ignore_poison().is_some() {
+                self.save(&changes);
+            }
+        });
+    }
+
+    /// Stores and publishes the changes. They are published even if the write fails, because other nodes serve them.
+    fn replace(&self, changes: Changes, now_ms: u64) {
+        self.save(&changes);
+        self.publish(changes, now_ms);
+    }
+
+    fn save(&self, changes: &Changes) {
+        let error = self.file.save(changes).err().map(|error| error.to_string());
+        let mut known = self.write_error.lock().ignore_poison();
+        if let Some(error) = error.as_ref().filter(|_| known.is_none()) {
+            tracing::error!(error, "cannot store the emergency changes; retrying");
+        }
+        *known = error;
+    }
+
+    fn publish(&self, changes: Changes, now_ms: u64) {
+        self.held.send_replace(Arc::new(HeldChanges::new(changes, now_ms)));
+    }
+}

@@ -1,0 +1,180 @@
+//! The methods through which the daemon makes and reads emergency changes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::Deliveries;
+use super::exchange::{CALL_TIMEOUT, SERVING_TIMEOUT};
+use crate::emergency::{
+    Delivery, EmergencyError, EmergencyPlan, EmergencyReceipt, HeldChanges, NodeDelivery,
+    ServingReporter,
+};
+use crate::raft::changes::propose::Origin;
+use crate::raft::cluster::Cluster;
+use crate::raft::core::Core;
+use gslb_state::emergency::{EmergencyId, EmergencyView, RequestTag, Submission};
+use gslb_state::{Envelope, Proposal, State, Subject};
+use gslb_sync::IgnorePoison;
+
+/// How long a node waits for the leader to confirm a quorum.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Number of ordinary requests that a node remembers, so that a failed attempt does not conflict with the emergency
+/// change that replaces it.
+const RECENT_REQUESTS_MAX: usize = 32;
+
+#[derive(Clone, Debug)]
+pub struct EmergencyRequest {
+    /// The ordinary proposal, built against the effective state.
+    pub proposal: Proposal,
+    pub origin: Origin,
+    /// All verdicts of this node's own probes: `true` for up.
+    pub own_verdicts: BTreeMap<Subject, bool>,
+}
+
+impl Cluster {
+    /// Returns the effective state together with the uncommitted emergency changes.
+    pub fn emergency_view(&self) -> Arc<EmergencyView> {
+        self.core.emergency_view()
+    }
+
+    /// Returns the committed state with the uncommitted emergency changes applied. The node answers from this state.
+    pub fn effective_state(&self) -> Arc<State> {
+        Arc::clone(&self.emergency_view().state)
+    }
+
+    pub fn watch_emergencies(&self) -> watch::Receiver<Arc<HeldChanges>> {
+        self.core.emergency.store.watch()
+    }
+
+    pub fn serving_reporter(&self) -> ServingReporter {
+        self.core.emergency.reporter.clone()
+    }
+
+    /// Describes a failure to write the emergency changes, or a damaged file that was set aside.
+    pub fn emergency_file_error(&self) -> Option<String> {
+        self.core.emergency.store.file_error()
+    }
+
+    /// Returns whether the leader confirms a quorum now. Unlike the status, this notices a loss at once.
+    pub async fn confirms_quorum(&self) -> bool {
+        matches!(timeout(QUORUM_TIMEOUT, self.linearizable()).await, Ok(Ok(_)))
+    }
+
+    /// Runs the checks of [`Self::submit_emergency`], and stores nothing.
+    pub fn plan_emergency(
+        &self,
+        request: &EmergencyRequest,
+    ) -> Result<EmergencyPlan, EmergencyError> {
+        self.core.plan_emergency(request)
+    }
+
+    /// Checks and stores an emergency change, and passes it to every node within reach. A retry with the same origin
+    /// returns the same change. If there is a quorum, the leader commits the change at once.
+    pub async fn submit_emergency(
+        &self,
+        request: EmergencyRequest,
+    ) -> Result<EmergencyReceipt, EmergencyError> {
+        let core = Arc::clone(&self.core);
+        let submitted = self.core.runtime.spawn(async move {
+            let store = &core.emergency.store;
+            let plan = store.add_own(core.emergency_time_ms(), || core.plan_emergency(&request))?;
+            let (id, author) = (plan.change.id, &plan.change.author);
+            tracing::warn!(%id, author, change = plan.change.summary(), "accepted an emergency change");
+            Ok(EmergencyReceipt { plan, nodes: core.deliver(id).await })
+        });
+        submitted.await.unwrap_or_else(|error| Err(EmergencyError::Storage(error.to_string())))
+    }
+
+    /// Offers a change again, and returns the nodes that serve it now. Returns `None` on an observer, and for a change
+    /// that this node neither holds nor has seen settled.
+    pub async fn emergency_delivery(&self, id: EmergencyId) -> Option<Vec<NodeDelivery>> {
+        let view = self.emergency_view();
+        let is_known = view.pending(id).is_some() || view.state.emergencies.outcome(id).is_some();
+        if !is_known || self.is_observer() {
+            return None;
+        }
+        let core = Arc::clone(&self.core);
+        self.core.runtime.spawn(async move { core.deliver(id).await }).await.ok()
+    }
+}
+
+impl Core {
+    /// Remembers an ordinary request that this node is about to propose.
+    pub(in crate::raft) fn note_request(&self, proposal: &Proposal, origin: &Origin) {
+        if proposal.command.moves_traffic() {
+            let mut recent = self.emergency.recent_requests.lock().ignore_poison();
+            if recent.len() >= RECENT_REQUESTS_MAX {
+                recent.pop_front();
+            }
+            recent.push_back(RequestTag::new(origin.client, origin.seq));
+        }
+    }
+
+    fn plan_emergency(&self, request: &EmergencyRequest) -> Result<EmergencyPlan, EmergencyError> {
+        let (held, committed) = (self.emergency.store.held(), self.view.state());
+        if self.observer.is_some() {
+            let members = committed.nodes.values().map(|record| record.api.clone()).collect();
+            return Err(EmergencyError::Observer { members });
+        }
+        let now_ms = self.emergency_time_ms();
+        let view = EmergencyView::new(&committed, held.iter(), now_ms);
+        let (origin, before) = (&request.origin, Arc::clone(&view.state));
+        let tag = RequestTag::new(origin.client, origin.seq);
+        if let Some(change) = held.iter().find(|it| it.request == tag && it.author == origin.actor)
+        {
+            return Ok(EmergencyPlan { change: Arc::clone(change), after: view.state, before });
+        }
+        let recent = Vec::from(self.emergency.recent_requests.lock().ignore_poison().clone());
+        let envelope = Envelope { stamp_ms: now_ms, ..origin.clone().envelope(&request.proposal) };
+        let submission = Submission {
+            envelope: &envelope,
+            node: self.identity.node_id,
+            node_name: &self.identity.name,
+            own_verdicts: &request.own_verdicts,
+            recent_requests: &recent,
+        };
+        let change = Arc::new(view.accept(submission).map_err(EmergencyError::Refused)?);
+        let after = EmergencyView::new(&committed, held.iter().chain([&change]), now_ms).state;
+        Ok(EmergencyPlan { change, before, after })
+    }
+
+    /// Offers the unsettled changes to all nodes that answer queries, and returns their reports on one change.
+    async fn deliver(&self, change: EmergencyId) -> Vec<NodeDelivery> {
+        let state = self.view.state();
+        let members = state.serving_members().map(|(id, record)| (id, record.name.clone()));
+        let observers = state.observers.iter().map(|(id, record)| (*id, record.name.clone()));
+        let nodes: Vec<(u64, String)> = members.chain(observers).collect();
+        let deliver = |(id, name): (u64, String)| async move {
+            NodeDelivery { id, name, delivery: self.deliver_to(id, change).await }
+        };
+        join_all(nodes.into_iter().map(deliver)).await
+    }
+
+    async fn deliver_to(&self, node: u64, change: EmergencyId) -> Delivery {
+        if node == self.identity.node_id {
+            return self.emergency.reporter.wait_for(change, SERVING_TIMEOUT).await;
+        }
+        let deadline = Instant::now() + CALL_TIMEOUT;
+        let mut polls = self.emergency.polled.subscribe();
+        // Count only a report that arrives from now on, because the observer may have died since its last poll.
+        self.emergency.polled.send_modify(|polled| drop(polled.remove(&node)));
+        let reason = match self.send_offer(node, Some(change)).await {
+            Ok(Some(delivery)) => return delivery,
+            Ok(None) => "its reply has no report".to_owned(),
+            Err(reason) => reason,
+        };
+        if !self.view.state().observers.contains_key(&node) {
+            return Delivery::Unreachable(reason);
+        }
+        // An observer that accepts no connections fetches the change by itself.
+        let report = |polled: &BTreeMap<u64, Deliveries>| polled.get(&node)?.get(&change).cloned();
+        let reported = async { report(&*polls.wait_for(|it| report(it).is_some()).await.ok()?) };
+        timeout_at(deadline, reported).await.ok().flatten().unwrap_or(Delivery::Unreachable(reason))
+    }
+}

@@ -1,0 +1,38 @@
+//! Identifies the Raft log that a node belongs to.
+
+use std::hash::{BuildHasher, RandomState};
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use gslb_state::State;
+use gslb_state::takeover::TakeoverId;
+
+/// The request header that carries the sender's branch. It is omitted for the original branch.
+pub(crate) const BRANCH_HEADER: &str = "x-gslb-branch";
+
+/// The ID of the takeover that started a Raft log, or 0 for the cluster's original log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Branch(pub(crate) u64);
+
+impl Branch {
+    pub(crate) const ORIGINAL: Self = Self(0);
+
+    pub(crate) fn of(state: &State) -> Self {
+        state.lineage().0.last().map_or(Self::ORIGINAL, |id| Self(id.0))
+    }
+
+    pub(super) fn random() -> Self {
+        // `RandomState` is randomly seeded, and the ID only has to be unique.
+        Self(RandomState::new().hash_one(Instant::now()).max(1))
+    }
+
+    pub(super) fn takeover_id(self) -> TakeoverId {
+        TakeoverId(self.0)
+    }
+
+    /// Returns the value of [`BRANCH_HEADER`], which is empty for the original branch.
+    pub(crate) fn header(self) -> String {
+        if self == Self::ORIGINAL { String::new() } else { self.takeover_id().to_string() }
+    }
+}

@@ -1,0 +1,68 @@
+//! Polls the members that are absent from this node's Raft log, because they may be on another branch. A cluster whose
+//! members all respond sends nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use openraft::ServerState;
+
+use super::routes::STANDING;
+use super::standing::Standing;
+use crate::raft::core::Core;
+use gslb_state::Generation;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Polls the absent members until the node shuts down.
+pub(in crate::raft) async fn run(core: Arc<Core>) {
+    while !*core.closing.borrow() {
+        core.sleep_unless_closed(POLL_INTERVAL).await;
+        let absent = core.absent_members();
+        tokio::select! {
+            _ = core.exchange_with(absent) => {}
+            () = core.closed() => {}
+        }
+    }
+}
+
+impl Core {
+    fn absent_members(&self) -> BTreeSet<u64> {
+        let state = self.view.state();
+        if !state.nodes.is_empty() && state.generation < Generation::FIFTEENTH {
+            return BTreeSet::new();
+        }
+        let present: BTreeSet<u64> = match self.metrics().filter(|_| self.has_fresh_quorum()) {
+            Some(metrics) if metrics.state == ServerState::Leader => self.alive(&metrics),
+            Some(metrics) => metrics.membership_config.nodes().map(|(id, _)| *id).collect(),
+            None => BTreeSet::new(),
+        };
+        self.other_members().difference(&present).copied().collect()
+    }
+
+    /// Returns the IDs of the other members, and makes sure that their addresses are known.
+    pub(super) fn other_members(&self) -> BTreeSet<u64> {
+        let others = self.others();
+        for (id, address) in &others {
+            self.addresses.set_if_unknown(*id, address);
+        }
+        others.into_iter().map(|(id, _)| id).collect()
+    }
+
+    /// Exchanges standings with the given nodes concurrently. Returns the standings of the nodes that responded.
+    pub(super) async fn exchange_with(&self, nodes: BTreeSet<u64>) -> BTreeMap<u64, Standing> {
+        let responses = join_all(nodes.into_iter().map(|node| self.exchange(node))).await;
+        responses.into_iter().flatten().collect()
+    }
+
+    async fn exchange(&self, node: u64) -> Option<(u64, Standing)> {
+        let own = self.standing_for(node);
+        let theirs: Standing =
+            self.request(node, STANDING, &own, self.timers.election() * 2).await.ok()?;
+        if let Err(error) = self.record_standing(node, &theirs).await {
+            tracing::debug!(node, %error, "cannot judge the history of another node");
+        }
+        Some((node, theirs))
+    }
+}
