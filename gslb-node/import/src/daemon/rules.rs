@@ -5,9 +5,9 @@
 
 use crate::Draft;
 use crate::clients::Clients;
-use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
+use crate::draft::{Filter, GeoRule, Rule, Steered};
 use geo::Selector;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Groups of equally preferred regions, best group first.
 pub(crate) type Tiers = Vec<Vec<String>>;
@@ -16,6 +16,12 @@ pub(crate) type Rules = BTreeMap<Clients, Tiers>;
 /// Maximum length of the region order (first choice, second choice and so on) for an AS. An `asn` rule cannot order its
 /// regions, so each choice needs its own filter. A policy has at most 16 filters.
 const ASN_CHOICES_MAX: usize = 6;
+
+/// The note for rules that omit regions. A `fence` would keep the source's answers after a failure, but it would also
+/// keep the clients on a drained site.
+const OTHER_REGIONS_NOTE: &str = "when all regions of their rule are down or drained, clients are sent to another \
+    region that is up, which the source never did. If they must stay, add a `fence` filter, which also keeps them on a \
+    drained site";
 
 /// Returns the rule that applies to `clients`: their own rule, or else the rule of the nearest enclosing location.
 pub(crate) fn rule_for<'r, T>(rules: &'r BTreeMap<Clients, T>, clients: &Clients) -> Option<&'r T> {
@@ -29,15 +35,7 @@ pub(crate) fn add_filters(steered: &mut Steered, rules: &Rules, draft: &mut Draf
     let is_checked = steered.endpoints.iter().any(|endpoint| endpoint.monitor.is_some());
     let mut filters = Vec::new();
     if is_checked && rules.values().any(|tiers| omits_regions(tiers, count)) {
-        filters.extend(fence(&steered.endpoints, rules, count));
-        let is_unfenced = |(clients, tiers): (&Clients, &Tiers)| {
-            omits_regions(tiers, count)
-                && (filters.is_empty() || !matches!(clients, Clients::Location(_)))
-        };
-        if rules.iter().any(is_unfenced) {
-            let message = "when all regions of their rule are down, some clients are sent to another region that is up";
-            draft.guess(&steered.origin, message);
-        }
+        draft.guess(&steered.origin, OTHER_REGIONS_NOTE);
     }
     let is_truncated = |(clients, tiers): (&Clients, &Tiers)| {
         matches!(clients, Clients::Asn(_))
@@ -101,39 +99,4 @@ fn asn_filters(rules: &Rules, regions: usize) -> impl Iterator<Item = Filter> {
         };
         Filter::Asn(by_regions.into_iter().map(rule).collect())
     })
-}
-
-/// Builds a `fence` filter that keeps clients within the regions of their rule, even when those regions are down. The
-/// servers that are imported from behave in the same way.
-///
-/// Returns `None` if the fence would block a region that a network or AS rule uses. Also returns `None` if the fence
-/// would leave some clients without one of the name's record types.
-fn fence(endpoints: &[Endpoint], rules: &Rules, count: usize) -> Option<Filter> {
-    let fence_rule = |(clients, tiers): (&Clients, &Tiers)| match clients {
-        Clients::Location(places) => {
-            Some(GeoRule { location: places.clone(), regions: tiers.concat(), is_order: false })
-        }
-        _ => None,
-    };
-    let partial_rules =
-        || rules.iter().filter(|(_, tiers)| omits_regions(tiers, count)).filter_map(fence_rule);
-    let widest = partial_rules().map(|rule| rule.location.narrowness()).min()?;
-    let types = |regions: Option<&[String]>| -> BTreeSet<u16> {
-        let is_in_regions =
-            |endpoint: &&Endpoint| regions.is_none_or(|regions| regions.contains(&endpoint.region));
-        endpoints.iter().filter(is_in_regions).map(Endpoint::rtype).collect()
-    };
-    let network_rules =
-        rules.iter().filter(|(clients, _)| !matches!(clients, Clients::Location(_)));
-    let network_regions: BTreeSet<&String> =
-        network_rules.flat_map(|entry| entry.1.iter().flatten()).collect();
-    let fits = |rule: GeoRule| {
-        types(Some(&rule.regions)) == types(None)
-            && network_regions.iter().all(|region| rule.regions.contains(region))
-    };
-    let is_needed =
-        |rule: &GeoRule| rule.regions.len() < count || rule.location.narrowness() > widest;
-    partial_rules()
-        .all(fits)
-        .then(|| Filter::Fence(rules.iter().filter_map(fence_rule).filter(is_needed).collect()))
 }

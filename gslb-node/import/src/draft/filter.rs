@@ -97,7 +97,6 @@ pub struct Tier {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Filter {
     Geo(Vec<GeoRule>),
-    Fence(Vec<GeoRule>),
     Subnet(Vec<SubnetRule>),
     Asn(Vec<Rule<u32>>),
     Failover(Vec<Tier>),
@@ -141,7 +140,6 @@ impl Filter {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Geo(_) => "geo",
-            Self::Fence(_) => "fence",
             Self::Subnet(_) => "subnet",
             Self::Asn(_) => "asn",
             Self::Failover(_) => "failover",
@@ -178,9 +176,7 @@ impl Filter {
 
     pub(crate) fn regions_mut(&mut self) -> Vec<&mut String> {
         match self {
-            Self::Geo(rules) | Self::Fence(rules) => {
-                rules.iter_mut().flat_map(|rule| &mut rule.regions).collect()
-            }
+            Self::Geo(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
             Self::Subnet(rules) => {
                 rules.iter_mut().flat_map(|rule| &mut rule.regions).flatten().collect()
             }

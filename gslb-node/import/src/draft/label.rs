@@ -6,7 +6,8 @@ use std::sync::LazyLock;
 /// Words that describe the function of a server. The same word refers to different sites in different names.
 const ROLES: &str = "a active all alt alternate b backup beta blue c canary catchall cold default dr failover fallback \
     first global green hot live main maintenance master new old other others passive prd pri primary prod production \
-    red replica reserve rest row sec second secondary slave sorry spare stable staging standby tertiary third world";
+    red replica reserve rest row sec second secondary slave sorry spare stable staging standby tertiary third world \
+    bak bck bkp def dflt fb fo prim stby";
 
 /// Words that describe the kind of an object in the source.
 const KINDS: &str = "aaaa alb api app cname dualstack elb endpoint geo group host ip ipv4 ipv6 latency lb member nlb \

@@ -26,12 +26,14 @@ pub struct Endpoint {
     /// Health check of the endpoint. If `None`, the endpoint is not probed and always counts as up.
     pub monitor: Option<Monitor>,
     pub probe: Option<ProbeAddress>,
+    /// The region that is named after the endpoint's site. `None` until the sites are inferred.
+    pub site: Option<String>,
 }
 
 impl Endpoint {
     pub fn new(region: impl Into<String>, target: Target) -> Self {
         let (region, label) = (region.into(), Label::Role);
-        Self { region, label, target, weight: None, monitor: None, probe: None }
+        Self { region, label, target, weight: None, monitor: None, probe: None, site: None }
     }
 
     #[must_use]
@@ -77,8 +79,7 @@ pub enum AllDown {
     LastGood,
     Nodata,
     Servfail,
-    /// Fallback endpoints. They are written as a fallback pool, to which drains apply. A policy with a fence can only
-    /// have `fallback` addresses.
+    /// Fallback endpoints. They are written as a fallback pool, to which drains apply.
     Fallback(Vec<Endpoint>),
 }
 
@@ -140,8 +141,12 @@ impl Steered {
         self.endpoints.iter().chain(self.fallback())
     }
 
-    pub(crate) fn has_fence(&self) -> bool {
-        self.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
+    pub(crate) fn all_endpoints_mut(&mut self) -> impl Iterator<Item = &mut Endpoint> {
+        let fallback = match &mut self.all_down {
+            AllDown::Fallback(endpoints) => endpoints.as_mut_slice(),
+            _ => &mut [],
+        };
+        self.endpoints.iter_mut().chain(fallback)
     }
 
     /// Returns the regions of the name's pool, excluding fallback regions.
@@ -155,11 +160,7 @@ impl Steered {
     }
 
     pub fn rename_regions(&mut self, new: &dyn Fn(&str) -> String) {
-        let fallback = match &mut self.all_down {
-            AllDown::Fallback(endpoints) => endpoints.as_mut_slice(),
-            _ => &mut [],
-        };
-        for endpoint in self.endpoints.iter_mut().chain(fallback) {
+        for endpoint in self.all_endpoints_mut() {
             endpoint.region = new(&endpoint.region);
         }
         for filter in &mut self.filters {

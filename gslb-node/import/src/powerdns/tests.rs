@@ -44,7 +44,10 @@ fn scripts_become_rules_and_monitors() {
         [www("US-TX", &[]), www("BR", &[]), www("US-NY", &[])],
         ["192.0.2.2", "192.0.2.2", "192.0.2.1"]
     );
-    assert_eq!([www("BR", &["192.0.2.2"]), www("DE", &["192.0.2.1"])], ["192.0.2.1"; 2]);
+    assert_eq!(www("BR", &["192.0.2.2"]), "192.0.2.1");
+    // PowerDNS keeps German clients on their only server. The import reports this difference.
+    assert_eq!(www("DE", &["192.0.2.1"]), "192.0.2.2");
+    imported.assert_changes_answers(&["when all regions of their rule are down or drained"]);
     assert_eq!(imported.answer("apart.example.com", "DE", &["192.0.2.1", "192.0.2.2"]), "nodata");
     imported.assert_written(&[
         "path = \"/up?x\"",

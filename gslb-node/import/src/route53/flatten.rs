@@ -6,11 +6,11 @@
 
 use super::record_set::{RecordSet, Routing};
 use super::tree::{Branch, Tree};
-use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Label, Rule, Site, Steered};
+use crate::draft::{Endpoint, Filter, GeoRule, Label, Rule, Site, Steered};
 use crate::{Draft, cloud};
 use geo::{Point, Selector};
 use gslb_model::Target;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The routing choices at one depth of the tree.
 #[derive(Default)]
@@ -65,7 +65,7 @@ pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
         share: None,
         weight: 0,
     };
-    if !flattener.try_as_geo_orders(tree, &start) && !flattener.try_as_fallback(tree, &start) {
+    if !flattener.try_as_geo_orders(tree, &start) {
         flattener.walk(tree, &start);
     }
     flattener.finish();
@@ -136,36 +136,6 @@ impl Flattener<'_> {
             }
         }
         self.steered.filters.push(Filter::Geo(rules));
-        true
-    }
-
-    /// Converts a failover secondary without a health check into the fallback, because Route 53 returns it whenever the
-    /// primary is down. Returns `false` if the tree has another shape.
-    fn try_as_fallback(&mut self, tree: &Tree, start: &TreePath) -> bool {
-        let Tree::Choice(branches) = tree else { return false };
-        let role = |is_primary| {
-            branches.iter().find(|branch| branch.routings == [Routing::Failover { is_primary }])
-        };
-        let (Some(primary), Some(secondary)) = (role(true), role(false)) else { return false };
-        let types = |branch: &Branch| {
-            branch.tree.endpoints().iter().map(|endpoint| endpoint.rtype()).collect::<BTreeSet<_>>()
-        };
-        let Tree::Answer { endpoints, ttl } = &secondary.tree else { return false };
-        if secondary.tree.is_checked()
-            || !primary.tree.is_checked()
-            || types(primary) != types(secondary)
-        {
-            return false;
-        }
-        let region = aws_region(endpoints).unwrap_or(&secondary.id);
-        let fallback = endpoints.iter().map(|endpoint| Endpoint {
-            region: region.to_lowercase(),
-            label: Label::Free(secondary.id.clone()),
-            ..endpoint.clone()
-        });
-        self.steered.all_down = AllDown::Fallback(fallback.collect());
-        self.steered.ttl = *ttl;
-        self.walk(&primary.tree, &start.named(&primary.id));
         true
     }
 

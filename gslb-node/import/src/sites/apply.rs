@@ -9,8 +9,6 @@ const LAST_CHOICE_NOTE: &str = "its last choice is now a fallback pool, so that 
     servers are down, clients get the last choice instead of the first";
 const FALLBACK_SIZE_NOTE: &str = "its fallback has servers in several sites: each fallback answer now has the servers \
     of one site, so that a drain applies to them";
-const FIXED_FALLBACK_NOTE: &str = "a policy with a fence cannot have a fallback pool: while its servers are down, \
-    clients get the fallback addresses even if their site is drained";
 const MONITORS_NOTE: &str = "a server is listed with different health checks, or once without: its first check now applies to all clients";
 
 fn note(difference: Difference) -> &'static str {
@@ -71,7 +69,6 @@ pub(super) fn apply(
     {
         notes.push(MONITORS_NOTE);
     }
-    let has_fence = steered.has_fence();
     if let AllDown::Fallback(spares) = &mut steered.all_down {
         spares.iter_mut().for_each(|spare| spare.region = region_of(&spare.target));
         let mut firsts = BTreeMap::new();
@@ -79,7 +76,7 @@ pub(super) fn apply(
             spares.iter().any(|e| *firsts.entry(e.rtype()).or_insert(&e.region) != &e.region);
         let has_addresses = spares.iter().any(|spare| matches!(spare.target, Target::Address(_)));
         if is_spread && has_addresses && plan.fallback.is_empty() {
-            notes.push(if has_fence { FIXED_FALLBACK_NOTE } else { FALLBACK_SIZE_NOTE });
+            notes.push(FALLBACK_SIZE_NOTE);
         }
     }
     notes

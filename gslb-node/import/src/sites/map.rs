@@ -20,7 +20,7 @@ pub struct MappedSite {
     pub names: usize,
     pub servers: Vec<MappedServer>,
     pub evidence: Vec<Evidence>,
-    /// The commands that together remove the site from all answers.
+    /// The command that removes the site from all answers. Empty if the region limit leaves no region for the site.
     pub drain: Vec<String>,
 }
 
@@ -101,11 +101,6 @@ impl fmt::Display for Evidence {
 }
 
 impl MappedSite {
-    /// Returns whether the site has a region besides the one with its name, so that a drain of that name is not enough.
-    pub fn needs_own_drain(&self) -> bool {
-        self.regions.iter().any(|region| *region != self.name)
-    }
-
     /// Formats the strongest `count` pieces of evidence.
     pub fn evidence_text(&self, count: usize) -> String {
         let shown: Vec<String> =

@@ -9,7 +9,6 @@
 mod apply;
 mod file;
 mod infer;
-mod joint;
 mod map;
 mod parts;
 mod regroup;
@@ -22,23 +21,16 @@ use crate::draft::{Endpoint, Filter, Steered};
 use crate::write::Ids;
 use crate::{Draft, Origin};
 use file::Lookup;
-use geo::Prefix;
 use gslb_model::{DnsName, Target};
 use infer::Inferred;
-use joint::{JointServers, spanning_groups};
 use parts::{Conflicts, Parts};
 use regroup::{Home, Plan, Planner, Shape};
-use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-
-/// Minimum length of a prefix in a suggested drain command, for IPv4 and for IPv6.
-const DRAIN_LENGTHS_MIN: (u8, u8) = (16, 32);
 
 /// The sites of a draft whose regions are sites.
 pub(crate) struct Sites {
     inferred: Inferred,
-    joint_servers: JointServers,
     /// For each site, the first name that needs a further region.
     causes: BTreeMap<usize, DnsName>,
 }
@@ -67,7 +59,6 @@ impl Sites {
         let server_parts = conflicts.parts();
         let mut parts = Parts::new(&inferred.sites, ids);
         regrouper.parts = server_parts;
-        let mut joint_servers = JointServers::default();
         for steered in names.values_mut() {
             let plan = regrouper.final_plan(steered, draft, &mut parts);
             let regions =
@@ -79,59 +70,34 @@ impl Sites {
             for note in apply::apply(steered, &plan, &regions, &mut region_of) {
                 draft.guess(&steered.origin, note);
             }
-            joint_servers.add(steered, &inferred.site_of);
+            for endpoint in steered.all_endpoints_mut() {
+                endpoint.site = Some(parts.id_of(regrouper.home_of(&endpoint.target).site, 0));
+            }
         }
-        let regions = parts.into_regions();
         draft.names = names;
-        draft.sites = regions.iter().map(|(_, id, place)| (id.clone(), *place)).collect();
-        for (site, id, _) in regions {
-            inferred
-                .sites
-                .get_mut(site)
-                .into_iter()
-                .for_each(|found| found.mapped.regions.push(id.clone()));
-        }
-        Self { inferred, joint_servers, causes }
+        draft.sites = parts.into_regions().collect();
+        Self { inferred, causes }
     }
 
-    /// Returns the site map, and adds a note for each site that has several regions. `draft` must have its final regions.
+    /// Returns the site map, and adds a note for each site that has several regions, or no region with its name. `draft`
+    /// must have its final regions.
     pub(crate) fn into_map(self, draft: &mut Draft) -> SiteMap {
-        let Self { inferred: Inferred { sites, site_of, .. }, mut joint_servers, causes } = self;
-        let mut targets: Vec<Vec<&Target>> = vec![Vec::new(); sites.len()];
-        for (target, site) in &site_of {
-            targets.get_mut(*site).into_iter().for_each(|own| own.push(target));
+        let Self { inferred: Inferred { sites, site_of, .. }, causes } = self;
+        let mut regions: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+        let mut drained_as: BTreeMap<usize, String> = BTreeMap::new();
+        for endpoint in draft.names.values().flat_map(Steered::all_endpoints) {
+            let Some(number) = site_of.get(&endpoint.target).copied() else { continue };
+            let own = regions.entry(number).or_default();
+            own.extend(endpoint.site.iter().chain([&endpoint.region]).cloned());
+            drained_as.extend(endpoint.site.clone().map(|site| (number, site)));
         }
         let mut map = Vec::new();
-        for (number, (found, targets)) in sites.into_iter().zip(targets).enumerate() {
+        for (number, found) in sites.into_iter().enumerate() {
             let mut site = found.mapped;
-            let (joint_regions, joint_subjects) = joint_servers.take(number);
-            let mut subjects = [site.regions.clone(), Vec::from_iter(joint_subjects)].concat();
-            site.regions.extend(joint_regions);
-            let count = site.regions.len();
-            site.regions.retain(|id| draft.sites.contains_key(id));
-            let is_renamed = site.regions.len() < count;
-            match exclusive_prefix(&targets, &site_of) {
-                Some(prefix) if is_renamed || subjects.len() > 1 => {
-                    subjects = vec![prefix.to_string()]
-                }
-                None if is_renamed => {
-                    subjects = addresses(&targets).map(|own| own.to_string()).collect()
-                }
-                _ => {}
-            }
-            site.drain = subjects
-                .iter()
-                .map(|subject| format!("gslbctl drain {subject} --for 1h"))
-                .collect();
-            if site.needs_own_drain() {
-                let cause = causes.get(&number).map(ToString::to_string);
-                let cause =
-                    cause.as_deref().map_or("some names", |name| name.trim_end_matches('.'));
-                let text = format!(
-                    "to keep the answers of {cause}, its servers are in the regions {}. To empty the site, run: {}",
-                    site.regions.join(", "),
-                    site.drain.join(" && ")
-                );
+            site.regions = regions.remove(&number).into_iter().flatten().collect();
+            let drain = drained_as.get(&number).map(|id| format!("gslbctl drain {id} --for 1h"));
+            site.drain = drain.into_iter().collect();
+            if let Some(text) = regions_note(&site, causes.get(&number)) {
                 draft.harmless_guess(&Origin::without_file(format!("site {}", site.name)), text);
             }
             map.push(site);
@@ -139,6 +105,23 @@ impl Sites {
         map.sort_by(|a, b| (a.is_shared, &a.name).cmp(&(b.is_shared, &b.name)));
         map
     }
+}
+
+/// Returns a note unless the site is exactly one region. `cause` is the first name that needs a further region.
+fn regions_note(site: &MappedSite, cause: Option<&DnsName>) -> Option<String> {
+    if site.drain.is_empty() && !site.regions.is_empty() {
+        let text = "no region is left for this site: drain its servers by address, or join sites with --sites";
+        return Some(text.to_owned());
+    }
+    let cause = cause.map(ToString::to_string);
+    let cause = cause.as_deref().map_or("some names", |name| name.trim_end_matches('.'));
+    (site.regions.len() > 1).then(|| {
+        format!(
+            "to keep the answers of {cause}, its servers are in the regions {}. A drain of {} covers them all",
+            site.regions.join(", "),
+            site.name
+        )
+    })
 }
 
 struct Regrouper<'s> {
@@ -187,31 +170,17 @@ impl Regrouper<'_> {
     }
 }
 
-fn addresses<'t>(targets: &'t [&Target]) -> impl Iterator<Item = IpAddr> + 't {
-    targets.iter().filter_map(|target| match target {
-        Target::Address(address) => Some(*address),
-        Target::Alias(_) => None,
-    })
-}
-
-/// Returns the longest prefix that contains the sorted `targets`, unless it also contains other servers of `all`.
-fn exclusive_prefix(targets: &[&Target], all: &BTreeMap<Target, usize>) -> Option<Prefix> {
-    let (Target::Address(first), Target::Address(last)) = (targets.first()?, targets.last()?)
-    else {
-        return None;
-    };
-    let shortest = if first.is_ipv4() { DRAIN_LENGTHS_MIN.0 } else { DRAIN_LENGTHS_MIN.1 };
-    let prefixes = (shortest..=Prefix::host(*first).length()).rev();
-    let prefix = prefixes
-        .filter_map(|length| Prefix::containing(*first, length))
-        .find(|p| p.contains(*last))?;
-    let is_inside =
-        |target: &&Target| matches!(target, Target::Address(address) if prefix.contains(*address));
-    let inside = all
-        .range(Target::Address(prefix.address())..)
-        .map(|(target, _)| target)
-        .take_while(is_inside);
-    (inside.take(targets.len() + 1).count() == targets.len()).then_some(prefix)
+/// Returns the sites of each group that has servers in several sites.
+fn spanning_groups<'s>(
+    steered: &'s Steered,
+    site_of: &BTreeMap<Target, usize>,
+) -> BTreeMap<&'s str, BTreeSet<usize>> {
+    let mut groups: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
+    for endpoint in &steered.endpoints {
+        groups.entry(&endpoint.region).or_default().extend(site_of.get(&endpoint.target));
+    }
+    groups.retain(|_, sites| sites.len() > 1);
+    groups
 }
 
 #[cfg(test)]

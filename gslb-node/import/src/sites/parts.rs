@@ -147,12 +147,12 @@ impl Parts {
         regions
     }
 
-    /// Returns each region with the position of its site and its location.
-    pub(super) fn into_regions(self) -> Vec<(usize, String, Site)> {
-        let region = |((site, _), part): ((usize, usize), Part)| {
-            let place = part.place.or_else(|| Some(self.sites.get(site)?.1));
-            (site, part.id, place.unwrap_or_default())
-        };
-        self.parts.into_iter().map(region).collect()
+    /// Returns the identifier and the location of each region.
+    pub(super) fn into_regions(self) -> impl Iterator<Item = (String, Site)> {
+        let Self { sites, parts, .. } = self;
+        parts.into_iter().map(move |((site, _), part)| {
+            let place = part.place.or_else(|| Some(sites.get(site)?.1));
+            (part.id, place.unwrap_or_default())
+        })
     }
 }

@@ -18,10 +18,10 @@ pub(super) fn format_filter(filter: &Filter, regions: &BTreeSet<&str>) -> Option
         Some(known.cloned().collect::<Vec<_>>()).filter(|known| !known.is_empty())
     };
     let (field, rows): (&str, Vec<String>) = match filter {
-        Filter::Geo(rules) | Filter::Fence(rules) => {
+        Filter::Geo(rules) => {
             let row = |rule: &GeoRule| {
                 let regions = known(&rule.regions)?;
-                let is_order = rule.is_order && regions.len() > 1 && filter.kind() == "geo";
+                let is_order = rule.is_order && regions.len() > 1;
                 let field = if is_order { "order" } else { "regions" };
                 Some(format!("{}, {field} = {}", format_location(&rule.location), list(regions)))
             };

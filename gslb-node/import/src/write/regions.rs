@@ -1,7 +1,7 @@
 //! Assigns identifiers and locations to regions, and keeps the number of regions within the limit.
 
 use super::text::{Ids, slug};
-use crate::draft::{Site, Steered, without_family_suffix};
+use crate::draft::{Filter, Site, Steered, without_family_suffix};
 use crate::{Draft, Origin, cloud};
 use gslb_model::limits::REGIONS_MAX;
 use std::cmp::Reverse;
@@ -13,16 +13,25 @@ pub(super) fn assign_ids(draft: &mut Draft) {
     for region in draft.names.values().flat_map(regions_of) {
         *uses.entry(region).or_default() += 1;
     }
+    let endpoints = draft.names.values().flat_map(Steered::all_endpoints);
+    let sites: BTreeSet<String> = endpoints.filter_map(|endpoint| endpoint.site.clone()).collect();
+    for site in &sites {
+        uses.entry(site.clone()).or_default();
+    }
     let mut regions: Vec<(&String, Site)> =
         uses.keys().map(|name| (name, site_of(draft, name))).collect();
     let mut spare = 0;
     if regions.len() > REGIONS_MAX {
-        regions.sort_by_key(|(name, site)| (site.location.is_none(), Reverse(uses.get(*name))));
+        // Keep the regions whose locations determine answers, and then the regions that drains name.
+        let located = located_regions(draft);
+        regions.sort_by_key(|(name, _)| {
+            (!located.contains(*name), !sites.contains(*name), Reverse(uses.get(*name)))
+        });
         spare = draft.names.values().map(|steered| regions_of(steered).len()).max().unwrap_or(0);
         regions.truncate(REGIONS_MAX.saturating_sub(spare));
         let reason = format!(
             "the source needs {} regions, but a cluster can have at most {REGIONS_MAX}: the least used are named \
-             group-1, group-2 and so on within each name. Drain their servers by address, or join sites with --sites",
+             group-1, group-2 and so on within each name.",
             uses.len()
         );
         draft.harmless_guess(&Origin::without_file("regions"), reason);
@@ -52,8 +61,18 @@ pub(super) fn assign_ids(draft: &mut Draft) {
                 named_regions.get(name).map(|(id, _)| id).or_else(|| grouped.get(name).copied());
             id.cloned().unwrap_or_default()
         });
+        for endpoint in steered.all_endpoints_mut() {
+            let site = endpoint.site.as_deref().and_then(|name| named_regions.get(name));
+            endpoint.site = site.map(|(id, _)| id.clone());
+        }
     }
     drop_filters_without_locations(draft);
+}
+
+/// Returns the regions of the names that steer by distance.
+fn located_regions(draft: &Draft) -> BTreeSet<String> {
+    let by_distance = |steered: &&Steered| steered.filters.iter().any(Filter::needs_locations);
+    draft.names.values().filter(by_distance).flat_map(regions_of).collect()
 }
 
 fn regions_of(steered: &Steered) -> BTreeSet<String> {

@@ -5,7 +5,7 @@ use super::text::{Ids, comment, key, list, quoted, scaled};
 use super::{OutputFile, filters, monitors};
 use crate::draft::{AllDown, Endpoint, Filter, Monitor, Steered};
 use crate::{Draft, cloud};
-use gslb_model::limits::{ANSWERS_MAX, TTL_MIN, WEIGHT_MAX};
+use gslb_model::limits::{TTL_MIN, WEIGHT_MAX};
 use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
@@ -151,13 +151,6 @@ impl<'d> Writer<'d> {
             AllDown::LastGood => writeln!(settings, "all_down = \"last_good\""),
             AllDown::Nodata => writeln!(settings, "all_down = \"nodata\""),
             AllDown::Servfail => writeln!(settings, "all_down = \"servfail\""),
-            AllDown::Fallback(endpoints)
-                if steered.has_fence() && are_plain_addresses(endpoints) =>
-            {
-                let addresses: BTreeSet<String> =
-                    endpoints.iter().map(|endpoint| endpoint.target.to_string()).collect();
-                writeln!(settings, "all_down = \"fallback\"\nfallback = {}", list(addresses))
-            }
             AllDown::Fallback(endpoints) => {
                 let id = self.pool(
                     &format!("{pool_name}-fallback"),
@@ -318,6 +311,9 @@ fn format_weights<'r>(weights: impl Iterator<Item = (&'r str, u64)>, largest: u6
 
 fn endpoint_fields(endpoint: &Endpoint, largest: u64) -> String {
     let mut text = format!("region = \"{}\", ", endpoint.region);
+    if let Some(site) = endpoint.site.as_ref().filter(|site| **site != endpoint.region) {
+        let _ = write!(text, "site = \"{site}\", ");
+    }
     let _ = match &endpoint.target {
         Target::Address(address) => write!(text, "address = \"{address}\""),
         Target::Alias(name) => write!(text, "alias = {}", quoted(&without_final_dot(name))),
@@ -329,11 +325,4 @@ fn endpoint_fields(endpoint: &Endpoint, largest: u64) -> String {
         let _ = write!(text, ", probe = {}", quoted(&probe.to_string()));
     }
     text
-}
-
-fn are_plain_addresses(endpoints: &[Endpoint]) -> bool {
-    let is_plain = |endpoint: &Endpoint| {
-        matches!(endpoint.target, Target::Address(_)) && endpoint.monitor.is_none()
-    };
-    endpoints.len() <= usize::from(ANSWERS_MAX) && endpoints.iter().all(is_plain)
 }

@@ -11,6 +11,9 @@ use crate::write::slug;
 use gslb_model::Target;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Maximum length of a chain of host names that follows the addresses at its end into their site.
+const HOST_CHAIN_MAX: usize = 4;
+
 /// The site of each server that the file lists, or that follows a listed server.
 type Listed<'s> = BTreeMap<&'s Target, &'s str>;
 
@@ -37,9 +40,6 @@ pub(super) fn correct<'s>(
     let servers = || sites.iter().flat_map(|site| site.servers.iter().copied());
     let in_file: Listed<'_> =
         servers().filter_map(|own| Some((&own.target, file.site_of(&own.target)?))).collect();
-    if in_file.is_empty() {
-        return sites;
-    }
     let positions: BTreeMap<&Target, usize> = (sites.iter().enumerate())
         .filter(|(_, site)| !site.cluster.is_shared)
         .flat_map(|(at, site)| site.servers.iter().map(move |own| (&own.target, at)))
@@ -57,6 +57,21 @@ pub(super) fn correct<'s>(
         let Some(site) = followed(&set, &in_file) else { continue };
         for server in set {
             listed.entry(&server.target).or_insert(site);
+        }
+    }
+    for _ in 0..HOST_CHAIN_MAX {
+        for (host, addresses) in &survey.hosts {
+            let target = |number: &usize| Some(&survey.servers.get(*number)?.target);
+            let Some(host) = target(host).filter(|host| !in_file.contains_key(host)) else {
+                continue;
+            };
+            let homes: BTreeSet<Option<&str>> = (addresses.iter().filter_map(target))
+                .map(|address| listed.get(address).copied().or_else(|| file.site_of(address)))
+                .collect();
+            // A host name follows its addresses if they are all in one site.
+            if let (1, Some(Some(site))) = (homes.len(), homes.first().copied()) {
+                listed.insert(host, site);
+            }
         }
     }
     let names: BTreeSet<&str> = listed.values().copied().collect();

@@ -32,6 +32,7 @@ impl Linker<'_> {
         self.join_companions();
         // The weaker links may have reduced the addresses of a group to one cluster for each family.
         self.join_twins();
+        self.rejoin_hosts();
     }
 
     fn target(&self, server: usize) -> Option<&Target> {
@@ -76,6 +77,24 @@ impl Linker<'_> {
                     cluster.is_shared = true;
                     cluster.evidence.insert(Evidence::new(EvidenceKind::SeveralSites, ""));
                 });
+            }
+        }
+    }
+
+    /// Joins each host name that seemed to serve several sites with its addresses, if weaker links have joined those.
+    fn rejoin_hosts(&mut self) {
+        let evidence = Evidence::new(EvidenceKind::HostAddress, "");
+        for (host, addresses) in &self.survey.hosts {
+            let is_spread =
+                self.clusters.get(*host).is_some_and(|own| own.is_shared && own.token.is_none());
+            let root = self.clusters.common_root(addresses.iter().copied());
+            let root = root.filter(|root| self.clusters.get(*root).is_some_and(|c| !c.is_shared));
+            if let Some(root) = root.filter(|_| is_spread) {
+                self.clusters.update(*host, |cluster| {
+                    cluster.is_shared = false;
+                    cluster.evidence.clear();
+                });
+                self.clusters.link(*host, root, Link::Certain, &evidence);
             }
         }
     }

@@ -120,16 +120,24 @@ fn place(phrase: &[String]) -> Option<Token> {
     Some(Token { key, text, kind: TokenKind::Place, known: Some(known) })
 }
 
+/// Returns whether a word is a role or a single letter, such as `p` for primary.
+fn is_generic(word: &str) -> bool {
+    is_role(word) || matches!(word.as_bytes(), [letter] if letter.is_ascii_alphabetic())
+}
+
 fn is_distinctive(word: &str) -> bool {
-    !is_role(word) && !word.bytes().all(|byte| byte.is_ascii_digit())
+    !is_generic(word) && !word.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// Returns the part of a label or host name that may name an unknown site, such as `eqiad` in `www-eqiad-backup`.
 /// `common` holds the words that all alternatives of the steered name have.
 pub(super) fn distinctive_part(words: &[String], common: &BTreeSet<&String>) -> Option<String> {
     let part = |keep: &dyn Fn(&String) -> bool| {
-        let kept: Vec<&str> =
-            words.iter().filter(|word| !is_role(word) && keep(word)).map(String::as_str).collect();
+        let kept: Vec<&str> = words
+            .iter()
+            .filter(|word| !is_generic(word) && keep(word))
+            .map(String::as_str)
+            .collect();
         kept.iter().any(|word| is_distinctive(word)).then(|| kept.join("-"))
     };
     let is_number = |word: &String| word.bytes().all(|byte| byte.is_ascii_digit());

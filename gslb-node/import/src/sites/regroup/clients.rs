@@ -12,9 +12,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 const COMBINATIONS_MAX: usize = 512;
 
 /// The rank of a group that no matching rule lists.
-pub(super) const UNLISTED: u32 = u32::MAX - 1;
-/// The rank of a group that a fence excludes.
-pub(super) const FENCED_OFF: u32 = u32::MAX;
+pub(super) const UNLISTED: u32 = u32::MAX;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Client {
@@ -29,7 +27,6 @@ impl Client {
     /// Returns the rank of each member under one filter, or `None` if the filter does not rank. Lower is better.
     pub(super) fn ranks(&self, filter: &Filter, members: &[Member]) -> Option<Vec<u32>> {
         let mut listed: HashMap<&str, u32> = HashMap::new();
-        let mut others = UNLISTED;
         let tiers: Vec<&Vec<String>> = match filter {
             Filter::Geo(rules) => {
                 for (location, level) in
@@ -42,13 +39,6 @@ impl Client {
                     );
                 }
                 Vec::new()
-            }
-            Filter::Fence(rules) => {
-                let rule_for =
-                    |location: &Selector| rules.iter().find(|rule| rule.location == *location);
-                let rule = self.locations.iter().find_map(rule_for);
-                others = if rule.is_some() { FENCED_OFF } else { 0 };
-                rule.map(|rule| &rule.regions).into_iter().collect()
             }
             Filter::Subnet(rules) => {
                 let own = rules.iter().filter(|rule| self.lists.contains(&rule.clients.identity()));
@@ -74,7 +64,7 @@ impl Client {
         Some(
             members
                 .iter()
-                .map(|member| listed.get(&*member.group).copied().unwrap_or(others))
+                .map(|member| listed.get(&*member.group).copied().unwrap_or(UNLISTED))
                 .collect(),
         )
     }
@@ -113,7 +103,7 @@ impl Examples {
         let is_subnet: fn(&Filter) -> bool = |filter| matches!(filter, Filter::Subnet(_));
         let is_asn: fn(&Filter) -> bool = |filter| matches!(filter, Filter::Asn(_));
         let dimensions = [
-            distinct(locations(shape), |f| matches!(f, Filter::Geo(_) | Filter::Fence(_))),
+            distinct(locations(shape), |f| matches!(f, Filter::Geo(_))),
             distinct(self.networks(shape, is_subnet), is_subnet),
             distinct(self.networks(shape, is_asn), is_asn),
             distinct(points(shape), Filter::needs_locations),
@@ -183,7 +173,7 @@ fn lists_by_client(filter: &Filter) -> HashMap<Clients, usize> {
 /// Returns one client for each location that a rule names, starting with an unknown location.
 fn locations(shape: &Shape) -> Vec<Client> {
     let rules = shape.filters.iter().flat_map(|filter| match filter {
-        Filter::Geo(rules) | Filter::Fence(rules) => rules.as_slice(),
+        Filter::Geo(rules) => rules.as_slice(),
         _ => &[],
     });
     let named: BTreeSet<&Selector> = rules.map(|rule| &rule.location).collect();

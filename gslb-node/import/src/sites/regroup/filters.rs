@@ -27,13 +27,6 @@ impl Regions<'_> {
             _ if count == 1 => return None,
             Filter::Proximity | Filter::Latency => filter.clone(),
             Filter::Geo(rules) => Filter::Geo(self.geo_rules(rules)),
-            Filter::Fence(rules) => {
-                let rule =
-                    |rule: &GeoRule| GeoRule { regions: self.tied(&rule.regions), ..rule.clone() };
-                Filter::Fence(
-                    rules.iter().map(rule).filter(|rule| !rule.regions.is_empty()).collect(),
-                )
-            }
             Filter::Subnet(rules) => {
                 let rule = |rule: &Rule<_, Vec<String>>| Rule {
                     clients: rule.clients.clone(),

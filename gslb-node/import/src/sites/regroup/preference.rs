@@ -1,6 +1,6 @@
 //! Computes the order in which a client gets the servers of a name, and compares two such orders.
 
-use super::clients::{Client, FENCED_OFF, UNLISTED};
+use super::clients::{Client, UNLISTED};
 use super::shape::{Member, Shape};
 use crate::draft::Filter;
 use gslb_model::record::rtype;
@@ -73,17 +73,10 @@ pub(super) fn preferences(shape: &Shape, clients: &[Client]) -> Vec<Preference> 
         let mut ranks: Ranks<'_> = BTreeMap::new();
         for (at, (member, weight)) in shape.members.iter().zip(&weights).enumerate() {
             let rank: Vec<u32> = rows.iter().filter_map(|(_, row)| row.get(at).copied()).collect();
-            let ordering =
-                || rows.iter().zip(&rank).filter(|(row, _)| !matches!(row.0, Filter::Fence(_)));
             let is_unlisted = rows.iter().any(|row| row.0.depends_on_client())
-                && ordering().all(|(_, rank)| *rank == UNLISTED);
-            if !rank.contains(&FENCED_OFF) {
-                // A region with weight 0 is used only while all other regions are down.
-                ranks
-                    .entry((*weight == 0, rank, is_unlisted))
-                    .or_default()
-                    .push((at, member, *weight));
-            }
+                && rank.iter().all(|rank| *rank == UNLISTED);
+            // A region with weight 0 is used only while all other regions are down.
+            ranks.entry((*weight == 0, rank, is_unlisted)).or_default().push((at, member, *weight));
         }
         all.extend(families.iter().map(|family| preference(shape, &ranks, *family, size)));
     }

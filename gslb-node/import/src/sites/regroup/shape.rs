@@ -87,9 +87,7 @@ impl Shape {
             max_answers: steered.max_answers,
             partial_weight: steered.partial_weight,
             min_healthy: steered.min_healthy.clone(),
-            may_fall_back: steered.all_down == AllDown::All
-                && !steered.has_fence()
-                && steered.records.is_empty(),
+            may_fall_back: steered.all_down == AllDown::All && steered.records.is_empty(),
         }
     }
 

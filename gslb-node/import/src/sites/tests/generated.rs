@@ -1,9 +1,11 @@
 //! For generated sources with known sites, in every format: the regions are those sites, one drain empties one site,
-//! and clients get the answers of the source.
+//! and clients get the answers of the source. One drain also empties a site that needs several regions.
 
-use super::sources::{self, COUNTRIES, Name, Routing, Server};
+use super::sources::{self, COUNTRIES, Name, Routing, SITE_NAMES, Server};
 use super::{Answers, Query, is_close};
-use crate::testing::{seeded, try_import};
+use crate::Text;
+use crate::sites::{SITE_FILE, SiteFile};
+use crate::testing::{seeded, try_import_with_sites};
 use crate::{FORMATS, Imported};
 use proptest::prelude::*;
 use proptest::sample::subsequence;
@@ -45,13 +47,30 @@ fn name(sites: usize) -> impl Strategy<Value = Name> {
             let is_one_site =
                 |group: &Vec<Server>| group.iter().all(|server| server.site == group[0].site);
             let has_ipv6 = has_ipv6 && groups.iter().all(is_one_site);
-            Name { label: String::new(), routing, groups, weights, has_ipv6 }
+            Name { label: String::new(), routing, groups, weights, has_ipv6, reverses_ipv6: false }
         },
     )
 }
 
-fn names() -> impl Strategy<Value = Vec<Name>> {
-    (2..=4_usize).prop_flat_map(|sites| {
+/// Generates a name whose groups have any servers. Such a name may order the servers of one site, weigh groups that span
+/// several sites, give clients different servers of a site, or steer A and AAAA queries differently.
+fn hard_name(sites: usize) -> impl Strategy<Value = Name> {
+    let all: Vec<Server> = (0..sites * 3).map(|n| Server { site: n / 3, number: n % 3 }).collect();
+    let routing = prop::sample::select(vec![Routing::Failover, Routing::Weighted, Routing::Geo]);
+    let sizes = prop::collection::vec(1..=2_usize, COUNTRIES.len());
+    let weights = prop::collection::vec(1..10_u32, COUNTRIES.len());
+    (routing, Just(all).prop_shuffle(), sizes, weights, any::<(bool, bool)>()).prop_map(
+        |(routing, servers, mut sizes, weights, (has_ipv6, reverses_ipv6))| {
+            sizes.truncate(if routing == Routing::Failover { 2 } else { COUNTRIES.len() });
+            let mut servers = servers.into_iter();
+            let groups = sizes.iter().map(|size| servers.by_ref().take(*size).collect()).collect();
+            Name { label: String::new(), routing, groups, weights, has_ipv6, reverses_ipv6 }
+        },
+    )
+}
+
+fn names<S: Strategy<Value = Name>>(name: fn(usize) -> S) -> impl Strategy<Value = Vec<Name>> {
+    (2..=4_usize).prop_flat_map(move |sites| {
         prop::collection::vec(name(sites), 1..5).prop_map(move |mut names| {
             let all = (0..sites * 2).map(|n| Server { site: n / 2, number: n % 2 }).collect();
             let (routing, label) = (Routing::RoundRobin, String::new());
@@ -61,6 +80,7 @@ fn names() -> impl Strategy<Value = Vec<Name>> {
                 groups: vec![all],
                 weights: vec![1],
                 has_ipv6: false,
+                reverses_ipv6: false,
             });
             names
                 .into_iter()
@@ -73,6 +93,10 @@ fn names() -> impl Strategy<Value = Vec<Name>> {
 
 /// Returns the part of a name that a format can express.
 fn supported(format: &str, name: &Name) -> Option<Name> {
+    let mut name = name.clone();
+    if name.routing == Routing::Weighted && ["k8gb", "powerdns"].contains(&format) {
+        name.groups.iter_mut().for_each(|group| group.truncate(1));
+    }
     let sites: BTreeSet<usize> = name.groups.iter().flatten().map(|server| server.site).collect();
     let is_by_cluster = match name.routing {
         Routing::RoundRobin => true,
@@ -96,7 +120,7 @@ fn supported(format: &str, name: &Name) -> Option<Name> {
     // The weighted values of an octoDNS pool are one group, which has no twins if it spans several sites.
     let has_twins = (format, name.routing) != ("octodns", Routing::Weighted);
     let has_ipv6 = name.has_ipv6 && has_twins && !["k8gb", "gdnsd"].contains(&format);
-    is_supported.then(|| Name { has_ipv6, ..name.clone() })
+    is_supported.then_some(Name { has_ipv6, ..name })
 }
 
 /// Returns the answers that the source gives from one group, or from all weighted groups.
@@ -147,13 +171,75 @@ fn check_answers(
     Ok(())
 }
 
-fn check(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
-    let names: Vec<Name> = names.iter().filter_map(|name| supported(format, name)).collect();
-    let source = sources::write(format, &names);
+fn import(format: &str, names: &[Name], sites: SiteFile) -> Result<Imported, TestCaseError> {
+    let source = sources::write(format, names);
     let files: Vec<(&str, &str)> =
         source.files.iter().map(|(path, text)| (*path, text.as_str())).collect();
-    let imported = try_import(format, &source.paths, &files)
-        .map_err(|errors| TestCaseError::fail(errors.to_string()))?;
+    try_import_with_sites(format, &source.paths, &files, sites)
+        .map_err(|errors| TestCaseError::fail(errors.to_string()))
+}
+
+/// Returns a query for each kind of client and each address family of a name.
+fn queries<'q>(name: &Name, owner: &'q str) -> Vec<Query<'q>> {
+    let clients = if name.routing == Routing::Geo { &COUNTRIES[..] } else { &COUNTRIES[..1] };
+    let mut queries = Vec::new();
+    for client in clients.iter().copied() {
+        let query = |is_aaaa| Query { name: owner, client, is_aaaa, ..Query::default() };
+        queries.extend(name.families().iter().copied().map(query));
+    }
+    queries
+}
+
+/// Checks that a drain of `site` leaves none of its `servers` in the answers of the names that have another site.
+fn check_drain(
+    imported: &Imported,
+    names: &[Name],
+    site: &str,
+    servers: &BTreeSet<String>,
+) -> Result<(), TestCaseError> {
+    for name in names {
+        let owner = format!("{}.example.com", name.label);
+        for query in queries(name, &owner) {
+            let mut own = name.groups.iter().flatten();
+            if own.all(|server| servers.contains(&server.address(query.is_aaaa))) {
+                continue;
+            }
+            let answers = imported.answers(Query { drained: Some(site), ..query });
+            let has_left =
+                answers.keys().all(|answer| answer.is_disjoint(servers) && !answer.is_empty());
+            prop_assert!(
+                has_left && !answers.is_empty(),
+                "{site} is drained: {query:?}: {answers:?}\n{}",
+                imported.files[0].text
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Checks the drain of each site, both with the inferred sites and with a site file that lists the true sites.
+fn check_hard(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
+    let names: Vec<Name> = names.iter().filter_map(|name| supported(format, name)).collect();
+    let inferred = import(format, &names, SiteFile::default())?;
+    for site in &inferred.sites {
+        prop_assert_eq!(&site.drain, &[format!("gslbctl drain {} --for 1h", site.name)]);
+        let servers = site.servers.iter().map(|server| server.target.clone()).collect();
+        check_drain(&inferred, &names, &site.name, &servers)?;
+    }
+    let line = |(site, n): (&&str, usize)| format!("{site} 198.18.{n}.0/24 2001:db8:{n}::/48\n");
+    let text = SITE_NAMES.iter().zip(1..).map(line).collect();
+    let file = SiteFile::parse(&Text { path: SITE_FILE.to_owned(), text }).unwrap();
+    let imported = import(format, &names, file)?;
+    let mut sites: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+    for server in names.iter().flat_map(|name| name.groups.iter().flatten()) {
+        sites.entry(server.site).or_default().extend([server.address(false), server.address(true)]);
+    }
+    sites.iter().try_for_each(|(site, own)| check_drain(&imported, &names, SITE_NAMES[*site], own))
+}
+
+fn check(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
+    let names: Vec<Name> = names.iter().filter_map(|name| supported(format, name)).collect();
+    let imported = import(format, &names, SiteFile::default())?;
     let mut sites: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
     for (name, server) in
         names.iter().flat_map(|name| name.groups.iter().flatten().map(move |server| (name, server)))
@@ -176,37 +262,32 @@ fn check(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
     );
     for name in &names {
         let owner = format!("{}.example.com", name.label);
-        let clients = if name.routing == Routing::Geo { &COUNTRIES[..] } else { &COUNTRIES[..1] };
-        let families = if name.has_ipv6 { &[false, true][..] } else { &[false] };
-        for (client, is_aaaa) in
-            clients.iter().flat_map(|client| families.iter().map(move |family| (*client, *family)))
-        {
-            let query = Query { name: &owner, client, is_aaaa, ..Query::default() };
+        for query in queries(name, &owner) {
             check_answers(format, &imported, name, query)?;
-            let has_other_site = |servers: &BTreeSet<String>| {
-                name.groups.iter().flatten().any(|s| !servers.contains(&s.address(false)))
-            };
-            for (region, servers) in regions.iter().filter(|(_, servers)| has_other_site(servers)) {
-                let answers = imported.answers(Query { drained: Some(region), ..query });
-                let is_empty =
-                    answers.keys().all(|answer| answer.is_disjoint(servers) && !answer.is_empty());
-                prop_assert!(
-                    is_empty && !answers.is_empty(),
-                    "{region} is drained: {query:?}: {answers:?}\n{text}"
-                );
-            }
         }
     }
-    Ok(())
+    regions.iter().try_for_each(|(region, servers)| check_drain(&imported, &names, region, servers))
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 20, ..seeded() })]
 
     #[test]
-    fn regions_are_the_sites_in_every_format(names in names()) {
+    fn regions_are_the_sites_in_every_format(names in names(name)) {
         for format in FORMATS {
             check(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+        }
+    }
+}
+
+proptest! {
+    // Each case imports every format twice.
+    #![proptest_config(ProptestConfig { cases: 10, ..seeded() })]
+
+    #[test]
+    fn one_drain_empties_a_site_with_several_regions_in_every_format(names in names(hard_name)) {
+        for format in FORMATS {
+            check_hard(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
         }
     }
 }

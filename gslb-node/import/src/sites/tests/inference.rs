@@ -140,11 +140,29 @@ fn sites_beyond_the_region_limit_are_drained_by_address() {
             format!("name,region,address,priority\n{}", (0..count).map(row).collect::<String>());
         let imported = import("table", &[("names.csv", &table)]);
         let is_by_address = |site: &&crate::sites::MappedSite| {
-            site.regions.is_empty() && site.drain[0].contains("/32")
+            site.drain.is_empty() && site.regions[0].starts_with("group-")
         };
         assert_eq!(
             (imported.sites.len(), imported.sites.iter().filter(is_by_address).count()),
             (count, by_address)
         );
+    }
+}
+
+#[test]
+fn abbreviated_roles_do_not_divide_a_network() {
+    for [primary, secondary] in [["p", "s"], ["in-p", "in-s"], ["prim", "bkp"]] {
+        let imported = route53(&[
+            "lat fra eu-central-1 192.0.2.1",
+            "lat iad us-east-1 198.51.100.1",
+            &format!("in {primary} primary 192.0.2.4"),
+            &format!("in {secondary} secondary 192.0.2.5"),
+            "geo fr FR 192.0.2.7",
+            "geo de DE 192.0.2.8",
+            "geo def * 198.51.100.7",
+        ]);
+        let sites: Vec<_> =
+            imported.sites.iter().map(|site| (site.name.as_str(), site.servers.len())).collect();
+        assert_eq!(sites, [("eu-central-1", 5), ("us-east-1", 2)], "{primary}");
     }
 }

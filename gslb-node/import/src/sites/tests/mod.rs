@@ -12,7 +12,8 @@ use crate::testing::{import, located};
 use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_model::DnsName;
-use gslb_state::{Override, OverrideKind, OverrideTarget};
+use gslb_state::command::SetOverride;
+use gslb_state::{Command, Generation, OverrideKind, OverrideTarget};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -38,16 +39,15 @@ impl Imported {
     fn answers(&self, query: Query<'_>) -> Answers {
         let mut state = self.state(query.down);
         if let Some(region) = query.drained {
-            let drain = Override {
+            let drain = Command::SetOverride(SetOverride {
+                target: OverrideTarget::Region(region.parse().unwrap()),
                 kind: OverrideKind::Drain,
-                reason: String::new(),
-                owner: String::new(),
-                since_ms: 1,
-                expires_ms: None,
-                changed: Default::default(),
-            };
-            let target = OverrideTarget::Region(region.parse().unwrap());
-            Arc::make_mut(&mut state.overrides).insert(target, drain);
+                reason: "test".to_owned(),
+                for_ms: None,
+            });
+            state.generation = Generation::NEWEST;
+            let text = &self.files[0].text;
+            state = state.dry_run(drain).unwrap_or_else(|why| panic!("{region}: {why:?}\n{text}"));
         }
         let name: DnsName = query.name.parse().unwrap();
         let (address, table) = located(query.client);

@@ -30,7 +30,7 @@ pub(super) enum Routing {
     RoundRobin,
     /// Two groups in order.
     Failover,
-    /// Groups of one server, each with a weight.
+    /// Groups that each have a weight.
     Weighted,
     /// One group for each of [`COUNTRIES`].
     Geo,
@@ -43,11 +43,17 @@ pub(super) struct Name {
     pub(super) groups: Vec<Vec<Server>>,
     pub(super) weights: Vec<u32>,
     pub(super) has_ipv6: bool,
+    /// Whether AAAA queries get the groups in reverse order, so that the families are steered differently.
+    pub(super) reverses_ipv6: bool,
 }
 
 impl Name {
-    fn families(&self) -> &'static [bool] {
+    pub(super) fn families(&self) -> &'static [bool] {
         if self.has_ipv6 { &[false, true] } else { &[false] }
+    }
+
+    fn servers(&self, at: usize, is_ipv6: bool) -> &[Server] {
+        &self.groups[if is_ipv6 && self.reverses_ipv6 { self.groups.len() - 1 - at } else { at }]
     }
 
     /// Returns the position, role, weight and addresses of each group. The same role is used for different sites.
@@ -59,8 +65,9 @@ impl Name {
             Routing::Failover => ["primary", "secondary", "", ""],
             _ => ["blue", "green", "main", "canary"],
         };
-        self.groups.iter().enumerate().map(move |(at, group)| {
-            let addresses = group.iter().map(|server| server.address(is_ipv6)).collect();
+        (0..self.groups.len()).map(move |at| {
+            let addresses =
+                self.servers(at, is_ipv6).iter().map(|server| server.address(is_ipv6)).collect();
             (at, roles[at], self.weights[at], addresses)
         })
     }
@@ -166,7 +173,7 @@ fn f5(names: &[Name]) -> String {
             let member = |server: &Server| {
                 format!("/Common/{}:{kind}{} {{ }} ", SITE_NAMES[server.site], server.number)
             };
-            let members: String = name.groups[at].iter().map(member).collect();
+            let members: String = name.servers(at, is_ipv6).iter().map(member).collect();
             let size = if name.routing == Routing::Weighted { 1 } else { 8 };
             let _ = writeln!(
                 text,
@@ -302,8 +309,14 @@ fn powerdns(names: &[Name]) -> String {
 fn gdnsd(names: &[Name]) -> Source {
     let (mut zone, mut plugins) = (APEX.to_owned(), [const { String::new() }; 3]);
     for name in names {
+        let is_grouped = name.groups.iter().any(|group| group.len() > 1);
         let group =
             |(_, role, weight, addresses): (usize, &str, u32, Vec<String>)| match name.routing {
+                Routing::Weighted if is_grouped => {
+                    let member = |(n, address)| format!("s{n} => [{address}, {weight}]");
+                    let members: Vec<String> = addresses.iter().enumerate().map(member).collect();
+                    format!("{role} => {{ {} }}", members.join(", "))
+                }
                 Routing::Weighted => format!("{role} => [{}, {weight}]", addresses[0]),
                 _ => format!("{role} => [{}]", addresses.join(", ")),
             };

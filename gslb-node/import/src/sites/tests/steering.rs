@@ -1,7 +1,9 @@
 //! Tests that names keep their answers when their groups become sites.
 
 use super::{Query, route53, www};
-use crate::testing::import;
+use crate::Text;
+use crate::sites::{SITE_FILE, SiteFile};
+use crate::testing::{import, try_import_with_sites};
 use crate::{Effect, Imported};
 
 /// A name that makes `fra`, `iad` and `sin` known sites.
@@ -84,12 +86,9 @@ fn site_is_split_if_clients_get_different_servers_of_it() {
         ["DE", "FR"].map(|client| imported.answer("www.example.com", client, &[])),
         ["192.0.2.1", "192.0.2.2"]
     );
-    imported.assert_harmless(&[
-        "regions fra, fra-part-2. To empty the site, run: gslbctl drain 192.0.2.0/30 --for 1h",
-    ]);
-    let imported = with_sites(&[&lines[..], &["six fra 1 2001:db8::1"]].concat());
-    imported
-        .assert_harmless(&["run: gslbctl drain fra --for 1h && gslbctl drain fra-part-2 --for 1h"]);
+    imported.assert_harmless(&["regions fra, fra-part-2. A drain of fra covers them all"]);
+    let query = Query { client: "FR", drained: Some("fra"), ..www() };
+    assert_eq!(imported.shares(query), "198.51.100.1 100%");
 }
 
 #[test]
@@ -103,14 +102,14 @@ fn group_in_several_sites_keeps_its_answer() {
     assert!(!imported.noted_with(Effect::ChangesAnswers).contains("sites"));
     let imported = with_sites(&["www blue 4 192.0.2.1 198.51.100.1", "www green 1 203.0.113.1"]);
     assert_eq!(imported.shares(www()), "192.0.2.1 198.51.100.1 80%, 203.0.113.1 20%");
-    imported.assert_harmless(&[
-        "regions fra, fra-and-iad. To empty the site, run: gslbctl drain 192.0.2.1/32 --for 1h",
-    ]);
+    imported.assert_harmless(&["regions fra, fra-and-iad. A drain of fra covers them all"]);
+    let drained = imported.shares(Query { drained: Some("fra"), ..www() });
+    assert_eq!(drained, "198.51.100.1 80%, 203.0.113.1 20%");
     assert_eq!(imported.noted_with(Effect::ChangesAnswers), "");
 }
 
 #[test]
-fn drain_applies_to_a_static_fallback() {
+fn drain_applies_to_a_secondary_in_several_sites() {
     let imported = with_sites(&[
         "www primary primary 203.0.113.1",
         "www secondary secondary 192.0.2.9 198.51.100.9 !",
@@ -187,5 +186,70 @@ fn records_by_region_follow_their_servers() {
     let files = [("knot.conf", config), ("geo.conf", views), ("zone", "@ SOA ns1 host 1 2 3 4 5")];
     let imported = crate::testing::try_import("knot", &["knot.conf"], &files).unwrap();
     imported.assert_written(&["site-192-0-2-1 = [\"de", "site-192-0-2-1-part-2 = [\"fr"]);
-    assert_eq!(imported.sites[0].drain, ["gslbctl drain 192.0.2.1/32 --for 1h"]);
+    assert_eq!(imported.sites[0].drain, ["gslbctl drain site-192-0-2-1 --for 1h"]);
+}
+
+#[test]
+fn gdnsd_groups_across_sites_are_emptied_by_one_drain() {
+    let config = "service_types => { web => { plugin => tcp_connect, port => 443 } }\nplugins => {\n\
+        weighted => { www => { service_types => web,\n\
+          blue => { a => [192.0.2.1, 2], b => [198.51.100.1, 2] }, green => { c => [203.0.113.1, 1] } } }\n\
+        metafo => { resources => { api => { service_types => web, datacenters => [main, spare], dcmap => {\n\
+          main => { up_thresh => 0.75, a => 192.0.2.1, b => 192.0.2.2, c => 198.51.100.1 },\n\
+          spare => 203.0.113.1 } } } } }";
+    let zone = "@ SOA ns1 host 1 2 3 4 5\n@ NS ns1.example.net.\nwww DYNA weighted!www\napi DYNA metafo!api\n";
+    let text = "fra 192.0.2.0/24\niad 198.51.100.0/24\nsin 203.0.113.0/24\n".to_owned();
+    let sites = SiteFile::parse(&Text { path: SITE_FILE.to_owned(), text }).unwrap();
+    let files = [("etc/config", config), ("etc/zones/example.com", zone)];
+    let imported = try_import_with_sites("gdnsd", &["etc"], &files, sites).unwrap();
+    imported.assert_written(&["region = \"fra-and-iad\", site = \"fra\"", "min_healthy = \"75%\""]);
+    assert_eq!(imported.shares(www()), "192.0.2.1 198.51.100.1 80%, 203.0.113.1 20%");
+    let drained = Query { drained: Some("fra"), ..www() };
+    assert_eq!(imported.shares(drained), "198.51.100.1 80%, 203.0.113.1 20%");
+    let api = Query { name: "api.example.com", ..www() };
+    assert_eq!(imported.shares(api), "192.0.2.1 192.0.2.2 198.51.100.1 100%");
+    assert_eq!(imported.shares(Query { drained: Some("fra"), ..api }), "198.51.100.1 100%");
+    // The threshold applies to each site, so the healthy server in `fra` leaves the answers too.
+    assert_eq!(imported.shares(Query { down: &["192.0.2.1"], ..api }), "198.51.100.1 100%");
+    imported.assert_changes_answers(&["(up_thresh in gdnsd) now applies to each site"]);
+}
+
+#[test]
+fn drain_moves_clients_whose_rule_lists_one_site() {
+    let zone = "@ SOA ns1 host 1 2 3 4 5\nwww LUA A \";if continent('EU') then return \
+        ifportup(80, {'192.0.2.7'}) else return ifportup(80, {'198.51.100.7'}) end\"";
+    let imported = import("powerdns", &[("db.example.com", zone)]);
+    assert_eq!(imported.shares(www()), "192.0.2.7 100%");
+    let drained = Query { drained: Some("site-192-0-2-7"), ..www() };
+    assert_eq!(imported.shares(drained), "198.51.100.7 100%");
+    imported.assert_changes_answers(&["when all regions of their rule are down or drained"]);
+}
+
+#[test]
+fn secondary_without_a_health_check_is_a_failover_tier() {
+    let imported = with_sites(&["www p primary 192.0.2.2", "www s secondary 198.51.100.2 !"]);
+    assert_eq!(imported.config.pools["www.example.com"].endpoints.len(), 2);
+    assert!(!imported.files[0].text.contains("fallback_pool"));
+    assert_eq!(imported.shares(www()), "192.0.2.2 100%");
+    let down = Query { down: &["192.0.2.2", "198.51.100.2"], ..www() };
+    for query in [down, Query { drained: Some("fra"), ..www() }] {
+        assert_eq!(imported.shares(query), "198.51.100.2 100%");
+    }
+    assert_eq!(imported.noted_with(Effect::ChangesAnswers), "");
+}
+
+#[test]
+fn host_name_follows_its_addresses_into_the_site_of_the_file() {
+    let export = super::route53_export(&[
+        "in left primary 192.0.2.4",
+        "in right secondary 192.0.2.5",
+        "out one 1 198.51.100.1",
+        "www a 1 in.example.com",
+        "www b 1 out.example.com",
+    ]);
+    let text = "fra 192.0.2.0/24\niad 198.51.100.0/24\n".to_owned();
+    let sites = SiteFile::parse(&Text { path: SITE_FILE.to_owned(), text }).unwrap();
+    let imported = try_import_with_sites("route53", &["r"], &[("r", &export)], sites).unwrap();
+    assert_eq!(imported.shares(Query { drained: Some("fra"), ..www() }), "out.example.com 100%");
+    assert!(!imported.noted_with(Effect::Harmless).contains("serves several sites"));
 }
