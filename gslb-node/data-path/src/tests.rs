@@ -9,57 +9,47 @@ use gslb_api::Explanation;
 use gslb_model::{DnsName, document};
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, Health, OverrideKind, State};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-/// The zone for the test names, which is appended to every configuration.
-const ZONE: &str = r#"
-[[zones]]
-name = "g.example"
-records = "@ 60 SOA ns1 host 10 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-"#;
-
-/// A pool with two regions, and a client network near each: 10.1.0.0/16 and 10.2.0.0/16.
-pub(crate) const TWO_REGIONS: &str = r#"
-    regions = [
-        { id = "fra", location = { lat = 50.11, lon = 8.68 } },
-        { id = "iad", location = { lat = 39.04, lon = -77.49 } },
-    ]
-    places = [
-        { prefix = "10.1.0.0/16", country = "DE", location = { lat = 50.0, lon = 8.0 } },
-        { prefix = "10.2.0.0/16", country = "US", location = { lat = 40.0, lon = -75.0 } },
-    ]
-    monitors = [{ id = "m", kind = "tcp", port = 80 }]
-    names = [
-        { name = "near.g.example", pool = "web", policy = "near" },
-        { name = "rule.g.example", pool = "web", policy = "by-rule" },
-        { name = "*.any.g.example", pool = "web" },
-    ]
-    [[policies]]
-    id = "near"
-    filters = [{ kind = "proximity" }]
-    [[policies]]
-    id = "by-rule"
-    filters = [
-        { kind = "geo", rules = [{ country = "DE", regions = ["iad"] }] },
-        { kind = "failover", order = ["fra"] },
-    ]
-    [[pools]]
-    id = "web"
-    monitor = "m"
-    endpoints = [
-        { id = "f1", region = "fra", address = "192.0.2.1" },
-        { id = "f2", region = "fra", address = "192.0.2.2" },
-        { id = "i1", region = "iad", address = "192.0.2.3" },
-    ]
-"#;
+/// Returns a pool with two regions, and a client network near each: 10.1.0.0/16 and 10.2.0.0/16.
+pub(crate) fn two_regions() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra").location(50.11, 8.68);
+    file.region("iad").location(39.04, -77.49);
+    file.monitor("m", "tcp").port(80);
+    file.pool("web").monitor("m");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("f2", "fra").address("192.0.2.2");
+    file.endpoint("i1", "iad").address("192.0.2.3");
+    file.policy("near");
+    file.filter("proximity");
+    file.policy("by-rule");
+    file.filter("geo").value("rules", r#"[{ country = "DE", regions = ["iad"] }]"#);
+    file.filter("failover").strings("order", ["fra"]);
+    file.name("near.g.example", "web").policy("near");
+    file.name("rule.g.example", "web").policy("by-rule");
+    file.name("*.any.g.example", "web");
+    file.place("10.1.0.0/16")
+        .string("country", "DE")
+        .value("location", "{ lat = 50.0, lon = 8.0 }");
+    file.place("10.2.0.0/16")
+        .string("country", "US")
+        .value("location", "{ lat = 40.0, lon = -75.0 }");
+    file.finish()
+}
 
 /// Returns a name in wire format.
 pub(crate) fn name(text: &str) -> Vec<u8> {
     text.parse::<DnsName>().unwrap().wire().to_vec()
 }
 
+/// Returns the state of a configuration, to which it adds the zone `g.example`.
 pub(crate) fn state(configuration: &str) -> State {
-    let config = document::read(&format!("{configuration}{ZONE}"), None, &|_| Err(String::new()));
+    let mut file = TrafficFile::extending(configuration);
+    file.zone("g.example")
+        .records("@ 60 SOA ns1 host 10 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+    let config = document::read(&file.finish(), None, &|_| Err(String::new()));
     let config = config.unwrap_or_else(|errors| panic!("{errors}"));
     State { config: Arc::new(config), ..State::default() }
 }

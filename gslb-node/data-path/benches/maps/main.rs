@@ -11,7 +11,7 @@ use gslb_model::document;
 use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Generation, State};
-use std::fmt::Write as _;
+use gslb_test_traffic::TrafficFile;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Instant;
@@ -55,21 +55,18 @@ fn main() {
 
 /// Returns a state with one steered name, whose policy applies `filter` to all regions.
 fn state(filter: &str) -> State {
-    let (mut regions, mut endpoints) = (String::new(), String::new());
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n");
+    file.pool("web");
     for n in 0..i32::from(REGIONS) {
         let (lat, lon) = (n * 37 % 100 - 40, n * 83 % 340 - 170);
-        let _ = write!(regions, "{{ id = \"r{n}\", location = {{ lat = {lat}, lon = {lon} }} }},");
-        let _ =
-            write!(endpoints, "{{ id = \"e{n}\", region = \"r{n}\", address = \"192.0.2.{n}\" }},");
+        file.region(format!("r{n}")).location(lat.into(), lon.into());
+        file.endpoint(format!("e{n}"), format!("r{n}")).address(format!("192.0.2.{n}"));
     }
-    let text = format!(
-        "regions = [{regions}]\n\
-         zones = [{{ name = \"g.example\", records = \"@ 60 SOA ns h 1 2 3 4 5\\n@ 60 NS ns\\nns 60 A 192.0.2.53\\n\" }}]\n\
-         pools = [{{ id = \"web\", endpoints = [{endpoints}] }}]\n\
-         policies = [{{ id = \"own\", filters = [{{ kind = {filter:?} }}] }}]\n\
-         names = [{{ name = \"www.g.example\", pool = \"web\", policy = \"own\" }}]\n"
-    );
-    state_of(&text)
+    file.policy("own");
+    file.filter(filter);
+    file.name("www.g.example", "web").policy("own");
+    state_of(&file.finish())
 }
 
 fn state_of(text: &str) -> State {

@@ -84,13 +84,13 @@ fn error_text(mut options: &[u8]) -> Option<String> {
 mod tests {
     use super::*;
     use crate::answer::Staleness;
-    use crate::tests::{TWO_REGIONS, compiled, state};
+    use crate::tests::{compiled, state, two_regions};
     use crate::wire::ede::Ede;
 
     fn dry_run(stale: Staleness) -> DryRun {
         let source = "192.0.2.9".parse().unwrap();
         let meta = Meta { source, tcp: false, now_s: 0, stale, signatures_expired: false };
-        DryRun::new(Arc::new(compiled(&state(TWO_REGIONS))), meta)
+        DryRun::new(Arc::new(compiled(&state(&two_regions()))), meta)
     }
 
     #[test]

@@ -5,49 +5,45 @@ use super::pointers::REDIRECTED_MAX;
 use super::*;
 use crate::compile::Steered;
 use crate::demand::{QueryRates, Sample, Tally};
-use crate::tests::{TWO_REGIONS, sampled_a_query, state, with_override};
+use crate::tests::{sampled_a_query, state, two_regions, with_override};
 use gslb_api::AnswerChanges;
 use gslb_model::record::rtype;
 use gslb_model::zone::type_number;
 use gslb_state::OverrideKind;
 use gslb_state::secondary_zones::SecondaryZone;
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }]
-policies = [{ id = "strict", all_down = "servfail" }]
-names = [
-    { name = "www.s", pool = "web", policy = "strict" },
-    { name = "cdn.s", pool = "cdn" },
-]
-[[pools]]
-id = "web"
-endpoints = [
-    { id = "f4", region = "fra", address = "192.0.2.1" },
-    { id = "i4", region = "iad", address = "192.0.2.2" },
-    { id = "f6", region = "fra", address = "2001:db8::1" },
-    { id = "i6", region = "iad", address = "2001:db8::2" },
-]
-[[pools]]
-id = "cdn"
-endpoints = [{ id = "c", region = "fra", alias = "edge.s" }]
-[[zones]]
-name = "s"
-records = """
-@ 60 SOA ns1 host 1 3600 600 86400 60
-@ 60 NS ns1
-@ 60 MX 10 mail
-ns1 60 A 192.0.2.53
-mail 60 A 192.0.2.25
-edge 60 A 192.0.2.30
-api 60 A 192.0.2.40
-shop 60 CNAME www
-out 60 CNAME cdn.example.net.
-*.apps 60 A 192.0.2.50
-old 60 DNAME g.example.
-;more
-"""
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("s").records(
+        "@ 60 SOA ns1 host 1 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         @ 60 MX 10 mail\n\
+         ns1 60 A 192.0.2.53\n\
+         mail 60 A 192.0.2.25\n\
+         edge 60 A 192.0.2.30\n\
+         api 60 A 192.0.2.40\n\
+         shop 60 CNAME www\n\
+         out 60 CNAME cdn.example.net.\n\
+         *.apps 60 A 192.0.2.50\n\
+         old 60 DNAME g.example.\n\
+         ;more\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.pool("web");
+    file.endpoint("f4", "fra").address("192.0.2.1");
+    file.endpoint("i4", "iad").address("192.0.2.2");
+    file.endpoint("f6", "fra").address("2001:db8::1");
+    file.endpoint("i6", "iad").address("2001:db8::2");
+    file.pool("cdn");
+    file.endpoint("c", "fra").alias("edge.s");
+    file.policy("strict").string("all_down", "servfail");
+    file.name("www.s", "web").policy("strict");
+    file.name("cdn.s", "cdn");
+    file.finish()
+}
 
 /// The queries of all tests, each at one query per second.
 const QUERIED: &str = "www.s A, www.s AAAA, cdn.s A, s MX, api.s A, shop.s A, out.s A, \
@@ -65,13 +61,13 @@ fn rates() -> QueryRates {
     QUERIED.split(", ").map(line).collect()
 }
 
-/// Returns the state of `FILE` after replacing texts in it.
+/// Returns the state of `traffic_file` after replacing texts in it.
 fn edited(edits: &[(&str, &str)]) -> State {
     let replace = |file: String, (from, to): &(&str, &str)| {
         assert!(file.contains(from), "{from}");
         file.replace(from, to)
     };
-    state(&edits.iter().fold(FILE.to_owned(), replace))
+    state(&edits.iter().fold(traffic_file(), replace))
 }
 
 fn lines(changes: &AnswerChanges) -> String {
@@ -87,13 +83,16 @@ fn letter_case_of_targets_changes_no_answer() {
         ("cdn.example.net.", "CDN.Example.NET."),
         ("DNAME g.example.", "DNAME G.Example."),
     ]);
-    assert_ne!(capitals.config, state(FILE).config);
-    assert_eq!(lines(&compare_all_answers(&state(FILE), &capitals).with_rates(&rates())), "");
+    assert_ne!(capitals.config, state(&traffic_file()).config);
+    assert_eq!(
+        lines(&compare_all_answers(&state(&traffic_file()), &capitals).with_rates(&rates())),
+        ""
+    );
 }
 
 #[test]
 fn mistakes_are_losses_in_use() {
-    let (old, mut wrong) = (state(FILE), Vec::new());
+    let (old, mut wrong) = (state(&traffic_file()), Vec::new());
     for (from, to, expected) in [
         ("2001:db8::", "192.0.2.1", "AAAA of www.s becomes empty"),
         ("@ 60 MX 10 mail", "", "MX of s becomes empty"),
@@ -149,8 +148,9 @@ fn mistakes_are_losses_in_use() {
 
 #[test]
 fn harmless_changes_lose_nothing_in_use() {
-    let (old, mut wrong) = (state(FILE), Vec::new());
-    let steer_api = ("names = [", "names = [{ name = \"api.s\", pool = \"web\" },");
+    let (old, mut wrong) = (state(&traffic_file()), Vec::new());
+    let steer_api =
+        ("name = \"cdn.s\"", "name = \"api.s\"\npool = \"web\"\n[[names]]\nname = \"cdn.s\"");
     for (edits, expected) in [
         (&[("192.0.2.40", "192.0.2.41")][..], "all answers of api.s get other addresses"),
         (&[("api 60", "api 300")], "api.s gets another TTL: 300 s instead of 60 s"),
@@ -179,8 +179,8 @@ fn harmless_changes_lose_nothing_in_use() {
 
 #[test]
 fn removed_names_are_marked_but_their_aliases_are_not() {
-    let new = edited(&[(r#"{ name = "www.s", pool = "web", policy = "strict" },"#, "")]);
-    let comparison = compare_answers(&state(FILE), &new);
+    let new = edited(&[("[[names]]\nname = \"www.s\"\npool = \"web\"\npolicy = \"strict\"\n", "")]);
+    let comparison = compare_answers(&state(&traffic_file()), &new);
     assert_eq!(comparison.removed_names(), [(name("s"), name("www.s"))]);
     let changes = comparison.with_rates(&rates());
     assert_eq!((changes.removed_in_use, changes.lost_in_use, changes.lost_queries), (1, 1, 3.0));
@@ -189,7 +189,7 @@ fn removed_names_are_marked_but_their_aliases_are_not() {
 
 #[test]
 fn removed_name_is_back_only_with_the_queried_types() {
-    let (old, api) = (state(FILE), "api 60 A 192.0.2.40");
+    let (old, api) = (state(&traffic_file()), "api 60 A 192.0.2.40");
     let comparison = compare_answers(&old, &edited(&[(api, "")]));
     assert!(comparison.lost_answers(&old, &rates(), |is_removal| !is_removal).listed.is_empty());
     let lost = comparison.lost_answers(&old, &rates(), |_| true).listed;
@@ -203,7 +203,7 @@ fn removed_name_is_back_only_with_the_queried_types() {
 fn lost_answers_are_listed_up_to_the_limit() {
     let limit = AnswerChanges::LISTED_MAX;
     let old = edited(&[(";more", &format!("$GENERATE 0-{limit} h$ 60 A 192.0.2.1"))]);
-    let comparison = compare_answers(&old, &state(FILE));
+    let comparison = compare_answers(&old, &state(&traffic_file()));
     for unlisted in [0, 1] {
         let queried = (0..limit + unlisted).map(|n| (name(&format!("h{n}.s")), rtype::A, 1.0));
         let lost = comparison.lost_answers(&old, &queried.collect(), |_| true);
@@ -216,7 +216,7 @@ fn existing_problems_do_not_count() {
     let broken = [("CNAME www", "CNAME gone"), ("MX 10 mail", "MX 10 gone")];
     let still = [("60 CNAME www", "90 CNAME gone"), ("MX 10 mail", "MX 20 gone")];
     assert!(!compare_answers(&edited(&broken), &edited(&still)).has_losses());
-    assert!(!compare_answers(&edited(&broken), &state(FILE)).has_losses());
+    assert!(!compare_answers(&edited(&broken), &state(&traffic_file())).has_losses());
 }
 
 #[test]
@@ -225,19 +225,22 @@ fn steered_answers_follow_weights_overrides_and_policies() {
         |old: &State, new: &State| lines(&compare_answers(old, new).with_rates(&rates()));
     let unused = (
         "192.0.2.2\"",
-        "192.0.2.2\" }, { id = \"x\", region = \"iad\", address = \"192.0.2.3\", weight = 0",
+        "192.0.2.2\"\n[[pools.endpoints]]\nid = \"x\"\nregion = \"iad\"\naddress = \"192.0.2.3\"\nweight = 0",
     );
     assert_eq!(
-        compared(&state(FILE), &edited(&[unused])),
+        compared(&state(&traffic_file()), &edited(&[unused])),
         "A of www.s gets other standby addresses"
     );
     let swapped = edited(&[("2.1\"", "2.0\""), ("2.2\"", "2.1\""), ("2.0\"", "2.2\"")]);
-    assert_eq!(compared(&state(FILE), &swapped), "all A answers of www.s get other addresses");
-    let drained = with_override(&state(FILE), "iad", OverrideKind::Drain);
+    assert_eq!(
+        compared(&state(&traffic_file()), &swapped),
+        "all A answers of www.s get other addresses"
+    );
+    let drained = with_override(&state(&traffic_file()), "iad", OverrideKind::Drain);
     let renumbered = State { config: edited(&[("2.2\"", "2.9\"")]).config, ..drained.clone() };
     assert_eq!(compared(&drained, &renumbered), "A of www.s gets other standby addresses");
     // Only the drained region is left, so the policy answers with SERVFAIL.
-    let moved = edited(&[("region = \"fra\", address", "region = \"iad\", address")]);
+    let moved = edited(&[("region = \"fra\"\naddress", "region = \"iad\"\naddress")]);
     let found = compared(&drained, &State { config: moved.config, ..drained.clone() });
     assert_eq!(
         found,
@@ -247,7 +250,8 @@ fn steered_answers_follow_weights_overrides_and_policies() {
 
 #[test]
 fn share_follows_recent_clients() {
-    let (old, new) = (state(TWO_REGIONS), state(&TWO_REGIONS.replace("192.0.2.3", "192.0.2.4")));
+    let (old, new) =
+        (state(&two_regions()), state(&two_regions().replace("192.0.2.3", "192.0.2.4")));
     let empty = Arc::new(geo::PlaceTable::empty());
     let geoip = crate::compile::Compiler::new(1).patched_geoip(&old, &empty).unwrap();
     let key = Steered::key_of(name("near.g.example").wire());
@@ -265,12 +269,12 @@ fn transfer_is_counted_by_answers_in_use() {
     let apex = name("s");
     let transferred = |source: Option<State>| {
         let zone = source.map(|source| Arc::clone(&source.config.zones[&apex]));
-        let mut state = state(FILE);
+        let mut state = state(&traffic_file());
         let secondary = SecondaryZone { zone, ..SecondaryZone::default() };
         state.secondary_zones = Arc::new([(apex.clone(), secondary)].into_iter().collect());
         state
     };
-    let old = transferred(Some(state(FILE)));
+    let old = transferred(Some(state(&traffic_file())));
     let usage = |new: &State| {
         let usage = compare_answers(&old, new).zone_usage(&old, &apex, &rates());
         (usage.lost, usage.in_use)
@@ -288,14 +292,15 @@ fn chain_beyond_limit_counts_as_loop() {
         let links: Vec<String> =
             (1..aliases).map(|n| format!("c{n} 60 CNAME c{}", n + 1)).collect();
         let records = format!("api 60 CNAME c1\n{}\nc{aliases} 60 A 192.0.2.1", links.join("\n"));
-        compare_answers(&state(FILE), &edited(&[("api 60 A 192.0.2.40", &records)])).has_losses()
+        compare_answers(&state(&traffic_file()), &edited(&[("api 60 A 192.0.2.40", &records)]))
+            .has_losses()
     };
     assert_eq!([CHAIN_MAX, CHAIN_MAX + 1].map(is_lost), [false, true]);
 }
 
 #[test]
 fn redirected_names_are_limited() {
-    let (state, target) = (state(FILE), name("g.example"));
+    let (state, target) = (state(&traffic_file()), name("g.example"));
     for count in [REDIRECTED_MAX, REDIRECTED_MAX + 1] {
         let changed = (0..count).map(|number| name(&format!("h{number}.{target}"))).collect();
         let found = Pointers::new(&state).leading_to(&changed);
@@ -351,7 +356,7 @@ fn zone_that_names_no_node_loses_its_answers() {
 
 #[test]
 fn name_that_a_wildcard_keeps_answering_is_not_removed() {
-    let new = state(FILE);
+    let new = state(&traffic_file());
     for (records, by_apply, by_revert) in [
         ("a.apps 300 A 192.0.2.50", 0, 0),
         ("a.apps 60 A 192.0.2.51", 1, 0),
@@ -368,10 +373,10 @@ fn name_that_a_wildcard_keeps_answering_is_not_removed() {
 
 #[test]
 fn fence_around_drained_region_is_a_loss() {
-    let old = with_override(&state(FILE), "iad", OverrideKind::Drain);
+    let old = with_override(&state(&traffic_file()), "iad", OverrideKind::Drain);
     let fenced = |regions: &str| {
         let rules = format!("rules = [{{ continent = \"EU\", regions = {regions} }}]");
-        let filters = format!("filters = [{{ kind = \"fence\", {rules} }}], all_down");
+        let filters = format!("filters = [{{ kind = \"fence\", {rules} }}]\nall_down");
         State { config: edited(&[("all_down", &filters)]).config, ..old.clone() }
     };
     let new = fenced(r#"["iad"]"#);

@@ -4,10 +4,11 @@ use super::Compiler;
 use super::decision::table::Answers;
 use super::dnssec::signing::{Cds, Sign, ZoneKey};
 use super::published::{Published, Steered};
-use crate::tests::{TWO_REGIONS, explained, set_health, state};
+use crate::tests::{explained, set_health, state, two_regions};
 use geo::PlaceTable;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -82,7 +83,7 @@ fn only(region: &str) -> Vec<(String, f64)> {
 
 #[test]
 fn clients_are_steered_by_location_and_fail_over() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     assert_eq!(fixture.shares("near.g.example", "10.1.2.3"), only("fra"));
     assert_eq!(fixture.shares("near.g.example", "10.2.2.3"), only("iad"));
     assert_eq!(fixture.shares("rule.g.example", "10.1.2.3"), only("iad"));
@@ -101,7 +102,7 @@ fn clients_are_steered_by_location_and_fail_over() {
 
 #[test]
 fn unknown_location_or_no_policy_uses_weights() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     let even = vec![("fra".to_owned(), 0.5), ("iad".to_owned(), 0.5)];
     assert_eq!(fixture.shares("near.g.example", "203.0.113.1"), even);
     assert_eq!(fixture.shares("x.any.g.example", "10.1.2.3"), even);
@@ -115,7 +116,7 @@ fn unknown_location_or_no_policy_uses_weights() {
 
 #[test]
 fn unchanged_parts_are_reused() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     let first = fixture.compile();
     let again = fixture.compile();
     assert!(Arc::ptr_eq(&first.names, &again.names) && Arc::ptr_eq(&first.maps[0], &again.maps[0]));
@@ -131,26 +132,18 @@ fn unchanged_parts_are_reused() {
 
 #[test]
 fn pools_differing_only_in_addresses_share_table() {
-    let others = r#"
-        [[pools]]
-        id = "like"
-        endpoints = [
-            { id = "l1", region = "fra", address = "192.0.2.7" },
-            { id = "l2", region = "fra", address = "192.0.2.8" },
-            { id = "l3", region = "iad", address = "192.0.2.9" },
-        ]
-        [[pools]]
-        id = "odd"
-        endpoints = [
-            { id = "o1", region = "fra", address = "192.0.2.17" },
-            { id = "o2", region = "iad", address = "192.0.2.19" },
-        ]
-    "#;
-    let names = ["like", "odd"].map(|pool| {
-        format!("{{ name = \"{pool}.g.example\", pool = \"{pool}\", policy = \"near\" }},")
-    });
-    let text = TWO_REGIONS.replace("names = [", &format!("names = [{}", names.concat()));
-    let mut fixture = Fixture::new(&format!("{text}{others}"));
+    let mut file = TrafficFile::extending(two_regions());
+    file.pool("like");
+    file.endpoint("l1", "fra").address("192.0.2.7");
+    file.endpoint("l2", "fra").address("192.0.2.8");
+    file.endpoint("l3", "iad").address("192.0.2.9");
+    file.pool("odd");
+    file.endpoint("o1", "fra").address("192.0.2.17");
+    file.endpoint("o2", "iad").address("192.0.2.19");
+    for pool in ["like", "odd"] {
+        file.name(format!("{pool}.g.example"), pool).policy("near");
+    }
+    let mut fixture = Fixture::new(&file.finish());
     let published = fixture.compile();
     let steered = |name: &str| fixture.steered(&published, &format!("{name}.g.example."));
     assert!(Arc::ptr_eq(&steered("near").table, &steered("like").table));
@@ -171,7 +164,7 @@ fn pools_differing_only_in_addresses_share_table() {
 
 #[test]
 fn same_pool_and_policy_share_table_and_map() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     let published = fixture.compile();
     let maps: Vec<Option<u16>> = published.steered.iter().map(|s| s.map).collect();
     // The steered names are sorted: `*.any`, `near` and `rule`. The name `*.any` has no class map. Class maps are
@@ -182,7 +175,7 @@ fn same_pool_and_policy_share_table_and_map() {
 
 #[test]
 fn explain_matches_only_closest_encloser_wildcard() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     let geoip = fixture.compiler.patched_geoip(&fixture.state, &fixture.places).unwrap();
     let steered = |name: &str| {
         explained(&fixture.state, &geoip, name, "10.1.2.3").map(|e| e.steered.to_string())
@@ -210,7 +203,7 @@ impl Fixture {
 
 #[test]
 fn drill_reduces_region_share_under_any_policy() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     // Each case has a name, a client address, and the share of region `fra` without a drill. The three names are
     // steered by distance, by geo rule and by weight.
     let names = [
@@ -241,7 +234,7 @@ fn drill_reduces_region_share_under_any_policy() {
 
 #[test]
 fn region_shares_reflect_decisions() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     let before = fixture.compile().shares();
     assert_eq!(before.values().sum::<u16>(), 1_000, "{before:?}");
     fixture.start_drill(0);
@@ -278,22 +271,22 @@ impl Fixture {
 #[test]
 fn each_family_uses_regions_that_serve_it() {
     // Region `fra` has no IPv6 endpoint. Region `iad` has one IPv4 and one IPv6 endpoint.
-    let i1 = r#"{ id = "i1", region = "iad", address = "192.0.2.3" },"#;
-    let i6 = r#"{ id = "i6", region = "iad", address = "2001:db8::3" },"#;
-    let text = TWO_REGIONS.replace(i1, &[i1, i6].concat());
+    let mut file = TrafficFile::extending(two_regions());
+    file.endpoint("i6", "iad").address("2001:db8::3");
+    let text = file.finish();
     let mut fixture = Fixture::new(&text);
     let near_fra = "10.1.0.1";
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
     assert_eq!(fixture.by_type("10.2.0.1"), ("iad 100".into(), "iad 100".into(), 100.0));
     // With weighted steering, clients that get region `iad` for A queries also get it for AAAA queries.
     fixture = Fixture::new(&text.replace(
-        r#"[{ kind = "proximity" }]"#,
-        r#"[{ kind = "geo", rules = [{ country = "JP", regions = ["fra"] }] }]"#,
+        "kind = \"proximity\"",
+        "kind = \"geo\"\nrules = [{ country = \"JP\", regions = [\"fra\"] }]",
     ));
     assert_eq!(fixture.by_type(near_fra), ("fra 50, iad 50".into(), "iad 100".into(), 50.0));
 
     // Once region `fra` has an IPv6 endpoint, it serves both address families until that endpoint goes down.
-    let both = text.replace(r#"address = "192.0.2.2" },"#, r#"address = "2001:db8::2" },"#);
+    let both = text.replace("192.0.2.2", "2001:db8::2");
     fixture = Fixture::new(&both);
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
     fixture.vote("f2", false);
@@ -322,7 +315,7 @@ impl Sign for CancellingSigner {
 
 #[test]
 fn cancelled_presigning_stops_after_the_current_name() {
-    let mut fixture = Fixture::new(TWO_REGIONS);
+    let mut fixture = Fixture::new(&two_regions());
     fixture.compile();
     let mut count_signatures = |cancel_after: usize| {
         let signer = Arc::new(CancellingSigner {
@@ -340,6 +333,7 @@ fn cancelled_presigning_stops_after_the_current_name() {
             second: None,
             zsk: None,
             published_zsk: None,
+            kept: Vec::new(),
         };
         fixture.compiler.set_keys(Arc::new([("g.example".parse().unwrap(), Some(key))].into()));
         fixture.compiler.sign_ahead(&fixture.state, &signer.is_cancelled);

@@ -250,7 +250,7 @@ fn affected_pools<'c>(config: &'c Config, target: &OverrideTarget) -> Vec<&'c Ar
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{TWO_REGIONS, set_health, state, with_override};
+    use crate::tests::{set_health, state, two_regions, with_override};
     use gslb_state::command::{PutConfig, SetWeight};
     use gslb_state::{Command, EndpointState};
     use gslb_test_traffic::TrafficFile;
@@ -264,12 +264,13 @@ mod tests {
         state.endpoint_state(pool, endpoint).0
     }
 
-    const F2: &str = r#"{ id = "f2", region = "fra", address = "192.0.2.2" },"#;
+    const F2: &str =
+        "[[pools.endpoints]]\nid = \"f2\"\nregion = \"fra\"\naddress = \"192.0.2.2\"\n";
 
     #[test]
     fn new_health_applies_to_the_active_configuration() {
-        let active = state(TWO_REGIONS);
-        let mut latest = applied(&active, &TWO_REGIONS.replace(F2, ""));
+        let active = state(&two_regions());
+        let mut latest = applied(&active, &two_regions().replace(F2, ""));
         set_health(&mut latest, &["i1"], false);
         assert!(!has_same_structure(&latest, &active) && !has_same_traffic(&latest, &active));
         let combined = with_structure_of(&latest, &active).state;
@@ -279,11 +280,11 @@ mod tests {
 
     #[test]
     fn removed_endpoint_stays_down_or_drained() {
-        let mut down = state(TWO_REGIONS);
+        let mut down = state(&two_regions());
         set_health(&mut down, &["f2"], false);
-        let drained = with_override(&state(TWO_REGIONS), "f2", OverrideKind::Drain);
+        let drained = with_override(&state(&two_regions()), "f2", OverrideKind::Drain);
         for (active, expected) in [(down, EndpointState::Sick), (drained, EndpointState::Drained)] {
-            let latest = applied(&active, &TWO_REGIONS.replace(F2, ""));
+            let latest = applied(&active, &two_regions().replace(F2, ""));
             assert_eq!(endpoint_state(&with_structure_of(&latest, &active).state, "f2"), expected);
         }
     }
@@ -291,9 +292,9 @@ mod tests {
     #[test]
     fn new_address_health_does_not_affect_old_address() {
         for (was_up, expected) in [(true, EndpointState::Up), (false, EndpointState::Sick)] {
-            let mut active = state(TWO_REGIONS);
+            let mut active = state(&two_regions());
             set_health(&mut active, &["f2"], was_up);
-            let mut latest = applied(&active, &TWO_REGIONS.replace("192.0.2.2", "192.0.2.9"));
+            let mut latest = applied(&active, &two_regions().replace("192.0.2.2", "192.0.2.9"));
             set_health(&mut latest, &["f2"], !was_up);
             assert_eq!(endpoint_state(&with_structure_of(&latest, &active).state, "f2"), expected);
             let latest = with_override(&latest, "f2", OverrideKind::Drain);
@@ -313,16 +314,16 @@ mod tests {
             dial: false,
             limit: None,
         };
-        let active = state(TWO_REGIONS).dry_run(Command::SetWeight(set)).unwrap();
+        let active = state(&two_regions()).dry_run(Command::SetWeight(set)).unwrap();
         let latest =
-            applied(&active, &TWO_REGIONS.replace(r#"id = "fra","#, r#"id = "fra", weight = 7,"#));
+            applied(&active, &two_regions().replace("id = \"fra\"", "id = \"fra\"\nweight = 7"));
         assert_eq!(latest.region_weight(&fra), 7);
         assert_eq!(with_structure_of(&latest, &active).state.region_weight(&fra), 0);
     }
 
     #[test]
     fn drain_deferred_only_where_replacement_is_pending() {
-        let mut file = TrafficFile::extending(TWO_REGIONS);
+        let mut file = TrafficFile::extending(two_regions());
         file.pool("small");
         file.endpoint("s1", "fra").address("192.0.2.7");
         let text = file.finish();

@@ -7,7 +7,7 @@ use super::tally::Tally;
 use crate::compile::{Group, names_by_group};
 use crate::steer::{MapKey, MapKeys, Ranks};
 use gslb_model::{PolicyId, PoolId, RegionId};
-use gslb_state::State;
+use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, HashMap};
 
 /// Maximum number of cells that [`Cells::largest`] keeps.
@@ -18,7 +18,7 @@ const LARGEST_CELLS_MAX: usize = 4_096;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cells {
     /// The revision of the configuration that defines the client classes.
-    pub config_index: u64,
+    pub config: Revision,
     /// Length of the measurement period, in seconds.
     pub covers_s: u64,
     groups: BTreeMap<GroupKey, Vec<Cell>>,
@@ -46,14 +46,14 @@ impl Cells {
     pub fn new(tally: &Tally, state: &State) -> Self {
         let mut projector = Projector::new(state);
         let mut sums: HashMap<Group<'_>, HashMap<Ranks, f64>> = HashMap::new();
-        for (name, location, rate) in tally.lines() {
-            if let Some((group, ranks)) = projector.ranks(name, location) {
+        for (name, client, rate) in tally.lines() {
+            if let Some((group, ranks)) = projector.ranks(name, client) {
                 *sums.entry(group).or_default().entry(ranks).or_default() += rate;
             }
         }
         let groups =
             sums.into_iter().map(|(group, classes)| (key_of(group), cells(classes))).collect();
-        Self { config_index: state.config_index, covers_s: tally.covers_s, groups }
+        Self { config: state.config_revision(), covers_s: tally.covers_s, groups }
     }
 
     /// Returns synthetic demand of one query per second for each steered name, spread evenly over all countries.
@@ -78,7 +78,7 @@ impl Cells {
             let cell = |(ranks, part): &Cell| (ranks.clone(), part * names.len() as f64);
             groups.insert(key_of(group), classes.iter().map(cell).collect());
         }
-        Self { config_index: state.config_index, covers_s: 0, groups }
+        Self { config: state.config_revision(), covers_s: 0, groups }
     }
 
     /// Returns only the cells with the highest query rates, for callers that evaluate the cells many times.

@@ -155,28 +155,29 @@ mod tests {
     use super::*;
     use crate::tests::{self, set_health, with_override};
     use gslb_state::OverrideKind;
+    use gslb_test_traffic::TrafficFile;
 
-    const TRAFFIC: &str = r#"
-        regions = [{ id = "fra" }, { id = "iad" }]
-        monitors = [{ id = "m", kind = "icmp" }]
-        policies = [{ id = "p", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
-        names = [{ name = "www.a.example", pool = "web", policy = "p" },
-                 { name = "www.b.example", pool = "web", policy = "p" }]
-        [[pools]]
-        id = "web"
-        monitor = "m"
-        endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" },
-                     { id = "i1", region = "iad", address = "192.0.2.2" }]
-        [[zones]]
-        name = "a.example"
-        records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-        [[zones]]
-        name = "b.example"
-        records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-    "#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+        file.zone("b.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "icmp");
+        file.pool("web").monitor("m");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("i1", "iad").address("192.0.2.2");
+        file.policy("p");
+        file.filter("failover").strings("order", ["fra", "iad"]);
+        file.name("www.a.example", "web").policy("p");
+        file.name("www.b.example", "web").policy("p");
+        file.finish()
+    }
 
     fn state(up: [bool; 2]) -> State {
-        let mut state = tests::state(TRAFFIC);
+        let mut state = tests::state(&traffic_file());
         ["f1", "i1"].iter().zip(up).for_each(|(id, up)| set_health(&mut state, &[id], up));
         state
     }

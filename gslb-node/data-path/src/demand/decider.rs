@@ -3,8 +3,7 @@
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider as RegionDecider, Group, Outcome};
 use crate::steer::{Classifier, Part, Ranks, Serving, Stages, shares};
-use geo::Place;
-use gslb_model::{Endpoint, Policy, Pool, RegionId};
+use gslb_model::{Client, Endpoint, Policy, Pool, RegionId};
 use gslb_state::State;
 use std::collections::{HashMap, VecDeque};
 use std::slice;
@@ -114,9 +113,9 @@ impl Decider {
             && (a.kinds == b.kinds || a.serving.iter().all(Option::is_none))
     }
 
-    /// Ranks the regions for clients at a location.
-    pub(super) fn ranks(&self, location: &Place) -> Ranks {
-        self.classifier.ranks(location)
+    /// Ranks the regions for a client.
+    pub(super) fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
+        self.classifier.ranks(client)
     }
 
     /// Returns the content of the answers to clients with these ranks.
@@ -251,21 +250,19 @@ mod tests {
     use super::*;
     use crate::tests::{state, with_override};
     use gslb_state::OverrideKind;
+    use gslb_test_traffic::TrafficFile;
 
     #[test]
     fn pools_share_decisions_only_with_equal_health() {
-        let pool = |n: usize| {
-            format!(
-                r#"{{ id = "p{n}", endpoints = [{{ id = "f{n}", region = "fra", address = "192.0.2.1{n}" }},
-                                               {{ id = "i{n}", region = "iad", address = "192.0.2.2{n}" }}] }}"#
-            )
-        };
-        let text = format!(
-            r#"regions = [{{ id = "fra" }}, {{ id = "iad" }}]
-               pools = [{}]"#,
-            [0, 1, 2].map(pool).join(",").replace('\n', "")
-        );
-        let state = with_override(&state(&text), "f1", OverrideKind::Drain);
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        for n in 0..3 {
+            file.pool(format!("p{n}"));
+            file.endpoint(format!("f{n}"), "fra").address(format!("192.0.2.1{n}"));
+            file.endpoint(format!("i{n}"), "iad").address(format!("192.0.2.2{n}"));
+        }
+        let state = with_override(&state(&file.finish()), "f1", OverrideKind::Drain);
         let (mut deciders, ranks) = (Deciders::new(&state), Ranks::new());
         for (pool, inherited, endpoints) in
             [("p0", 0, "f0 i0"), ("p1", 0, "i1"), ("p2", 1, "f2 i2")]

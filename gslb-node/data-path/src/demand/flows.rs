@@ -24,15 +24,15 @@ pub fn flows(tally: &Tally, state: &State) -> Flows {
     let (mut now, mut before) = (Projector::new(state), Projector::new(&baseline));
     let (mut all, mut sums) = (0.0, BTreeMap::<(String, RegionId), (f64, f64)>::new());
     let mut by_name = BTreeMap::<u64, f64>::new();
-    for (name, location, rate) in tally.lines() {
-        let Some(shares) = now.shares(name, location) else { continue };
+    for (name, client, rate) in tally.lines() {
+        let Some(shares) = now.shares(name, client) else { continue };
         all += rate;
         *by_name.entry(name).or_default() += rate;
-        let baseline_shares = before.shares(name, location);
+        let baseline_shares = before.shares(name, client);
         for (region, share) in shares.iter().filter(|(_, share)| *share > 0.0) {
             let baseline_share =
                 baseline_shares.as_ref().map_or(0.0, |shares| share_of(shares, region));
-            let country = location.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
+            let country = client.place.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
             let (queries, away) = sums.entry((country, region.clone())).or_default();
             *queries += rate * share;
             *away += rate * (share - baseline_share).max(0.0);

@@ -12,15 +12,14 @@ use std::collections::{BTreeMap, HashMap};
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
     let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
-    for (name, location, rate) in tally.lines() {
-        let (old_shares, new_shares) =
-            (before.shares(name, location), later.shares(name, location));
+    for (name, client, rate) in tally.lines() {
+        let (old_shares, new_shares) = (before.shares(name, client), later.shares(name, client));
         if old_shares.is_none() && new_shares.is_none() {
             continue;
         }
         let elsewhere = shift.count(rate, old_shares.as_ref(), new_shares.as_ref());
         if elsewhere > 0.0 {
-            let country = location.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
+            let country = client.place.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
             *moved.entry(country).or_default() += elsewhere;
         }
     }
@@ -37,8 +36,8 @@ pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
 /// Returns the load that each steered name puts on the regions in `state`, by the statistics key of the name.
 pub(crate) fn region_loads_by_name(tally: &Tally, state: &State) -> HashMap<u64, Loads> {
     let (mut projector, mut names) = (Projector::new(state), HashMap::<u64, Loads>::new());
-    for (name, location, rate) in tally.lines() {
-        let Some(shares) = projector.shares(name, location) else { continue };
+    for (name, client, rate) in tally.lines() {
+        let Some(shares) = projector.shares(name, client) else { continue };
         let loads = names.entry(name).or_default();
         for (region, share) in shares.iter() {
             *loads.entry(region.clone()).or_default() += share * rate;
@@ -52,7 +51,7 @@ mod tests {
     use super::*;
     use crate::compile::{Compiler, Steered};
     use crate::demand::{Flows, Sample};
-    use crate::tests::{TWO_REGIONS, explained, sampled_a_query, state, with_override};
+    use crate::tests::{explained, sampled_a_query, state, two_regions, with_override};
     use geo::PlaceTable;
     use gslb_model::{DnsName, RegionId};
     use gslb_state::command::SetWeight;
@@ -60,7 +59,7 @@ mod tests {
     use std::sync::Arc;
 
     fn world() -> (State, Arc<PlaceTable>) {
-        let state = state(TWO_REGIONS);
+        let state = state(&two_regions());
         let geoip = Compiler::new(1).patched_geoip(&state, &Arc::new(PlaceTable::empty())).unwrap();
         (state, geoip)
     }
@@ -104,6 +103,29 @@ mod tests {
         tally.add(tally.clone());
         let both = forecast(&tally, &now, &drained);
         assert_eq!((both.queries, load(&both, "iad").1), (180.0, 180.0));
+    }
+
+    #[test]
+    fn clients_of_subnet_rules_are_counted_and_reported_as_moved() {
+        for regions in [r#"regions = ["iad"]"#, r#"order = ["iad", "fra"]"#] {
+            let mut file = gslb_test_traffic::TrafficFile::extending(two_regions());
+            let rules = format!(r#"[{{ prefixes = ["10.7.0.0/16"], {regions} }}]"#);
+            file.policy("nets");
+            file.filter("subnet").value("rules", rules.as_str());
+            file.filter("failover").strings("order", ["fra", "iad"]);
+            file.name("nets.g.example", "web").policy("nets");
+            let now = State { generation: gslb_state::Generation::NEWEST, ..state(&file.finish()) };
+            let name: DnsName = "nets.g.example".parse().unwrap();
+            let sampled = ["10.7.3.1", "10.8.0.1", "10.8.1.1", "10.9.0.1"]
+                .map(|client| sampled_a_query(Steered::key_of(name.wire()), client));
+            let mut sample = Sample::default();
+            sample.add(1, 40, &sampled);
+            let sent = Tally::by_subnet_rule(&sample, &PlaceTable::empty(), &now).encode();
+            let drained = with_override(&now, "iad", OverrideKind::Drain);
+            let result = forecast(&Tally::decode(&sent).unwrap(), &now, &drained);
+            assert_eq!((load(&result, "fra"), load(&result, "iad")), ((30.0, 40.0), (10.0, 0.0)));
+            assert!(crate::demand::moved(&drained)[0].names.contains(&&name), "{regions}");
+        }
     }
 
     #[test]

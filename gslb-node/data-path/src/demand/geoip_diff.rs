@@ -90,7 +90,7 @@ fn code(country: Option<Country>) -> String {
 mod tests {
     use super::*;
     use crate::compile::Steered;
-    use crate::tests::{TWO_REGIONS, name, sampled_a_query, state};
+    use crate::tests::{name, sampled_a_query, state, two_regions};
     use geo::PlacePatch;
 
     #[test]
@@ -108,7 +108,7 @@ mod tests {
         let (rule, mut sample) = (Steered::key_of(&name("rule.g.example")), Sample::default());
         let clients = ["198.18.1.1", "198.18.5.1", "198.18.6.1", "192.0.2.1"];
         sample.add(1, 40, &clients.map(|client| sampled_a_query(rule, client)));
-        let diff = geoip_diff(&state(TWO_REGIONS), &sample, &now, &new);
+        let diff = geoip_diff(&state(&two_regions()), &sample, &now, &new);
         let (from, to) = ("iad".parse().unwrap(), "fra".parse().unwrap());
         assert_eq!(diff.moves, [RegionMove { from, to, queries: 10.0 }]);
         assert_eq!((diff.forecast.queries, diff.forecast.moved["DE"]), (40.0, 10.0));

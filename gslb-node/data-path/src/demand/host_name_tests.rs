@@ -6,23 +6,26 @@ use super::spread::{overloaded, spread};
 use crate::compile::shortage::all_down_names;
 use crate::tests::{self, set_health, with_override};
 use gslb_state::{Checks, OverrideKind, State};
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-    regions = [{ id = "fra" }, { id = "iad", capacity = 1 }, { id = "sin" }]
-    monitors = [{ id = "m", kind = "tcp", port = 80 }]
-    policies = [{ id = "p", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
-    names = [{ name = "a.g.example", pool = "lb", policy = "p" }, { name = "b.g.example", pool = "lb", policy = "p" }]
-    [[pools]]
-    id = "lb"
-    monitor = "m"
-    endpoints = [
-        { id = "f1", region = "fra", alias = "lb.example.net" },
-        { id = "i4", region = "iad", address = "198.51.100.1" },
-        { id = "i6", region = "iad", address = "2001:db8::9" },
-    ]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.region("iad").value("capacity", 1);
+    file.region("sin");
+    file.monitor("m", "tcp").port(80);
+    file.pool("lb").monitor("m");
+    file.endpoint("f1", "fra").alias("lb.example.net");
+    file.endpoint("i4", "iad").address("198.51.100.1");
+    file.endpoint("i6", "iad").address("2001:db8::9");
+    file.policy("p");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.name("a.g.example", "lb").policy("p");
+    file.name("b.g.example", "lb").policy("p");
+    file.finish()
+}
 const BOTH_FAMILIES: [&str; 2] = ["192.0.2.1", "2001:db8::1"];
 
 fn with_host(file: &str, addresses: &[&str]) -> State {
@@ -40,14 +43,14 @@ fn loads(state: &State) -> [f64; 2] {
 
 #[test]
 fn idle_region_beside_a_host_name_sheds_no_load() {
-    let state = with_host(FILE, &BOTH_FAMILIES);
+    let state = with_host(&traffic_file(), &BOTH_FAMILIES);
     assert_eq!(loads(&state), [2.0, 0.0]);
     assert!(spread(&Cells::uniform(&state), &state).is_empty());
 }
 
 #[test]
 fn drain_of_a_host_name_moves_its_traffic() {
-    let now = with_host(FILE, &BOTH_FAMILIES);
+    let now = with_host(&traffic_file(), &BOTH_FAMILIES);
     let (cells, after) = (Cells::uniform(&now), with_override(&now, "fra", OverrideKind::Drain));
     assert!((cells.shift(&now, &after).moved - 2.0).abs() < 1e-6);
     assert_eq!(overloaded((&cells, &now), (&cells, &after)).len(), 1);
@@ -56,14 +59,14 @@ fn drain_of_a_host_name_moves_its_traffic() {
 #[test]
 fn family_without_addresses_causes_no_load() {
     for (from, to) in [("2001:db8::9", "198.51.100.2"), ("198.51.100.1", "2001:db8::8")] {
-        assert_eq!(loads(&with_host(&FILE.replace(from, to), &[])), [0.0, 2.0], "{to}");
+        assert_eq!(loads(&with_host(&traffic_file().replace(from, to), &[])), [0.0, 2.0], "{to}");
     }
 }
 
 #[test]
 fn failed_address_beside_a_host_name_is_not_reported_as_served() {
     let mut state =
-        with_host(&FILE.replace("\"iad\", address", "\"fra\", address"), &BOTH_FAMILIES);
+        with_host(&traffic_file().replace("\"iad\"\naddress", "\"fra\"\naddress"), &BOTH_FAMILIES);
     set_health(&mut state, &["i4"], false);
     let (cells, checks) = (Cells::uniform(&state), Checks::from_state(&state));
     let answers = ClientAnswers::new(&cells, &state, &checks, &BTreeSet::new()).unwrap();
@@ -72,13 +75,13 @@ fn failed_address_beside_a_host_name_is_not_reported_as_served() {
 
 #[test]
 fn only_the_resolved_name_of_a_pool_needs_addresses() {
-    let state = tests::state(
-        r#"
-        regions = [{ id = "fra" }]
-        pools = [{ id = "lb", endpoints = [{ id = "f1", region = "fra", alias = "lb.example.net" }] }]
-        names = [{ name = "g.example", pool = "lb" }, { name = "www.g.example", pool = "lb" }]
-        "#,
-    );
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.pool("lb");
+    file.endpoint("f1", "fra").alias("lb.example.net");
+    file.name("g.example", "lb");
+    file.name("www.g.example", "lb");
+    let state = tests::state(&file.finish());
     let down = all_down_names(&state);
     let names = down.iter().flat_map(|down| &down.names).map(|name| name.name.to_string());
     assert_eq!(names.collect::<Vec<_>>(), ["g.example."]);

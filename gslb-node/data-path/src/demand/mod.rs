@@ -9,9 +9,9 @@
 //! ```
 //!
 //! A **SampledQuery** is one query as it arrived, before steering. A **Sample** holds the sampled queries of the last
-//! minutes, each with the number of queries that it represents. A **Tally** aggregates a sample by name and location,
-//! without client addresses, and is the only form that leaves a node. A **Forecast** gives the queries per second of
-//! each region before and after a change, and the countries whose queries would move.
+//! minutes, each with the number of queries that it represents. A **Tally** aggregates a sample by name, location and
+//! `subnet` rule, without client addresses, and is the only form that leaves a node. A **Forecast** gives the queries
+//! per second of each region before and after a change, and the countries whose queries would move.
 //!
 //! Workers also sample the question and response code of all queries, without the client. **QuestionCounts** holds
 //! these samples by name. They travel in the tally too, and **QueryRates** looks them up for the whole cluster.
@@ -28,6 +28,7 @@ mod geoip_diff;
 #[cfg(test)]
 mod host_name_tests;
 mod moved;
+mod networks;
 mod possible_answers;
 mod projector;
 mod query_rates;

@@ -2,15 +2,15 @@
 
 use super::decider::{Decider, share_of};
 use crate::compile::names_by_group;
-use geo::{Place, Selector};
-use gslb_model::{DnsName, Filter, Geo, GeoRule, Policy, Pool, RegionId};
+use geo::{Place, Prefix, Selector};
+use gslb_model::{Client, DnsName, Filter, Geo, GeoRule, Policy, Pool, RegionId};
 use gslb_state::{RegionInPool, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Smallest change in a region's share of a client's answers that counts as a move.
 const SHARE_CHANGE_MIN: f64 = 0.01;
-/// Maximum number of geo or fence rules per region for which a sample client location is checked.
+/// Maximum number of rules of one kind per region for which a sample client is checked.
 const RULE_LOCATIONS_MAX: usize = 8;
 
 /// The clients of one region that are being steered to other regions.
@@ -55,15 +55,22 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
         let [Some(mut baseline), Some(mut now)] = deciders else { continue };
         let policy = group.policy.and_then(|id| state.config.policies.get(id)).map(AsRef::as_ref);
         for region in short {
-            let mut lost_at = |location: Place| {
-                let ranks = now.ranks(&location);
+            let mut lost_at = |location: Place, network: Option<Prefix>| {
+                let ranks = now.ranks(Client { network, ..Client::from(&location) });
                 let (before, after) = (baseline.shares(&ranks), now.shares(&ranks));
                 (share_of(&before, region) - share_of(&after, region) > SHARE_CHANGE_MIN)
                     .then_some((before, after))
             };
-            let mut lost =
-                Vec::from_iter(sample_locations(state, policy, region).find_map(&mut lost_at));
-            lost.extend(fenced_locations(state, policy, region).into_iter().filter_map(lost_at));
+            let mut located = sample_locations(state, policy, region);
+            let mut lost = Vec::from_iter(located.find_map(|place| lost_at(place, None)));
+            let fenced = fenced_locations(state, policy, region).into_iter();
+            lost.extend(fenced.filter_map(|place| lost_at(place, None)));
+            for filter in policy.into_iter().flat_map(|policy| &policy.filters) {
+                let mut networks = sample_networks(filter, region).into_iter();
+                lost.extend(networks.find_map(|prefix| lost_at(Place::default(), Some(prefix))));
+                let mut systems = sample_systems(filter, region).into_iter();
+                lost.extend(systems.find_map(|place| lost_at(place, None)));
+            }
             if lost.is_empty() {
                 continue;
             }
@@ -135,6 +142,33 @@ fn fenced_locations(state: &State, policy: Option<&Policy>, region: &RegionId) -
     });
     let naming = rules.filter(|rule| rule.regions.contains(region)).take(RULE_LOCATIONS_MAX);
     naming.map(|rule| inside(&rule.places, Place { location, ..Place::default() })).collect()
+}
+
+/// Returns a prefix of each rule of a `subnet` filter that names a region. Rules that prefer the region come first.
+fn sample_networks(filter: &Filter, region: &RegionId) -> Vec<Prefix> {
+    match filter {
+        Filter::Subnet(subnet) => {
+            let naming = subnet.regions.iter().filter(|(_, regions)| regions.contains(region));
+            naming.map(|(prefix, _)| *prefix).take(RULE_LOCATIONS_MAX).collect()
+        }
+        Filter::SubnetOrder(subnet) => {
+            let naming = subnet.rules().filter_map(|(order, prefixes)| {
+                Some((order.iter().position(|tied| tied.contains(region))?, *prefixes.first()?))
+            });
+            let mut naming: Vec<(usize, Prefix)> = naming.collect();
+            naming.sort_unstable();
+            naming.into_iter().map(|(_, prefix)| prefix).take(RULE_LOCATIONS_MAX).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns a client in an autonomous system of each rule of an `asn` filter that names a region.
+fn sample_systems(filter: &Filter, region: &RegionId) -> Vec<Place> {
+    let Filter::Asn(asn) = filter else { return Vec::new() };
+    let naming = asn.rules.iter().filter(|rule| rule.regions.contains(region));
+    let clients = naming.map(|rule| Place { asn: rule.asn.first().copied(), ..Place::default() });
+    clients.take(RULE_LOCATIONS_MAX).collect()
 }
 
 fn inside(selector: &Selector, at: Place) -> Place {

@@ -113,12 +113,12 @@ impl PossibleAnswers<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{TWO_REGIONS, set_health, state};
+    use crate::tests::{set_health, state, two_regions};
 
     /// Returns the targets and the quality of `rule.g.example` while the endpoints in `down` are down.
     fn answers(policy_line: &str, down: &[&str]) -> (String, AnswerQuality) {
         let policy = format!("id = \"by-rule\"\n{policy_line}");
-        let mut state = state(&TWO_REGIONS.replace("id = \"by-rule\"", &policy));
+        let mut state = state(&two_regions().replace("id = \"by-rule\"", &policy));
         set_health(&mut state, down, false);
         let (checks, uniform) = (Checks::from_state(&state), Cells::uniform(&state));
         let all = possible_answers(&state, &checks, &uniform, &Cells::default());

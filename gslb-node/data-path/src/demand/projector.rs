@@ -3,8 +3,7 @@
 use super::decider::{Decider, Shares};
 use crate::compile::{Group, Steered, names_with_groups};
 use crate::steer::Ranks;
-use geo::Place;
-use gslb_model::{DnsName, SteeredName};
+use gslb_model::{Client, DnsName, SteeredName};
 use gslb_state::State;
 use std::collections::HashMap;
 
@@ -27,18 +26,18 @@ impl<'s> Projector<'s> {
         self.names.get(&key).map(|&(steered, _)| &steered.name)
     }
 
-    /// Returns the region shares in the answers to a client at a location, or `None` if the name is not steered.
-    pub fn shares(&mut self, name: u64, location: &Place) -> Option<Shares> {
+    /// Returns the region shares in the answers to a client, or `None` if the name is not steered.
+    pub fn shares<'c>(&mut self, name: u64, client: impl Into<Client<'c>>) -> Option<Shares> {
         let (_, decider) = self.decider(name)?;
-        let ranks = decider.ranks(location);
+        let ranks = decider.ranks(client);
         Some(decider.shares(&ranks))
     }
 
-    /// Returns the pool, policy and region ranks that determine the answers to a client at a location, or `None` if the
+    /// Returns the pool, policy and region ranks that determine the answers to a client, or `None` if the
     /// name is not steered.
-    pub(super) fn ranks(&mut self, name: u64, location: &Place) -> Option<(Group<'s>, Ranks)> {
+    pub(super) fn ranks(&mut self, name: u64, client: Client<'_>) -> Option<(Group<'s>, Ranks)> {
         let (group, decider) = self.decider(name)?;
-        Some((group, decider.ranks(location)))
+        Some((group, decider.ranks(client)))
     }
 
     fn decider(&mut self, name: u64) -> Option<(Group<'s>, &mut Decider)> {

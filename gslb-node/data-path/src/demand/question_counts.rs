@@ -200,19 +200,17 @@ fn decay(now_s: u64, then_s: u64) -> f64 {
 mod tests {
     use super::*;
     use crate::demand::{QueryRates, Tally};
-    use crate::tests::{TWO_REGIONS, compiled, state};
+    use crate::tests::{compiled, state, two_regions};
     use crate::wire::code::rtype::{A, AAAA, MX};
-
-    const SECOND_ZONE: &str = r#"
-        [[zones]]
-        name = "h.example"
-        records = "@ 60 SOA ns.x. host 1 2 3 4 5\n@ 60 NS ns.x.\nshop 60 CNAME www\nsub 60 NS ns.x."
-    "#;
+    use gslb_test_traffic::TrafficFile;
 
     fn published() -> Published {
-        let names = r#"{ name = "www.h.example", pool = "web" },"#;
-        let with_name = TWO_REGIONS.replace("names = [", &format!("names = [{names}"));
-        compiled(&state(&format!("{with_name}{SECOND_ZONE}")))
+        let mut file = TrafficFile::extending(two_regions());
+        file.zone("h.example").records(
+            "@ 60 SOA ns.x. host 1 2 3 4 5\n@ 60 NS ns.x.\nshop 60 CNAME www\nsub 60 NS ns.x.",
+        );
+        file.name("www.h.example", "web");
+        compiled(&state(&file.finish()))
     }
 
     fn question(name: &str, qtype: u16, queries: u32) -> SampledQuestion {
@@ -267,9 +265,10 @@ mod tests {
     #[test]
     fn rate_stays_constant_when_a_name_changes_tables() {
         // Without its own entry, the name is covered by the wildcard.
-        let is_covered = compiled(&state(TWO_REGIONS));
-        let own_entry = r#"names = [{ name = "x.any.g.example", pool = "web" },"#;
-        let has_entry = compiled(&state(&TWO_REGIONS.replace("names = [", own_entry)));
+        let is_covered = compiled(&state(&two_regions()));
+        let mut file = TrafficFile::extending(two_regions());
+        file.name("x.any.g.example", "web");
+        let has_entry = compiled(&state(&file.finish()));
         for (before, after) in [(&has_entry, &is_covered), (&is_covered, &has_entry)] {
             let mut counts = QuestionCounts::default();
             for now_s in 1_000..1_310 {

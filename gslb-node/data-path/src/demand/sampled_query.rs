@@ -22,6 +22,10 @@ impl ClientPrefix {
         }
     }
 
+    pub(super) fn length(self) -> u8 {
+        if self.0 & V6_MARK == 0 { V4_BITS } else { V6_BITS }
+    }
+
     pub fn address(self) -> IpAddr {
         if self.0 & V6_MARK == 0 {
             // An IPv4 prefix has only 24 bits, so the cast is lossless.

@@ -1,9 +1,12 @@
 //! Demand by name, client location, query type and response code. It has no client addresses, so it can be sent to other nodes.
 
+use super::networks::RuleNetworks;
 use super::query_rates::{QueryRates, QuestionRate, UNKNOWN_TYPE};
 use super::question_counts::QuestionCounts;
 use super::sample::Sample;
-use geo::{Place, PlaceTable};
+use geo::{Place, PlaceTable, Prefix};
+use gslb_model::Client;
+use gslb_state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -33,20 +36,36 @@ struct Line {
     /// The statistics key of the name, as in a sampled query.
     name: u64,
     place: Place,
+    /// The prefix of the `subnet` rule that matches the clients. The prefixes are encoded after the other lists, so
+    /// that older versions ignore them.
+    #[serde(skip)]
+    network: Option<Prefix>,
     /// Queries per second.
     queries: f64,
 }
 
 impl Tally {
+    /// Sums a sample by name and location.
     pub fn new(sample: &Sample, geoip: &PlaceTable) -> Self {
-        let mut sums: HashMap<(u64, &Place), f64> = HashMap::new();
+        Self::sum(sample, geoip, RuleNetworks::default())
+    }
+
+    /// Sums a sample by name, location and matching `subnet` rule of `state`.
+    pub fn by_subnet_rule(sample: &Sample, geoip: &PlaceTable, state: &State) -> Self {
+        Self::sum(sample, geoip, RuleNetworks::new(state))
+    }
+
+    fn sum(sample: &Sample, geoip: &PlaceTable, mut networks: RuleNetworks<'_>) -> Self {
+        type Key<'p> = (u64, &'p Place, Option<Prefix>);
+        let mut sums: HashMap<Key<'_>, f64> = HashMap::new();
         for (sampled, rate) in sample.rates() {
             let (place, _) = geoip.place_of(sampled.client.address());
-            *sums.entry((sampled.name, place)).or_default() += rate;
+            *sums.entry((sampled.name, place, networks.matching(&sampled))).or_default() += rate;
         }
-        let line = |((name, place), queries): ((u64, &Place), f64)| Line {
+        let line = |((name, place, network), queries): (Key<'_>, f64)| Line {
             name,
             place: place.clone(),
+            network,
             queries,
         };
         Self {
@@ -98,15 +117,19 @@ impl Tally {
 
     /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(&(self, self.statics(), &self.questions)).unwrap_or_default()
+        let networks: Vec<Option<Prefix>> = self.lines.iter().map(|line| line.network).collect();
+        postcard::to_stdvec(&(self, self.statics(), &self.questions, networks)).unwrap_or_default()
     }
 
     /// Decodes the output of [`Self::encode`], from this version or an older one.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (tally, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
+        let (mut tally, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
         let (statics, rest): (Vec<(u64, f64)>, _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let questions = postcard::from_bytes(rest).unwrap_or_default();
+        let (questions, rest): (Vec<QuestionRate>, _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let networks: Vec<Option<Prefix>> = postcard::from_bytes(rest).unwrap_or_default();
+        tally.lines.iter_mut().zip(networks).for_each(|(line, network)| line.network = network);
         Some(Self { questions, ..tally }.with_untyped(&statics))
     }
 
@@ -116,8 +139,10 @@ impl Tally {
         if self.lines.len() <= lines_max {
             return self;
         }
-        // Sort by name and then location, so that neighbouring entries tend to share a name and a country.
-        self.lines.sort_unstable_by(|a, b| (a.name, &a.place).cmp(&(b.name, &b.place)));
+        // Sort by name, network and location, so that neighbouring entries tend to share a name and a country.
+        self.lines.sort_unstable_by(|a, b| {
+            (a.name, a.network, &a.place).cmp(&(b.name, b.network, &b.place))
+        });
         let step = self.lines.iter().map(|line| line.queries).sum::<f64>() / lines_max as f64;
         let (mut passed, mut steps) = (0.0, 0.0);
         self.lines.retain_mut(|line| {
@@ -161,9 +186,12 @@ impl Tally {
         rates
     }
 
-    /// Returns each entry of the tally as a name key, a client location and its queries per second.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (u64, &Place, f64)> {
-        self.lines.iter().map(|line| (line.name, &line.place, line.queries))
+    /// Returns each entry of the tally as a name key, a client and its queries per second.
+    pub(super) fn lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
+        self.lines.iter().map(|line| {
+            let client = Client { network: line.network, ..Client::from(&line.place) };
+            (line.name, client, line.queries)
+        })
     }
 }
 
@@ -177,12 +205,12 @@ mod tests {
 
     fn line(name: u64, country: &str, queries: f64) -> Line {
         let place = Place { country: Some(country.parse().unwrap()), ..Place::default() };
-        Line { name, place, queries }
+        Line { name, place, network: None, queries }
     }
 
     fn rate(tally: &Tally, fits: impl Fn(u64, &str) -> bool) -> f64 {
-        let matching_rate = |(name, location, rate): (u64, &Place, f64)| {
-            fits(name, location.country.unwrap().as_str()).then_some(rate)
+        let matching_rate = |(name, client, rate): (u64, Client<'_>, f64)| {
+            fits(name, client.place.country.unwrap().as_str()).then_some(rate)
         };
         tally.lines().filter_map(matching_rate).sum()
     }

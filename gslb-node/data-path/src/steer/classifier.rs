@@ -271,6 +271,7 @@ mod tests {
     use super::*;
     use crate::tests::state;
     use geo::Point;
+    use gslb_test_traffic::TrafficFile;
 
     /// Regions and their longitudes on the equator. The client is at longitude 0, and the geo rule prefers the farthest
     /// regions.
@@ -279,24 +280,16 @@ mod tests {
 
     #[test]
     fn proximity_ranks_within_each_geo_group() {
-        let (mut regions, mut endpoints) = (String::new(), String::new());
+        let mut file = TrafficFile::default();
+        file.pool("web");
         for (id, lon) in REGIONS {
-            regions += &format!("{{ id = \"{id}\", location = {{ lat = 0.0, lon = {lon}.0 }} }},");
-            endpoints +=
-                &format!("{{ id = \"{id}1\", region = \"{id}\", address = \"192.0.2.{lon}\" }},");
+            file.region(id).value("location", format!("{{ lat = 0.0, lon = {lon}.0 }}"));
+            file.endpoint(format!("{id}1"), id).address(format!("192.0.2.{lon}"));
         }
-        let state = state(&format!(
-            r#"
-            regions = [{regions}]
-            pools = [{{ id = "web", endpoints = [{endpoints}] }}]
-            [[policies]]
-            id = "near"
-            filters = [
-                {{ kind = "geo", rules = [{{ continent = "AS", regions = ["x", "y", "z"] }}] }},
-                {{ kind = "proximity" }},
-            ]
-            "#
-        ));
+        file.policy("near");
+        file.filter("geo").value("rules", r#"[{ continent = "AS", regions = ["x", "y", "z"] }]"#);
+        file.filter("proximity");
+        let state = state(&file.finish());
         let (policy, pool) = (&state.config.policies["near"], &state.config.pools["web"]);
         let classifier = Classifier::new(&state, Some(policy), pool);
         let (continent, location) = ("AS".parse().ok(), Point::from_degrees(0.0, 0.0));

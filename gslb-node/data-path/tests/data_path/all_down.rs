@@ -15,75 +15,48 @@ use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::ResponseCode::{NoError, ServFail};
 use std::sync::Arc;
 
-const DOCUMENT: &str = r#"
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-to-nodata 600 CNAME nodata
-"""
-[[zones]]
-name = "other.example"
-records = """
-@ 300 SOA ns1.g.example. hostmaster 10 3600 600 86400 300
-@ 300 NS ns1.g.example.
-to-nodata 600 CNAME nodata
-"""
-[[regions]]
-id = "fra"
-[[regions]]
-id = "iad"
-[[monitors]]
-id = "m"
-kind = "icmp"
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "f2", region = "fra", address = "2001:db8::1" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-  { id = "i2", region = "iad", address = "2001:db8::3" },
-]
-[[pools]]
-id = "alias"
-monitor = "m"
-endpoints = [{ id = "a1", region = "fra", alias = "cdn.example.net", probe = "192.0.2.7" }]
-[[pools]]
-id = "sorry"
-monitor = "m"
-endpoints = [
-  { id = "s1", region = "iad", address = "192.0.2.91" },
-  { id = "s2", region = "iad", address = "2001:db8::91" },
-]
-[[policies]]
-id = "all"
-filters = [{ kind = "failover", order = ["fra", "iad"] }]
-[[policies]]
-id = "last"
-all_down = "last_good"
-filters = [{ kind = "failover", order = ["fra", "iad"] }]
-[[policies]]
-id = "addresses"
-all_down = "fallback"
-fallback = ["192.0.2.81", "192.0.2.82", "2001:db8::81"]
-[[policies]]
-id = "pool"
-all_down = "fallback"
-fallback_pool = "sorry"
-[[policies]]
-id = "nodata"
-all_down = "nodata"
-[[policies]]
-id = "servfail"
-all_down = "servfail"
-"#;
+fn base_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n\
+         to-nodata 600 CNAME nodata\n",
+    );
+    file.zone("other.example").records(
+        "@ 300 SOA ns1.g.example. hostmaster 10 3600 600 86400 300\n\
+         @ 300 NS ns1.g.example.\n\
+         to-nodata 600 CNAME nodata\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.monitor("m", "icmp");
+    file.pool("web").monitor("m");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("f2", "fra").address("2001:db8::1");
+    file.endpoint("i1", "iad").address("192.0.2.3");
+    file.endpoint("i2", "iad").address("2001:db8::3");
+    file.pool("alias").monitor("m");
+    file.endpoint("a1", "fra").alias("cdn.example.net").probe("192.0.2.7");
+    file.pool("sorry").monitor("m");
+    file.endpoint("s1", "iad").address("192.0.2.91");
+    file.endpoint("s2", "iad").address("2001:db8::91");
+    file.policy("all");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.policy("last").string("all_down", "last_good");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.policy("addresses")
+        .string("all_down", "fallback")
+        .strings("fallback", ["192.0.2.81", "192.0.2.82", "2001:db8::81"]);
+    file.policy("pool").string("all_down", "fallback").string("fallback_pool", "sorry");
+    file.policy("nodata").string("all_down", "nodata");
+    file.policy("servfail").string("all_down", "servfail");
+    file.finish()
+}
 
 /// Returns a traffic file in which both zones have a name for each policy, and a name without a policy.
 fn document() -> String {
-    let mut file = TrafficFile::extending(DOCUMENT);
+    let mut file = TrafficFile::extending(base_file());
     for zone in ["g.example", "other.example"] {
         for policy in ["all", "last", "addresses", "pool", "nodata", "servfail"] {
             file.name(format!("{policy}.{zone}"), "web").policy(policy);

@@ -12,6 +12,7 @@ use gslb_model::zone::RecordsBuilder;
 use gslb_model::{DnsName, Record, document};
 use gslb_state::records::{Edit, UpdateRecords};
 use gslb_state::{Command, Generation, Health, State};
+use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::Message;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -19,44 +20,38 @@ use proptest::test_runner::RngSeed;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-regions = [{ id = "fra" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-policies = [{ id = "nothing", all_down = "nodata" }]
-names = [
-    { name = "www.z", pool = "web" },
-    { name = "down.z", pool = "down", policy = "nothing" },
-    { name = "*.w.z", pool = "web", records = { HTTPS = "1 . alpn=h2" } },
-]
-[[pools]]
-id = "web"
-endpoints = [{ id = "f1", region = "fra", address = "198.51.100.1" }]
-[[pools]]
-id = "down"
-monitor = "m"
-endpoints = [{ id = "d1", region = "fra", address = "198.51.100.2" }]
-[[zones]]
-name = "z"
-records = """
-@ 300 SOA ns host 1 7200 900 86400 60
-@ 300 NS ns
-ns 300 A 192.0.2.53
-*.w 300 MX 10 ns
-to-a 300 CNAME a
-to-b 300 CNAME a.b.a
-to-w 300 CNAME a.w
-to-down 300 CNAME down
-to-apex 300 CNAME @
-*.to 300 CNAME b.b
-moved 300 DNAME a
-sub 300 NS a.sub
-sub 300 NS b
-child.e 300 NS ns
-"""
-[[zones]]
-name = "child.e.z"
-records = "@ 60 SOA ns.z. host 1 7200 900 86400 60\n@ 60 NS ns.z.\nto-a 60 CNAME a"
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("z").records(
+        "@ 300 SOA ns host 1 7200 900 86400 60\n\
+         @ 300 NS ns\n\
+         ns 300 A 192.0.2.53\n\
+         *.w 300 MX 10 ns\n\
+         to-a 300 CNAME a\n\
+         to-b 300 CNAME a.b.a\n\
+         to-w 300 CNAME a.w\n\
+         to-down 300 CNAME down\n\
+         to-apex 300 CNAME @\n\
+         *.to 300 CNAME b.b\n\
+         moved 300 DNAME a\n\
+         sub 300 NS a.sub\n\
+         sub 300 NS b\n\
+         child.e 300 NS ns\n",
+    );
+    file.zone("child.e.z")
+        .records("@ 60 SOA ns.z. host 1 7200 900 86400 60\n@ 60 NS ns.z.\nto-a 60 CNAME a");
+    file.region("fra");
+    file.monitor("m", "tcp").port(80);
+    file.pool("web");
+    file.endpoint("f1", "fra").address("198.51.100.1");
+    file.pool("down").monitor("m");
+    file.endpoint("d1", "fra").address("198.51.100.2");
+    file.policy("nothing").string("all_down", "nodata");
+    file.name("www.z", "web");
+    file.name("down.z", "down").policy("nothing");
+    file.name("*.w.z", "web").value("records", r#"{ HTTPS = "1 . alpn=h2" }"#);
+    file.finish()
+}
 
 /// The owner names that the test changes. The list is short, so that changes often interact.
 const NAMES: &str = "z a.z b.z *.z a.a.z b.a.z *.a.z a.b.a.z *.b.a.z a.*.a.z b.b.z *.b.z zz.z \
@@ -278,7 +273,7 @@ proptest! {
         below in prop_oneof![7 => signing(), 1 => Just(Some(Signed::WithoutKey))],
         rounds in prop::collection::vec(prop::collection::vec(step(), 1..30), 1..4),
     ) {
-        let mut fixture = Fixture::new(FILE, &[("z", above), ("child.e.z", below)]);
+        let mut fixture = Fixture::new(&traffic_file(), &[("z", above), ("child.e.z", below)]);
         for steps in rounds {
             steps.into_iter().for_each(|step| fixture.apply_step(step));
             fixture.compare(NAMES.split_whitespace().chain(OTHERS.split_whitespace()));
@@ -292,7 +287,7 @@ fn large(names: usize) -> String {
     for number in 0..names {
         writeln!(records, "h{number} 60 A 192.0.2.1\nc{number} 60 CNAME h{number}").unwrap();
     }
-    FILE.replace("to-a 300", &format!("{records}to-a 300"))
+    traffic_file().replace("to-a 300", &format!("{records}to-a 300"))
 }
 
 fn text(owner: &str) -> Record {
@@ -333,7 +328,7 @@ fn change_recompiles_only_affected_names() {
 
 #[test]
 fn overlay_growth_stops_at_twice_its_limit() {
-    let mut fixture = Fixture::new(FILE, &[("z", Some(Signed::Plainly))]);
+    let mut fixture = Fixture::new(&traffic_file(), &[("z", Some(Signed::Plainly))]);
     let (limit, mut largest) = (fixture.compile().names.overlay_limit(), 0);
     for round in 0.. {
         (0..50).for_each(|number| {

@@ -7,49 +7,43 @@ use gslb_data_path::wire::code::rtype;
 use gslb_model::document;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::{Command, Generation, Health, OverrideKind, OverrideTarget, State};
+use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::ResponseCode::{NoError, ServFail};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-const DOCUMENT: &str = r#"
-[[zones]]
-name = "g.example"
-records = """
-@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-"""
-[[regions]]
-id = "fra"
-location = { lat = 50.11, lon = 8.68 }
-[[regions]]
-id = "iad"
-location = { lat = 39.04, lon = -77.49 }
-[[regions]]
-id = "sin"
-location = { lat = 1.35, lon = 103.82 }
-[[regions]]
-id = "far"
-[[monitors]]
-id = "m"
-kind = "icmp"
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.11" },
-  { id = "f2", region = "fra", address = "192.0.2.12" },
-  { id = "f6", region = "fra", address = "2001:db8::1" },
-  { id = "i1", region = "iad", address = "192.0.2.21" },
-  { id = "i6", region = "iad", address = "2001:db8::2" },
-  { id = "s1", region = "sin", address = "192.0.2.31" },
-  { id = "s6", region = "sin", address = "2001:db8::3" },
-]
-[[places]]
-prefix = "10.1.0.0/16"
-country = "DE"
-location = { lat = 50.0, lon = 8.0 }
-"#;
+/// Returns a traffic file without policies and names. The endpoints in `omitted` are left out.
+fn base_file(omitted: &[&str]) -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n",
+    );
+    file.region("fra").location(50.11, 8.68);
+    file.region("iad").location(39.04, -77.49);
+    file.region("sin").location(1.35, 103.82);
+    file.region("far");
+    file.monitor("m", "icmp");
+    file.pool("web").monitor("m");
+    for (id, region, address) in [
+        ("f1", "fra", "192.0.2.11"),
+        ("f2", "fra", "192.0.2.12"),
+        ("f6", "fra", "2001:db8::1"),
+        ("i1", "iad", "192.0.2.21"),
+        ("i6", "iad", "2001:db8::2"),
+        ("s1", "sin", "192.0.2.31"),
+        ("s6", "sin", "2001:db8::3"),
+    ] {
+        if !omitted.contains(&id) {
+            file.endpoint(id, region).address(address);
+        }
+    }
+    file.place("10.1.0.0/16")
+        .string("country", "DE")
+        .value("location", "{ lat = 50.0, lon = 8.0 }");
+    file.finish()
+}
 
 struct World {
     state: State,
@@ -64,13 +58,10 @@ impl World {
     }
 
     fn without_endpoints(ids: &[&str], policy: &str) -> Self {
-        let is_kept = |line: &&str| !ids.iter().any(|id| line.contains(&format!("id = \"{id}\"")));
-        let document: String = DOCUMENT.split_inclusive('\n').filter(is_kept).collect();
-        let text = format!(
-            "{document}[[policies]]\nid = \"p\"\n{policy}\n\
-             [[names]]\nname = \"www.g.example\"\npool = \"web\"\npolicy = \"p\"\n"
-        );
-        let config = document::read(&text, None, &|_| Err(String::new()));
+        let mut file = TrafficFile::extending(base_file(ids));
+        file.policy("p").raw(policy);
+        file.name("www.g.example", "web").policy("p");
+        let config = document::read(&file.finish(), None, &|_| Err(String::new()));
         let config = config.unwrap_or_else(|errors| panic!("{errors}"));
         let put = Command::PutConfig(PutConfig::new(Arc::new(config)));
         let state = State { generation: Generation::NEWEST, ..State::default() };

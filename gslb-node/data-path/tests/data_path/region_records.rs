@@ -8,40 +8,36 @@ use gslb_data_path::compile::{Compiler, Published};
 use gslb_model::document;
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, OverrideKind, Proposal, State};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }]
-policies = [{ id = "order", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
-[[names]]
-name = "www.z.example"
-pool = "web"
-policy = "order"
-records = { HTTPS = "1 . alpn=h2 ipv4hint=auto ipv6hint=auto", SRV = { fra = "0 5 80 f.z.example", iad = "0 5 80 i.z.example" } }
-[[zones]]
-name = "z.example"
-records = """
-@ 300 SOA ns host 1 7200 900 86400 60
-@ 300 NS ns
-ns 300 A 192.0.2.53
-www 300 TXT "x"
-al 300 CNAME www
-"""
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "f1", region = "fra", address = "198.51.100.1" },
-  { id = "f2", region = "fra", address = "2001:db8::1" },
-  { id = "i1", region = "iad", address = "198.51.100.2" },
-  { id = "i2", region = "iad", address = "2001:db8::2" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("z.example").records(
+        "@ 300 SOA ns host 1 7200 900 86400 60\n\
+         @ 300 NS ns\n\
+         ns 300 A 192.0.2.53\n\
+         www 300 TXT \"x\"\n\
+         al 300 CNAME www\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("198.51.100.1");
+    file.endpoint("f2", "fra").address("2001:db8::1");
+    file.endpoint("i1", "iad").address("198.51.100.2");
+    file.endpoint("i2", "iad").address("2001:db8::2");
+    file.policy("order");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.name("www.z.example", "web").policy("order").value("records", r#"{ HTTPS = "1 . alpn=h2 ipv4hint=auto ipv6hint=auto", SRV = { fra = "0 5 80 f.z.example", iad = "0 5 80 i.z.example" } }"#);
+    file.finish()
+}
 
 const SRV: u16 = 33;
 const HTTPS: u16 = 65;
 
 fn state() -> State {
-    let config = document::read(FILE, None, &|_| Err(String::new()));
+    let config = document::read(&traffic_file(), None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     State { config, ..State::default() }
 }
@@ -80,11 +76,11 @@ fn clients_get_records_of_their_region() {
 
 #[test]
 fn embedded_names_survive_and_fallback_merges_regions() {
-    let text = FILE
+    let text = traffic_file()
         .replace("SRV = {", "MX = [\"10 a.mail.example\", \"20 b.mail.example\"], SRV = {")
         .replace(
-            "\"iad\"] }]",
-            "\"iad\"] }], all_down = \"fallback\", fallback = [\"192.0.2.99\", \"2001:db8::99\"]",
+            "id = \"order\"",
+            "id = \"order\"\nall_down = \"fallback\"\nfallback = [\"192.0.2.99\", \"2001:db8::99\"]",
         );
     let config = document::read(&text, None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));

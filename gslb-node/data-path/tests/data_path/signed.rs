@@ -32,6 +32,16 @@ fn counts(engine: &mut Engine, name: &str, qtype: u16, flags: u8) -> [usize; 4] 
 }
 
 #[test]
+fn kept_keys_are_published_and_the_ksk_signs_only_key_rrsets() {
+    const DNSKEY: u16 = 48;
+    let mut engine = engine(Signed::WithKeptKeys);
+    assert_eq!(counts(&mut engine, "z.example", DNSKEY, 0x80), [5, 0, 2, 0]);
+    for name in ["b.z.example", "www.z.example"] {
+        assert_eq!(counts(&mut engine, name, 1, 0x80), [2, 0, 1, 0], "{name}");
+    }
+}
+
+#[test]
 fn signatures_are_sent_only_with_do_bit() {
     let mut engine = engine(Signed::Plainly);
     for (name, qtype, plain, signed) in [

@@ -1,58 +1,51 @@
 //! A signed test zone with fake signatures. Real signatures are validated by resolvers in the end-to-end tests.
 
 use geo::PlaceTable;
-use gslb_data_path::compile::signing::{Cds, OtherKey, SecondKey};
+use gslb_data_path::compile::signing::{Cds, KeptKey, OtherKey, SecondKey};
 use gslb_data_path::compile::{Compiler, Published, Sign, ZoneKey, ZoneKeys};
 use gslb_data_path::wire::name::hash;
 use gslb_model::{SigningAlgorithm, document};
 use gslb_state::State;
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-[[zones]]
-name = "z.example"
-records = """
-@ 300 SOA ns host 1 7200 900 86400 60
-@ 300 NS ns
-ns 300 A 192.0.2.53
-b 300 A 192.0.2.1
-d.ent 300 A 192.0.2.2
-*.wild 300 A 192.0.2.3
-m.wild 300 TXT "m"
-sub 300 NS ns.sub
-ns.sub 300 A 192.0.2.54
-al 300 CNAME www
-below 300 DNAME wild
-again 300 DNAME below
-top 300 DNAME z.example.
-deeper 300 DNAME x.deeper
-out 300 DNAME y.example.
-ping 300 DNAME Pong
-pong 300 DNAME ping
-mail 300 MX 10 ns
-mail 300 MX 20 b.mail
-far 300 CNAME mail
-$GENERATE 1-1200 *.many 300 AAAA 2001:db8::$
-"""
-[[zones]]
-name = "y.example"
-records = """
-@ 300 SOA ns host 1 7200 900 86400 60
-@ 300 NS ns.z.example.
-@ 300 A 192.0.2.9
-"""
-[[regions]]
-id = "fra"
-[[pools]]
-id = "web"
-endpoints = [{ id = "f1", region = "fra", address = "198.51.100.1" }]
-[[names]]
-name = "www.z.example"
-pool = "web"
-[[names]]
-name = "www.y.example"
-pool = "web"
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("z.example").records(
+        "@ 300 SOA ns host 1 7200 900 86400 60\n\
+         @ 300 NS ns\n\
+         ns 300 A 192.0.2.53\n\
+         b 300 A 192.0.2.1\n\
+         d.ent 300 A 192.0.2.2\n\
+         *.wild 300 A 192.0.2.3\n\
+         m.wild 300 TXT \"m\"\n\
+         sub 300 NS ns.sub\n\
+         ns.sub 300 A 192.0.2.54\n\
+         al 300 CNAME www\n\
+         below 300 DNAME wild\n\
+         again 300 DNAME below\n\
+         top 300 DNAME z.example.\n\
+         deeper 300 DNAME x.deeper\n\
+         out 300 DNAME y.example.\n\
+         ping 300 DNAME Pong\n\
+         pong 300 DNAME ping\n\
+         mail 300 MX 10 ns\n\
+         mail 300 MX 20 b.mail\n\
+         far 300 CNAME mail\n\
+         $GENERATE 1-1200 *.many 300 AAAA 2001:db8::$\n",
+    );
+    file.zone("y.example").records(
+        "@ 300 SOA ns host 1 7200 900 86400 60\n\
+         @ 300 NS ns.z.example.\n\
+         @ 300 A 192.0.2.9\n",
+    );
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("198.51.100.1");
+    file.name("www.z.example", "web");
+    file.name("www.y.example", "web");
+    file.finish()
+}
 
 #[derive(Debug)]
 struct FakeSigner;
@@ -75,6 +68,8 @@ pub(crate) enum Signed {
     Twice,
     /// Signed with NSEC3 records, by keys of two algorithms.
     TwiceByHash,
+    /// Signed with NSEC records, with a KSK and a ZSK that are kept after a takeover.
+    WithKeptKeys,
     /// The zone's key is unavailable, so the zone cannot be served.
     WithoutKey,
 }
@@ -86,7 +81,7 @@ pub(crate) fn signed(how: Signed) -> Published {
 
 /// Like `signed`, but compiles again after applying `change` to the state.
 pub(crate) fn signed_after(how: Signed, change: impl FnOnce(State) -> State) -> Published {
-    let config = document::read(FILE, None, &|_| Err(String::new()));
+    let config = document::read(&traffic_file(), None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     let mut compiler = Compiler::new(1);
     compiler.set_keys(keys("z.example", how));
@@ -94,6 +89,12 @@ pub(crate) fn signed_after(how: Signed, change: impl FnOnce(State) -> State) -> 
     let geoip = Arc::new(PlaceTable::empty());
     compiler.compile(&state, &geoip).unwrap();
     compiler.compile(&change(state), &geoip).unwrap()
+}
+
+fn kept_keys() -> Vec<KeptKey> {
+    let dnskey = |byte| SigningAlgorithm::dnskey(&[byte; 32]).into();
+    let ksk = KeptKey { dnskey: dnskey(5), signer: Some(Arc::new(FakeSigner)) };
+    vec![ksk, KeptKey { dnskey: dnskey(6), signer: None }]
 }
 
 /// Returns the signing keys for one zone.
@@ -115,6 +116,7 @@ pub(crate) fn keys(zone: &str, how: Signed) -> Arc<ZoneKeys> {
         }),
         zsk: None,
         published_zsk: None,
+        kept: if how == Signed::WithKeptKeys { kept_keys() } else { Vec::new() },
     });
     Arc::new(ZoneKeys::from([(zone.parse().unwrap(), key)]))
 }

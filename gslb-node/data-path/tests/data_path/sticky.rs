@@ -11,56 +11,49 @@ use gslb_data_path::wire::code::rtype;
 use gslb_model::document;
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Generation, State};
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const FILE: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }, { id = "sin" }]
-policies = [
-  { id = "keep", filters = [{ kind = "sticky" }] },
-  { id = "first", filters = [{ kind = "failover", order = ["fra"] }] },
-  { id = "one", max_answers = 1, filters = [{ kind = "failover", order = ["fra"] }] },
-]
-names = [
-  { name = "top.s.example", pool = "top", policy = "keep" },
-  { name = "mid.s.example", pool = "mid", policy = "keep" },
-  { name = "own.s.example", pool = "web", policy = "keep" },
-  { name = "plain.s.example", pool = "web", policy = "keep" },
-  { name = "first.s.example", pool = "web", policy = "first" },
-  { name = "one.s.example", pool = "web", policy = "one" },
-  { name = "any.s.example", pool = "web" },
-]
-[[zones]]
-name = "s.example"
-records = """
-@ 60 SOA ns1 host 1 7200 900 86400 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-via 60 CNAME own
-"""
-[[pools]]
-id = "top"
-endpoints = [
-  { id = "t1", region = "fra", alias = "mid.s.example" },
-  { id = "t2", region = "iad", alias = "a.cdn.example" },
-]
-[[pools]]
-id = "mid"
-endpoints = [
-  { id = "m1", region = "fra", alias = "via.s.example" },
-  { id = "m2", region = "iad", alias = "b.cdn.example" },
-]
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "f2", region = "fra", address = "192.0.2.2" },
-  { id = "f6", region = "fra", address = "2001:db8::1" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-  { id = "i6", region = "iad", address = "2001:db8::3" },
-  { id = "s1", region = "sin", address = "192.0.2.4" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("s.example").records(
+        "@ 60 SOA ns1 host 1 7200 900 86400 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n\
+         via 60 CNAME own\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.region("sin");
+    file.pool("top");
+    file.endpoint("t1", "fra").alias("mid.s.example");
+    file.endpoint("t2", "iad").alias("a.cdn.example");
+    file.pool("mid");
+    file.endpoint("m1", "fra").alias("via.s.example");
+    file.endpoint("m2", "iad").alias("b.cdn.example");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("f2", "fra").address("192.0.2.2");
+    file.endpoint("f6", "fra").address("2001:db8::1");
+    file.endpoint("i1", "iad").address("192.0.2.3");
+    file.endpoint("i6", "iad").address("2001:db8::3");
+    file.endpoint("s1", "sin").address("192.0.2.4");
+    file.policy("keep");
+    file.filter("sticky");
+    file.policy("first");
+    file.filter("failover").strings("order", ["fra"]);
+    file.policy("one").value("max_answers", 1);
+    file.filter("failover").strings("order", ["fra"]);
+    file.name("top.s.example", "top").policy("keep");
+    file.name("mid.s.example", "mid").policy("keep");
+    file.name("own.s.example", "web").policy("keep");
+    file.name("plain.s.example", "web").policy("keep");
+    file.name("first.s.example", "web").policy("first");
+    file.name("one.s.example", "web").policy("one");
+    file.name("any.s.example", "web");
+    file.finish()
+}
 
 struct World {
     state: State,
@@ -69,7 +62,7 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let config = document::read(FILE, None, &|_| Err(String::new()));
+        let config = document::read(&traffic_file(), None, &|_| Err(String::new()));
         let config = config.unwrap_or_else(|errors| panic!("{errors}"));
         let put = Command::PutConfig(PutConfig::new(Arc::new(config)));
         let state = State { generation: Generation::NEWEST, ..State::default() };

@@ -17,11 +17,15 @@ use proptest::sample::{select, subsequence};
 use proptest::test_runner::RngSeed;
 use std::sync::Arc;
 
-const STEERED: &str = r#"
-regions = [{ id = "fra" }]
-pools = [{ id = "web", endpoints = [{ id = "f1", region = "fra", address = "198.51.100.1" }] }]
-names = [{ name = "www.z", pool = "web" }, { name = "*.w.c.e.z", pool = "web" }]
-"#;
+fn steered_names() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("198.51.100.1");
+    file.name("www.z", "web");
+    file.name("*.w.c.e.z", "web");
+    file.finish()
+}
 
 /// The apexes of three nested zones.
 const ZONES: [&str; 3] = ["z", "c.e.z", "c.e.c.e.z"];
@@ -85,7 +89,7 @@ fn apply(fixture: &mut Fixture, command: Command) {
 }
 
 fn secondary_zones(apexes: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    let mut file = TrafficFile::extending(STEERED);
+    let mut file = TrafficFile::extending(steered_names());
     for apex in apexes {
         file.zone(apex.as_ref()).string("primaries", "192.0.2.53");
     }

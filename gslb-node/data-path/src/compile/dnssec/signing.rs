@@ -47,6 +47,8 @@ pub struct ZoneKey {
     pub zsk: Option<OtherKey>,
     /// The DNSKEY RDATA of a further ZSK that is published but currently signs nothing.
     pub published_zsk: Option<Arc<[u8]>>,
+    /// The keys of another side that has rejoined after a takeover.
+    pub kept: Vec<KeptKey>,
 }
 
 impl ZoneKey {
@@ -56,7 +58,8 @@ impl ZoneKey {
             self.second.iter().filter(|second| second.is_published).map(|second| &second.key);
         let others = second.chain(&self.zsk).map(|key| &*key.dnskey);
         let published = self.published_zsk.iter().map(|key| &**key);
-        std::iter::once(&*self.dnskey).chain(others).chain(published)
+        let kept = self.kept.iter().map(|key| &*key.dnskey);
+        std::iter::once(&*self.dnskey).chain(others).chain(published).chain(kept)
     }
 
     /// Returns a digest that is equal for key sets that produce the same records.
@@ -67,7 +70,13 @@ impl ZoneKey {
             bytes.extend(sha256(signing.map_or(&[], |key| &key.dnskey)));
         }
         bytes.extend(self.dnskeys().flatten());
+        bytes.extend(self.kept_signers().flat_map(|(dnskey, _)| dnskey));
         sha256(&bytes)
+    }
+
+    /// Returns the DNSKEY RDATA and the signer of each kept key that signs the key RRsets.
+    fn kept_signers(&self) -> impl Iterator<Item = (&[u8], &(dyn Sign + 'static))> {
+        self.kept.iter().filter_map(|key| Some((&*key.dnskey, key.signer.as_deref()?)))
     }
 
     /// Returns the second key of a key rollover if that key signs all RRsets, as it does in an algorithm rollover.
@@ -94,6 +103,15 @@ pub struct OtherKey {
     pub signer: Arc<dyn Sign>,
 }
 
+/// A key that stays published because resolvers may have cached its signatures or its DS record.
+#[derive(Clone, Debug)]
+pub struct KeptKey {
+    /// The RDATA of the key's DNSKEY record.
+    pub dnskey: Arc<[u8]>,
+    /// The signer of a KSK, which signs the key RRsets. `None` if the key is only published.
+    pub signer: Option<Arc<dyn Sign>>,
+}
+
 impl PartialEq for ZoneKey {
     /// Returns whether both key sets produce the same records.
     fn eq(&self, other: &Self) -> bool {
@@ -105,6 +123,11 @@ impl PartialEq for ZoneKey {
         parameters(self) == parameters(other)
             && signing(self) == signing(other)
             && self.dnskeys().eq(other.dnskeys())
+            && self
+                .kept
+                .iter()
+                .zip(&other.kept)
+                .all(|(a, b)| a.signer.is_some() == b.signer.is_some())
     }
 }
 
@@ -177,6 +200,7 @@ impl<'a> Signer<'a> {
         let all = [Some(first), second.map(|second| key_and_signer(&second.key))];
         all.into_iter()
             .flatten()
+            .chain(self.key.kept_signers().filter(|_| is_key_rrset))
             .map(|(dnskey, signer)| self.sign_with(dnskey, signer, owner, rtype, ttl, rdatas))
             .collect()
     }

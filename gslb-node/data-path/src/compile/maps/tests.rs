@@ -4,28 +4,28 @@ use super::*;
 use crate::compile::{Compiler, Published};
 use crate::tests::{state, with_override};
 use gslb_state::OverrideKind;
+use gslb_test_traffic::TrafficFile;
 
 const NEAR: &str = r#"{ kind = "proximity" }"#;
 
 /// Returns a state with 12 regions and `count` pools. Each pool has a different pair of regions and one steered name.
 /// `filters` returns the policy filters for each pool.
 fn pairs(count: usize, filters: impl Fn(usize) -> String, more_names: &str) -> State {
-    let region =
-        |n| format!("{{ id = \"r{n}\", location = {{ lat = 10.0, lon = {}.0 }} }},", n * 12);
-    let regions: String = (0..12).map(region).collect();
-    let (mut pools, mut policies, mut names) = (String::new(), String::new(), String::new());
+    let mut file = TrafficFile::default();
+    for n in 0..12 {
+        file.region(format!("r{n}")).location(10.0, f64::from(n * 12));
+    }
     let pairs = (0..12).flat_map(|a| (a + 1..12).map(move |b| [a, b]));
     for (n, pair) in pairs.take(count).enumerate() {
-        let endpoint =
-            |r| format!("{{ id = \"e{n}-{r}\", region = \"r{r}\", address = \"192.0.2.{r}\" }},");
-        pools += &format!("{{ id = \"p{n:02}\", endpoints = [{}] }},", pair.map(endpoint).concat());
-        policies += &format!("{{ id = \"g{n}\", filters = [{}] }},", filters(n));
-        names +=
-            &format!("{{ name = \"n{n:02}.g.example\", pool = \"p{n:02}\", policy = \"g{n}\" }},");
+        file.pool(format!("p{n:02}"));
+        for r in pair {
+            file.endpoint(format!("e{n}-{r}"), format!("r{r}")).address(format!("192.0.2.{r}"));
+        }
+        file.policy(format!("g{n}")).value("filters", format!("[{}]", filters(n)));
+        file.name(format!("n{n:02}.g.example"), format!("p{n:02}")).policy(format!("g{n}"));
     }
-    state(&format!(
-        "regions = [{regions}]\npools = [{pools}]\npolicies = [{policies}]\nnames = [{names}{more_names}]\n"
-    ))
+    file.raw(more_names);
+    state(&file.finish())
 }
 
 fn near(count: usize) -> State {
@@ -98,8 +98,9 @@ fn each_limit_admits_exactly_what_fits() {
 #[test]
 fn most_used_sets_get_tables_regardless_of_history() {
     let geoip = Arc::new(PlaceTable::empty());
-    let second_name = r#"{ name = "other.g.example", pool = "p04", policy = "g4" }"#;
-    let last = pairs(6, |_| NEAR.to_owned(), second_name);
+    let mut second_name = TrafficFile::default();
+    second_name.name("other.g.example", "p04").policy("g4");
+    let last = pairs(6, |_| NEAR.to_owned(), &second_name.finish());
     let defaults = TableLimits::default();
     for limits in [TableLimits { tables: 2, ..defaults }, TableLimits { rows: 2, ..defaults }] {
         let mut with_history = compiler(limits);

@@ -83,21 +83,20 @@ mod tests {
     use gslb_state::addresses::Exclusion;
     use gslb_state::command::SetGeneration;
     use gslb_state::{Command, Generation, OverrideKind, Subject};
+    use gslb_test_traffic::TrafficFile;
 
-    const FILE: &str = r#"
-        regions = [{ id = "fra" }, { id = "iad" }]
-        monitors = [{ id = "m", kind = "tcp", port = 80 }]
-        names = [{ name = "g.example", pool = "lb" }]
-        [[pools]]
-        id = "lb"
-        monitor = "m"
-        min_healthy = "100%"
-        endpoints = [
-            { id = "f1", region = "fra", alias = "lb.example.net", weight = 1 },
-            { id = "f2", region = "fra", address = "198.51.100.1", weight = 1 },
-            { id = "i1", region = "iad", address = "2001:db8::9" },
-        ]
-    "#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "tcp").port(80);
+        file.pool("lb").monitor("m").string("min_healthy", "100%");
+        file.endpoint("f1", "fra").alias("lb.example.net").weight(1);
+        file.endpoint("f2", "fra").address("198.51.100.1").weight(1);
+        file.endpoint("i1", "iad").address("2001:db8::9");
+        file.name("g.example", "lb");
+        file.finish()
+    }
     const ALL: [&str; 4] = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "2001:db8::1"];
 
     fn with_host(state: &State, addresses: &[&str], down: &[&str]) -> State {
@@ -110,7 +109,11 @@ mod tests {
     }
 
     fn with_down(down: &[&str]) -> State {
-        with_host(&State { generation: Generation::NEWEST, ..tests::state(FILE) }, &ALL, down)
+        with_host(
+            &State { generation: Generation::NEWEST, ..tests::state(&traffic_file()) },
+            &ALL,
+            down,
+        )
     }
 
     fn view(state: &State) -> PoolView {
@@ -137,7 +140,7 @@ mod tests {
 
     #[test]
     fn weights_that_cannot_be_scaled_exactly_stay_close() {
-        let state = tests::state(&FILE.replace("weight = 1 ", "weight = 1000 "));
+        let state = tests::state(&traffic_file().replace("weight = 1\n", "weight = 1000\n"));
         let [one, other, _] = &state.config.pools["lb"].endpoints[..] else { panic!() };
         let weights = address_weights(&[vec![one; 31], vec![other; 29]].concat());
         let sums = [&weights[..31], &weights[31..]].map(|it| it.iter().map(|w| u32::from(*w)));
@@ -154,9 +157,11 @@ mod tests {
 
     #[test]
     fn pool_from_before_an_upgrade_counts_each_address() {
-        let file = FILE.replace("\"100%\"", "2").replace("weight = 1 ", "weight = 9 ");
-        let file =
-            file.replace("{ id = \"i1\", region = \"iad\", address = \"2001:db8::9\" },", "");
+        let file = traffic_file().replace("\"100%\"", "2").replace("weight = 1\n", "weight = 9\n");
+        let file = file.replace(
+            "[[pools.endpoints]]\nid = \"i1\"\nregion = \"iad\"\naddress = \"2001:db8::9\"\n",
+            "",
+        );
         let mut old = State { generation: Generation::FOURTEENTH, ..tests::state(&file) };
         let raise = Command::SetGeneration(SetGeneration { to: Generation::FIFTEENTH });
         let mut upgraded = old.dry_run(raise).unwrap();

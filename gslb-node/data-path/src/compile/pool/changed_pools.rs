@@ -54,7 +54,11 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
     if is_rescaled || !regions.is_empty() {
         let touched = config.pools.values().filter(|pool| {
             (is_rescaled && !pool.weights.is_empty())
-                || pool.endpoints.iter().any(|endpoint| regions.contains(&endpoint.region))
+                || pool
+                    .endpoints
+                    .iter()
+                    .flat_map(|endpoint| endpoint.regions())
+                    .any(|id| regions.contains(id))
         });
         pools.extend(touched.map(|pool| pool.id.clone()));
     }
@@ -69,35 +73,29 @@ mod tests {
     use crate::tests::{set_health, state};
     use gslb_state::command::{ClearOverride, SetOverride, SetWeight};
     use gslb_state::{Command, OverrideKind, SlowStart};
+    use gslb_test_traffic::TrafficFile;
     use proptest::prelude::*;
 
-    const FILE: &str = r#"
-        regions = [{ id = "r0" }, { id = "r1" }, { id = "r2" }]
-        monitors = [{ id = "m", kind = "tcp", port = 80 }]
-        policies = [{ id = "spare", filters = [{ kind = "weighted" }], all_down = "fallback", fallback_pool = "p2" }]
-        names = [
-            { name = "a.g.example", pool = "p0", policy = "spare" },
-            { name = "b.g.example", pool = "p1" },
-            { name = "c.g.example", pool = "p2" },
-        ]
-        [[pools]]
-        id = "p0"
-        monitor = "m"
-        partial_weight = true
-        endpoints = [{ id = "e0", region = "r0", address = "192.0.2.1" }]
-        [[pools]]
-        id = "p1"
-        monitor = "m"
-        weights = { r0 = 3, r1 = 1 }
-        endpoints = [
-            { id = "e1", region = "r0", address = "192.0.2.2" },
-            { id = "e2", region = "r1", address = "192.0.2.3" },
-        ]
-        [[pools]]
-        id = "p2"
-        monitor = "m"
-        endpoints = [{ id = "e3", region = "r2", address = "192.0.2.4" }]
-    "#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("r0");
+        file.region("r1");
+        file.region("r2");
+        file.monitor("m", "tcp").port(80);
+        file.pool("p0").monitor("m").value("partial_weight", true);
+        file.endpoint("e0", "r0").address("192.0.2.1");
+        file.pool("p1").monitor("m").value("weights", "{ r0 = 3, r1 = 1 }");
+        file.endpoint("e1", "r0").address("192.0.2.2");
+        file.endpoint("e2", "r1").string("site", "r2").address("192.0.2.3");
+        file.pool("p2").monitor("m");
+        file.endpoint("e3", "r2").address("192.0.2.4");
+        file.policy("spare").string("all_down", "fallback").string("fallback_pool", "p2");
+        file.filter("weighted");
+        file.name("a.g.example", "p0").policy("spare");
+        file.name("b.g.example", "p1");
+        file.name("c.g.example", "p2");
+        file.finish()
+    }
 
     /// Applies one kind of change, selected by `change`. `target` and `is_on` select its object and value.
     fn changed(before: &State, (change, target, is_on): (u8, u8, bool)) -> State {
@@ -151,7 +149,7 @@ mod tests {
         fn every_changed_answer_source_is_found(
             changes in prop::collection::vec((0..11_u8, 0..100_u8, any::<bool>()), 1..12),
         ) {
-            let mut old = state(FILE);
+            let mut old = state(&traffic_file());
             for change in changes {
                 let new = changed(&old, change);
                 let found = NameIndex::new(&new.config).served_by(&changed_pools(&old, &new).unwrap());
@@ -166,7 +164,7 @@ mod tests {
 
     #[test]
     fn failed_endpoint_affects_only_its_pool() {
-        let old = state(FILE);
+        let old = state(&traffic_file());
         let found = changed_pools(&old, &changed(&old, (0, 1, false))).unwrap();
         assert_eq!(found, ["p1".parse().unwrap()].into());
         assert_eq!(NameIndex::new(&old.config).served_by(&found), [1]);

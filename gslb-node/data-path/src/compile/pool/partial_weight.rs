@@ -46,7 +46,7 @@ impl Capacity {
 
 #[cfg(test)]
 mod tests {
-    use crate::tests::{TWO_REGIONS, compiled, explained, set_health, state};
+    use crate::tests::{compiled, explained, set_health, state, two_regions};
     use geo::PlaceTable;
     use gslb_state::command::{SetGeneration, SetWeight};
     use gslb_state::feed::Serving;
@@ -55,7 +55,8 @@ mod tests {
 
     /// Returns a state in which a third of the servers of region `fra` are up. The name `near` has these filters.
     fn third_up(filters: &str, generation: Generation) -> State {
-        let text = TWO_REGIONS.replace(r#"{ kind = "proximity" }"#, filters).replace(
+        let proximity = "[[policies.filters]]\nkind = \"proximity\"";
+        let text = two_regions().replace(proximity, &format!("filters = [{filters}]")).replace(
             "monitor = \"m\"\n",
             "monitor = \"m\"\npartial_weight = true\nweights = { fra = 1, iad = 1 }\n",
         );

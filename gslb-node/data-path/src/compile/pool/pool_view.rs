@@ -258,25 +258,26 @@ impl Kind {
 mod tests {
     use super::*;
     use crate::tests::{set_health, state};
+    use gslb_test_traffic::TrafficFile;
 
-    const CONFIG: &str = r#"
-        regions = [{ id = "fra", weight = 10 }, { id = "iad" }]
-        monitors = [{ id = "m", kind = "icmp" }]
-        [[pools]]
-        id = "web"
-        monitor = "m"
-        endpoints = [
-            { id = "f1", region = "fra", address = "192.0.2.1", weight = 100 },
-            { id = "f2", region = "fra", address = "192.0.2.2", weight = 100 },
-            { id = "f3", region = "fra", address = "192.0.2.3", weight = 150 },
-            { id = "f4", region = "fra", address = "192.0.2.4", weight = 50 },
-            { id = "i1", region = "iad", address = "192.0.2.9", weight = 0 },
-        ]
-    "#;
+    /// Returns a traffic file whose pool has the additional lines in `settings`.
+    fn traffic_file(settings: &str) -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra").weight(10);
+        file.region("iad");
+        file.monitor("m", "icmp");
+        file.pool("web").monitor("m").raw(settings);
+        file.endpoint("f1", "fra").address("192.0.2.1").weight(100);
+        file.endpoint("f2", "fra").address("192.0.2.2").weight(100);
+        file.endpoint("f3", "fra").address("192.0.2.3").weight(150);
+        file.endpoint("f4", "fra").address("192.0.2.4").weight(50);
+        file.endpoint("i1", "iad").address("192.0.2.9").weight(0);
+        file.finish()
+    }
 
     /// Marks the endpoints in `down` as down. Returns whether region `fra` is then up, and its weight.
     fn fra_status(pool: &str, down: &[&str]) -> (bool, u16) {
-        let mut state = state(&format!("{CONFIG}{pool}"));
+        let mut state = state(&traffic_file(pool));
         set_health(&mut state, down, false);
         let view = PoolView::new(&state, &state.config.pools["web"]);
         (view.status[0].up, view.status[0].weight)
@@ -299,22 +300,18 @@ mod tests {
 
     #[test]
     fn endpoints_are_grouped_by_region() {
-        let mut state = state(
-            r#"
-            regions = [{ id = "sin" }, { id = "fra" }, { id = "ams" }]
-            monitors = [{ id = "m", kind = "icmp" }]
-            [[pools]]
-            id = "web"
-            monitor = "m"
-            endpoints = [
-                { id = "e1", region = "sin", address = "192.0.2.1" },
-                { id = "e2", region = "fra", address = "192.0.2.2" },
-                { id = "e3", region = "sin", address = "192.0.2.3" },
-                { id = "e4", region = "fra", address = "192.0.2.4" },
-                { id = "e5", region = "sin", address = "192.0.2.5" },
-            ]
-            "#,
-        );
+        let mut file = TrafficFile::default();
+        file.region("sin");
+        file.region("fra");
+        file.region("ams");
+        file.monitor("m", "icmp");
+        file.pool("web").monitor("m");
+        file.endpoint("e1", "sin").address("192.0.2.1");
+        file.endpoint("e2", "fra").address("192.0.2.2");
+        file.endpoint("e3", "sin").address("192.0.2.3");
+        file.endpoint("e4", "fra").address("192.0.2.4");
+        file.endpoint("e5", "sin").address("192.0.2.5");
+        let mut state = state(&file.finish());
         set_health(&mut state, &["e3"], false);
         let view = PoolView::new(&state, &state.config.pools["web"]);
         let served = |region| -> Vec<&str> {
@@ -330,7 +327,7 @@ mod tests {
 
     #[test]
     fn old_partial_weight_follows_server_shares() {
-        let mut state = state(&format!("{CONFIG}partial_weight = true"));
+        let mut state = state(&traffic_file("partial_weight = true"));
         let weight =
             |state: &State| PoolView::new(state, &state.config.pools["web"]).status[0].weight;
         let shares = Arc::make_mut(&mut state.server_shares);

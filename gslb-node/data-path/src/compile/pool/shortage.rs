@@ -172,23 +172,22 @@ mod tests {
     use crate::compile::pool::pool_view::Kind;
     use crate::tests::{set_health, state, with_override};
     use gslb_state::OverrideKind;
+    use gslb_test_traffic::TrafficFile;
 
-    const CONFIG: &str = r#"
-        regions = [{ id = "fra" }]
-        monitors = [{ id = "m", kind = "icmp" }]
-        names = [{ name = "old.g.example", pool = "old" }]
-        [[pools]]
-        id = "old"
-        monitor = "m"
-        endpoints = [
-            { id = "o1", region = "fra", address = "192.0.2.1" },
-            { id = "o2", region = "fra", address = "192.0.2.2" },
-        ]
-    "#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "icmp");
+        file.pool("old").monitor("m");
+        file.endpoint("o1", "fra").address("192.0.2.1");
+        file.endpoint("o2", "fra").address("192.0.2.2");
+        file.name("old.g.example", "old");
+        file.finish()
+    }
 
     #[test]
     fn drained_only_region_keeps_serving() {
-        let drained = with_override(&state(CONFIG), "fra", OverrideKind::Drain);
+        let drained = with_override(&state(&traffic_file()), "fra", OverrideKind::Drain);
         for (down, expected, is_reported) in [
             (&[][..], &["o1", "o2"][..], false),
             (&["o1"], &["o2"], false),

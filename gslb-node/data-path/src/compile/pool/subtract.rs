@@ -162,23 +162,26 @@ mod tests {
     use super::*;
     use crate::tests::{self, set_health};
     use gslb_state::{Brake, Override, OverrideKind, OverrideTarget, Revision};
+    use gslb_test_traffic::TrafficFile;
 
-    const CONFIG: &str = r#"
-        regions = [{ id = "fra" }, { id = "iad" }, { id = "sin", weight = 0 }]
-        monitors = [{ id = "m", kind = "icmp" }]
-        [[pools]]
-        id = "web"
-        endpoints = [
-            { id = "f1", region = "fra", address = "192.0.2.1" },
-            { id = "f2", region = "fra", address = "192.0.2.2" },
-            { id = "i1", region = "iad", address = "192.0.2.3" },
-            { id = "i2", region = "iad", address = "192.0.2.4" },
-            { id = "s1", region = "sin", address = "192.0.2.5" },
-        ]
-    "#;
+    /// Returns a traffic file whose pool has the additional lines in `settings`.
+    fn traffic_file(settings: &str) -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.region("sin").weight(0);
+        file.monitor("m", "icmp");
+        file.pool("web").raw(settings);
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("f2", "fra").address("192.0.2.2");
+        file.endpoint("i1", "iad").address("192.0.2.3");
+        file.endpoint("i2", "iad").address("192.0.2.4");
+        file.endpoint("s1", "sin").address("192.0.2.5");
+        file.finish()
+    }
 
     fn state(pool: &str) -> State {
-        State { time_ms: 7, ..tests::state(&format!("{CONFIG}{pool}")) }
+        State { time_ms: 7, ..tests::state(&traffic_file(pool)) }
     }
 
     fn subject(id: &str) -> Subject {
@@ -206,8 +209,9 @@ mod tests {
 
     #[test]
     fn dead_family_of_a_host_name_is_removed_if_another_endpoint_serves_it() {
-        let file = CONFIG.replace("address = \"192.0.2.1\"", "alias = \"lb.example.net\"");
-        let state = tests::state(&format!("{file}{MONITORED}"));
+        let file = traffic_file(MONITORED)
+            .replace("address = \"192.0.2.1\"", "alias = \"lb.example.net\"");
+        let state = tests::state(&file);
         let at = |text: &str| Subject::at(&"f1".parse().unwrap(), text.parse().unwrap());
         // Region `sin` has weight 0, so it does not replace the failed address.
         for (other, is_v6_up, expected) in [("i1", true, 1), ("s1", true, 0), ("i1", false, 0)] {

@@ -303,7 +303,7 @@ fn per_query_ranking_matches_own_table() {
 fn ranked_shares_and_records_follow_drain() {
     let (mut compiler, geoip) = (Compiler::new(1), Arc::new(PlaceTable::empty()));
     compiler.table_limits.tables = 0;
-    let state = state(crate::tests::TWO_REGIONS);
+    let state = state(&crate::tests::two_regions());
     let client = "10.1.2.3".parse().unwrap();
     for (state, has_fra) in
         [(with_override(&state, "fra", OverrideKind::Drain), false), (state, true)]

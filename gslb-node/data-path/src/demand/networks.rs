@@ -1,0 +1,46 @@
+//! Finds the `subnet` rule that matches a sampled query, so that a tally needs no client addresses.
+
+use super::sampled_query::SampledQuery;
+use crate::compile::Steered;
+use geo::Prefix;
+use gslb_model::{Filter, Policy, PolicyId};
+use gslb_state::State;
+use std::collections::{BTreeSet, HashMap};
+
+/// The prefixes of the `subnet` rules of each steered name.
+#[derive(Default)]
+pub(super) struct RuleNetworks<'s> {
+    /// The policy of each name that has `subnet` rules, by the statistics key of the name.
+    policies: HashMap<u64, &'s Policy>,
+    /// The prefixes of the policies that have been needed so far.
+    prefixes: HashMap<&'s PolicyId, BTreeSet<Prefix>>,
+}
+
+impl<'s> RuleNetworks<'s> {
+    pub(super) fn new(state: &'s State) -> Self {
+        let mut networks = Self::default();
+        // Load shedding uses the tally, so older generations keep counting by location alone.
+        if !state.steers_as_generation_15() {
+            return networks;
+        }
+        let is_subnet =
+            |filter: &Filter| matches!(filter, Filter::Subnet(_) | Filter::SubnetOrder(_));
+        for name in state.config.names.values() {
+            let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
+            if let Some(policy) = policy.filter(|policy| policy.filters.iter().any(is_subnet)) {
+                networks.policies.insert(Steered::key_of(name.name.wire()), policy);
+            }
+        }
+        networks
+    }
+
+    /// Returns the longest prefix in the rules of the queried name that contains the whole network of the client.
+    pub(super) fn matching(&mut self, sampled: &SampledQuery) -> Option<Prefix> {
+        let policy = *self.policies.get(&sampled.name)?;
+        let listed = || policy.filters.iter().flat_map(Filter::networks).collect();
+        let prefixes = self.prefixes.entry(&policy.id).or_insert_with(listed);
+        let (address, lengths) = (sampled.client.address(), 0..=sampled.client.length());
+        let mut enclosing = lengths.rev().filter_map(|length| Prefix::containing(address, length));
+        enclosing.find(|prefix| prefixes.contains(prefix))
+    }
+}
