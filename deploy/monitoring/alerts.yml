@@ -4,6 +4,22 @@
 groups:
   - name: gslb
     rules:
+      - alert: GslbEmergencyChange
+        expr: "max by (job, cluster) (gslb_emergency_changes{state=\"active\"}) > 0"
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} emergency changes are in effect, so the nodes may differ"
+          description: "These changes were made without a quorum, and only the nodes that received them serve them. `gslbctl emergency list` shows when they expire."
+          runbook: docs/emergency-changes.md
+      - alert: GslbEmergencyChangeDropped
+        expr: "max by (job, cluster) (gslb_emergency_changes{state=~\"conflicting|dropped\"}) > 0"
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} emergency changes were dropped because of a conflict"
+          description: "The nodes no longer serve these changes. Check `gslbctl emergency list`, repeat the changes that are still needed, and run `gslbctl emergency acknowledge`."
+          runbook: docs/emergency-changes.md
       - alert: GslbEveryRegionDown
         expr: "max by (job, cluster, pool) (gslb_all_down_names) > 0"
         labels:
@@ -56,8 +72,25 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster has no quorum"
-          description: "The nodes still answer DNS queries, but cannot commit changes or new health results. Start the missing voters."
+          description: "The nodes still answer DNS queries, but cannot commit changes or new health results. Start the missing voters, or take over with the remaining members. To move traffic meanwhile, use `gslbctl drain --emergency`."
           runbook: docs/runbooks/lost-quorum.md
+      - alert: GslbClusterSplit
+        expr: "max by (job, cluster) (gslb_cluster_split) == 1"
+        labels:
+          severity: critical
+        annotations:
+          summary: "The cluster is split into sides that may give different answers"
+          description: "Nodes returned after a takeover and cannot rejoin by themselves. An admin must choose the side that stays: `gslbctl cluster choose NODE --plan`."
+          runbook: docs/two-sites.md
+      - alert: GslbNodesLost
+        expr: "max by (job, cluster) (gslb_nodes_lost) > 0"
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} nodes have not rejoined since a takeover"
+          description: "The cluster has fewer voters, and DNSSEC key rollovers are paused. Start the lost nodes, or remove them with `gslbctl node remove`."
+          runbook: docs/two-sites.md
       - alert: GslbNodeDown
         expr: "up{job=\"gslb\"} == 0"
         for: 1m

@@ -185,24 +185,22 @@ mod tests {
     use crate::probe::parse_config;
     use gslb_budget::Limits;
     use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
+    use gslb_test_traffic::TrafficFile;
 
-    const TRAFFIC: &str = r#"
-        regions = [
-            { id = "fra", location = { lat = 50.11, lon = 8.68 } },
-            { id = "iad", location = { lat = 39.04, lon = -77.49 } },
-        ]
-        policies = [{ id = "fast", filters = [{ kind = "latency" }] }]
-        names = [{ name = "www.g.example", pool = "web", policy = "fast" }]
-        [[pools]]
-        id = "web"
-        endpoints = [
-            { id = "f1", region = "fra", address = "192.0.2.1" },
-            { id = "i1", region = "iad", address = "192.0.2.2" },
-        ]
-        [[zones]]
-        name = "g.example"
-        records = "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
-    "#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("g.example")
+            .records("@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+        file.region("fra").location(50.11, 8.68);
+        file.region("iad").location(39.04, -77.49);
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("i1", "iad").address("192.0.2.2");
+        file.policy("fast");
+        file.filter("latency");
+        file.name("www.g.example", "web").policy("fast");
+        file.finish()
+    }
 
     fn latency_table() -> Measured {
         let row = Row {
@@ -218,7 +216,7 @@ mod tests {
     fn builds_reuse_the_trial_of_a_latency_table_but_another_trial_does_not() {
         let compiling = SharedCompiler::new(0);
         let places = Arc::new(PlaceTable::empty());
-        let mut state = State { config: parse_config(TRAFFIC), ..State::default() };
+        let mut state = State { config: parse_config(&traffic_file()), ..State::default() };
         let active = compiling.with_active(|active| compile(active, &state, &places)).unwrap();
         let map_of = |mut compiler: Compiler, state: &State| {
             Arc::clone(&compile(&mut compiler, state, &places).unwrap().maps[0])

@@ -93,14 +93,14 @@ pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::command::PutConfig;
     use gslb_state::history::Rollback;
     use gslb_state::{Command, Generation, Proposal};
 
     #[test]
     fn only_an_overdue_rollback_is_a_warning() {
-        let put = PutConfig::new(declared(TRAFFIC).config);
+        let put = PutConfig::new(declared(&traffic_file()).config);
         let mut proposal = Proposal::from(Command::PutConfig(put));
         proposal.details.rollback = Some(Rollback::After(60_000));
         let state = State { generation: Generation::NEWEST, ..State::default() };
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn bare_undo_is_refused_between_an_automatic_rollback_and_the_next_apply() {
         let put = |address: &str| {
-            let config = declared(&TRAFFIC.replace("2.21", address)).config;
+            let config = declared(&traffic_file().replace("2.21", address)).config;
             Proposal::from(Command::PutConfig(PutConfig::new(config)))
         };
         let empty = State { generation: Generation::NEWEST, ..State::default() };

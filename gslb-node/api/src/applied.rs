@@ -1,6 +1,6 @@
 //! The response to a change request.
 
-use super::{StayingNames, revision};
+use super::{EmergencyDelivery, StayingNames, revision};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ pub struct RegionShare {
     pub after: f64,
 }
 
-/// The result of a committed change.
+/// The result of a change. The change is committed unless `emergency` is present.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Applied {
     /// The revision of the change. The change is in effect on nodes that serve this revision or a later one.
@@ -55,6 +55,10 @@ pub struct Applied {
     /// The IDs of the endpoints that the change covers. Present only if its target is an address or prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
+    /// The nodes that serve an emergency change. Present only if there was no quorum. The change then has no revision
+    /// yet, and `revision` is the revision on top of which it is served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub emergency: Option<EmergencyDelivery>,
 }
 
 impl Applied {
@@ -68,6 +72,7 @@ impl Applied {
             notes: Vec::new(),
             stays: Vec::new(),
             endpoints: Vec::new(),
+            emergency: None,
         }
     }
 }

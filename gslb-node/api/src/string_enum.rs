@@ -69,9 +69,9 @@ macro_rules! string_enum {
 #[cfg(test)]
 mod tests {
     use crate::{
-        AddressFamily, AllDownAction, AnswerState, DecisionBasis, EndpointCause, ErrorCode,
-        MemberKind, NodeRole, OverrideScope, ProbePhase, RolloverStage, RouteState, StepFilter,
-        TimerProfile, WarningCode,
+        AddressFamily, AllDownAction, AnswerState, DecisionBasis, EmergencyState, EndpointCause,
+        ErrorCode, MemberKind, NodeRole, OverrideScope, ProbePhase, RolloverStage, RouteState,
+        StepFilter, TimerProfile, WarningCode,
     };
     use serde::Serialize;
     use serde::de::DeserializeOwned;
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn enums_serialize_to_released_strings() {
-        assert_released(MemberKind::KNOWN, "voter, learner, added, observer, member");
+        assert_released(MemberKind::KNOWN, "voter, learner, added, observer, member, lost");
         assert_released(NodeRole::KNOWN, "leader, candidate, follower, learner, observer, stopped");
         assert_released(ProbePhase::KNOWN, "unknown, up, falling, down, rising, held");
         assert_released(RolloverStage::KNOWN, "next, previous, retired, signing, leaving");
@@ -99,11 +99,13 @@ mod tests {
         assert_released(
             EndpointCause::KNOWN,
             "by probes, no verdict yet, no monitor, override, override of its region, override of \
-             its pool in its region, drill of its region, frozen by the brake",
+             its pool in its region, override of its site, override of its pool in its site, \
+             weight 0 of its site, drill of its region, frozen by the brake",
         );
         assert_released(DecisionBasis::KNOWN, "up, all-sick, all-out");
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
         assert_released(AnswerState::KNOWN, "servfail, nodata, failing, fallback, degraded, ok");
+        assert_released(EmergencyState::KNOWN, "active, expired, superseded, conflicting, dropped");
         assert_released(StepFilter::KNOWN, "failover, weighted");
         assert_released(TimerProfile::KNOWN, "region, continent, global, patient");
     }
@@ -112,12 +114,13 @@ mod tests {
     fn codes_serialize_to_released_strings() {
         assert_released(
             WarningCode::KNOWN,
-            "node, unconfirmed_loss, all_down, fence_down, servfail, \
+            "emergency, emergency_dropped, node, unconfirmed_loss, all_down, fence_down, servfail, \
              build_failed, secondary_zone, transfer_held, transfer_loss, steered_hidden, records_hidden, \
              host_names, parent_ds, \
              verdicts_frozen, suspect_change, region_out, names_stay, family_out, address_down, \
              partial_weight, probe, region_left, tier_short, \
-             capacity, rate_limited, forced_up, name_server, anycast, freeze, rollback_overdue, drill, \
+             capacity, rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \
+             name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
              secondary, zone_keys, certificate",
@@ -126,8 +129,9 @@ mod tests {
             ErrorCode::KNOWN,
             "bad_request, unauthorized, forbidden, not_found, method_not_allowed, conflict, \
              too_large, invalid, limit, too_many_requests, busy, not_staged, upgrade_unfinished, \
-             drill, safety_rule, overload, no_space, internal, storage, starting, observer, \
-             removed, behind, cannot_sign, no_quorum, no_leader, stopped, unsupported, \
+             drill, safety_rule, overload, no_space, internal, storage, starting, observer, witness, \
+             removed, behind, cannot_sign, quorum_reachable, node_unreachable, \
+             no_quorum, no_leader, stopped, unsupported, \
              unknown_outcome, usage, context, file, unreachable, answer, identity, declined, \
              failed",
         );

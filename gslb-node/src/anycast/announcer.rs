@@ -99,7 +99,7 @@ impl Announcer {
             let state = cluster.state();
             // The self-check queries one of the configured zones. Keep using the previous zone until the node serves
             // the newest configuration.
-            if served.borrow().index >= state.config_index {
+            if *served.borrow() >= state.config_revision() {
                 zone = state.apexes().find(|apex| state.zone(apex).is_some()).cloned();
             }
             let absent = own_addresses::absent(&config.addresses);

@@ -5,8 +5,8 @@ use crate::context::{ApiError, Context, Params, Result, now_ms};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use gslb_api::{
-    AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, ErrorCode,
-    ReadParams, RecordsParams, duration,
+    AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, EmergencyOrigin,
+    ErrorCode, ReadParams, RecordsParams, duration,
 };
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
@@ -34,15 +34,16 @@ pub(crate) async fn audit(
         lines.reverse();
         lines
     };
+    let line = |entry: &AuditEntry| audit_line(entry, &state);
     let entries = if state_covers_request(&state.audit, since_ms, limit) {
-        newest(&mut state.audit.entries.iter().map(|entry| audit_line(entry)))
+        newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
     } else {
         let from_files = audit.trail.newest(since_ms, limit).await.map_err(storage_error)?;
         // The trail files may briefly lag behind the replicated state, so add the newer records from the state.
         let last = from_files.last().map_or((0, 0, 0), AuditEntry::sort_key);
         let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.sort_key() > last);
         let mut lines: Vec<AuditLine> =
-            from_files.iter().map(audit_line).chain(rest.map(|e| audit_line(e))).collect();
+            from_files.iter().map(line).chain(rest.map(|e| line(e))).collect();
         lines.sort_by_key(|line| (line.revision, line.number));
         newest(&mut lines.into_iter())
     };
@@ -56,7 +57,8 @@ fn state_covers_request(audit: &Audit, since_ms: u64, limit: usize) -> bool {
         || oldest.is_none_or(|entry| entry.number <= 1 || entry.at_ms < since_ms)
 }
 
-fn audit_line(entry: &AuditEntry) -> AuditLine {
+fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
+    let origin = state.emergencies.origin_of(entry);
     AuditLine {
         number: entry.number,
         revision: entry.revision(),
@@ -70,6 +72,7 @@ fn audit_line(entry: &AuditEntry) -> AuditLine {
         before: entry.before.clone(),
         after: entry.after.clone(),
         hash: if entry.number == 0 { String::new() } else { hex(&entry.hash) },
+        emergency: origin.map(|it| EmergencyOrigin { id: it.id.to_string(), at_ms: it.made_ms }),
     }
 }
 

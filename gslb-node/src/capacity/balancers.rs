@@ -217,23 +217,22 @@ pub(crate) fn highest_load_ratio(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_test_traffic::TrafficFile;
 
-    const DOCUMENT: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }]
-monitors = [{ id = "lb", kind = "haproxy" }, { id = "other", kind = "tcp", port = 1 }]
-[[pools]]
-id = "web"
-monitor = "lb"
-endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "f2", region = "fra", address = "192.0.2.2" },
-  { id = "i1", region = "iad", address = "192.0.2.3" },
-]
-[[pools]]
-id = "api"
-monitor = "lb"
-endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
-"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.monitor("lb", "haproxy");
+        file.monitor("other", "tcp").port(1);
+        file.pool("web").monitor("lb");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("f2", "fra").address("192.0.2.2");
+        file.endpoint("i1", "iad").address("192.0.2.3");
+        file.pool("api").monitor("lb");
+        file.endpoint("f3", "fra").address("192.0.2.1");
+        file.finish()
+    }
 
     fn probe_result(endpoint: &str, phase: &str, figures: Option<(u64, u64, u16)>) -> ProbeResult {
         let load = |(connections, requests, errors)| BalancerLoad {
@@ -254,7 +253,8 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
 
     #[test]
     fn region_load_counts_each_balancer_once() {
-        let config = gslb_model::document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap();
+        let config =
+            gslb_model::document::read(&traffic_file(), None, &|_| Err(String::new())).unwrap();
         let state = State { config: Arc::new(config), ..State::default() };
         let summary = |probes: &[ProbeResult]| -> Vec<(String, Option<u64>, Option<u16>)> {
             let loads = by_region(&state, probes).into_iter();
@@ -281,8 +281,8 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
 
     #[test]
     fn connections_of_shared_frontends_count_once() {
-        let document =
-            DOCUMENT.replace(r#"kind = "tcp", port = 1"#, r#"kind = "haproxy", backend = "api""#);
+        let document = traffic_file()
+            .replace("kind = \"tcp\"\nport = 1", "kind = \"haproxy\"\nbackend = \"api\"");
         let config = gslb_model::document::read(&document, None, &|_| Err(String::new())).unwrap();
         let state = State { config: Arc::new(config), ..State::default() };
         let result = |endpoint: &str, monitor: &str, connections, shared_connections| ProbeResult {

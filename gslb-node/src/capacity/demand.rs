@@ -76,10 +76,10 @@ impl ClusterDemand {
         }
         let tally_of = |id: &u64| Tally::decode(&newest.get(id)?.payload);
         let mut demand = Self::default();
-        for (id, node) in state.nodes.iter() {
-            match tally_of(id) {
+        for (id, node) in state.serving_members() {
+            match tally_of(&id) {
                 Some(tally) => {
-                    demand.arrivals.add(*id, &tally);
+                    demand.arrivals.add(id, &tally);
                     demand.tally.add(tally);
                     demand.nodes.push(node.name.clone());
                 }
@@ -118,7 +118,7 @@ impl Capacity {
             } else {
                 MEMBER_LINES_MAX
             };
-            let tally = Tally::new(&sampler.sample(), &geoip.table());
+            let tally = Tally::by_subnet_rule(&sampler.sample(), &geoip.table(), &cluster.state());
             let rates_max = max_lines * RATES_PER_LINE;
             tally.thinned(max_lines).with_questions(&sampler.questions(), rates_max).encode()
         };
@@ -142,7 +142,10 @@ impl Capacity {
     pub(crate) async fn collect_demand(&self) -> ClusterDemand {
         let state = self.context.cluster.state();
         let theirs = join_all(
-            self.context.other_members().into_iter().map(|id| self.fetch_demand_reports(id)),
+            self.context
+                .other_serving_members()
+                .into_iter()
+                .map(|id| self.fetch_demand_reports(id)),
         );
         let (own, theirs) = tokio::join!(self.local_demand_reports(), theirs);
         let theirs: Vec<ObserverReport> = theirs.into_iter().flatten().collect();

@@ -14,7 +14,7 @@ pub(crate) async fn traffic_flows(
     capacity: Arc<Capacity>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<TrafficReply>> {
-    let (state, read) = capacity.context.read(params.consistency).await?;
+    let (state, read) = capacity.context.read_effective(params.consistency).await?;
     let Demand { tally, is_complete: complete, .. } = capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());

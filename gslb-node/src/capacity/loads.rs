@@ -52,7 +52,7 @@ impl Capacity {
         let mut cached = self.cached_demand.0.lock().await;
         if let Some((at, demand)) = cached.as_ref()
             && at.elapsed() < max_age
-            && demand.cells.config_index == state.config_index
+            && demand.cells.config == state.config_revision()
         {
             return demand.clone();
         }
@@ -85,7 +85,7 @@ impl Capacity {
     pub(crate) async fn refuse_overload(&self, proposal: &Proposal) -> Result<()> {
         let command = &proposal.command;
         let declares = |config: &Config| config.regions.values().any(|r| r.capacity.is_some());
-        let state = self.context.cluster.state();
+        let state = self.context.cluster.effective_state();
         let is_declared = match command {
             Command::PutConfig(put) => declares(&put.config),
             // Always check a rollback, because the restored configuration may declare capacities that the current

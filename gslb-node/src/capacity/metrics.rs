@@ -62,6 +62,7 @@ mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
     use crate::telemetry::{Metrics, Source};
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     struct Capacities(State);
@@ -74,13 +75,12 @@ mod tests {
 
     #[test]
     fn region_with_limits_but_no_capacity_reports_load_shedding() {
-        let mut state = declared(
-            r#"
-regions = [{ id = "fra", limits = { connections = 100 } }]
-monitors = [{ id = "m", kind = "haproxy", port = 8404 }]
-pools = [{ id = "web", monitor = "m", endpoints = [{ id = "a", region = "fra", address = "192.0.2.1" }] }]
-"#,
-        );
+        let mut file = TrafficFile::default();
+        file.region("fra").value("limits", "{ connections = 100 }");
+        file.monitor("m", "haproxy").port(8404);
+        file.pool("web").monitor("m");
+        file.endpoint("a", "fra").address("192.0.2.1");
+        let mut state = declared(&file.finish());
         Arc::make_mut(&mut state.load_shedding).insert("fra".parse().unwrap(), 700);
         let metrics = Metrics::default();
         metrics.attach(Box::new(Capacities(state)));

@@ -1,6 +1,5 @@
 //! The demand that is assumed while there are no queries: every country counts equally.
 
-use crate::context::consistency::config_revision;
 use gslb_data_path::demand::Cells;
 use gslb_state::{Revision, State};
 use gslb_sync::IgnorePoison;
@@ -15,7 +14,7 @@ type Key = (Revision, bool);
 
 impl UniformDemand {
     pub(crate) fn cells(&self, state: &State) -> Arc<Cells> {
-        let key = (config_revision(state), state.steers_as_generation_15());
+        let key = (state.config_revision(), state.steers_as_generation_15());
         let mut cached = self.0.lock().ignore_poison();
         cached.take_if(|(cached_key, _)| *cached_key != key);
         let (_, cells) = cached.get_or_insert_with(|| (key, Arc::new(Cells::uniform(state))));

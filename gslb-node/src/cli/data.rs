@@ -71,7 +71,13 @@ fn add_non_raft_files(dir: &Path, report: &mut DataReport) {
                 Verdict::Skipped,
                 "data for recovery from a change that crashes the node".to_owned(),
             ),
+            "discarded" => (
+                Verdict::Skipped,
+                "changes discarded after a takeover; check them with gslbctl snapshot inspect"
+                    .to_owned(),
+            ),
             "dnstap" | "queries" => (Verdict::Skipped, "logged queries".to_owned()),
+            "emergency" => (Verdict::Skipped, "emergency changes".to_owned()),
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
             "places" => (Verdict::Skipped, "rolled-out GeoIP files".to_owned()),
             _ => (Verdict::Skipped, "DNSSEC signatures that were made before".to_owned()),
@@ -108,7 +114,8 @@ fn format_report(report: &DataReport) -> String {
         EXIT_STORAGE => writeln!(
             text,
             "{dir}: damaged, so the node will not start. Remove the node and add it again; if the \
-             majority of the voters is lost, see gslbctl snapshot restore --help"
+             majority of the voters is lost, see gslbctl cluster take-over --help. If no member survives, \
+             see gslbctl snapshot restore --help"
         ),
         _ if report.has(Verdict::Altered) => writeln!(
             text,

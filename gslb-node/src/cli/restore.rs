@@ -16,10 +16,21 @@ use std::io::{BufRead, IsTerminal, Write};
 use std::path::Path;
 use std::sync::Arc;
 
+/// Loads the settings and the identity of the node on which the backup is restored.
+fn load_node(file: &Path) -> Result<(config::NodeConfig, Identity), CtlError> {
+    let config = config::load(file).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
+    let identity = Identity::load(&config.identity)?;
+    if identity.witness {
+        let message =
+            "this node is a witness, which answers no queries: restore the backup on another node";
+        return Err(CtlError::Usage(message.to_owned()));
+    }
+    Ok((config, identity))
+}
+
 pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlError> {
     let file = open(&args.file)?;
-    let config = config::load(&args.config).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
-    let identity = Identity::load(&config.identity)?;
+    let (config, identity) = load_node(&args.config)?;
     let (backup, lost) = reseal_secrets(file.backup.clone(), &identity, &args)?;
     let about = backup.about.clone();
     let is_same_cluster = about.cluster_uuid == identity.cluster_uuid;
@@ -334,8 +345,8 @@ fn prompt_for_name(cluster: &str, is_new: bool) -> Result<String, CtlError> {
     let hint = if is_new { NOT_FOUNDER_HINT } else { "" };
     let prompt = format!(
         "This node belongs to an existing cluster. Every change since the backup will be lost,\nand \
-         you have to empty every other node and add it again. Do this only if the majority\nof the \
-         voters is lost for good{hint}.\nType the name of the cluster ({cluster}) to continue: "
+         you have to empty every other node and add it again. If the quorum is lost but a\nmember \
+         still runs, use gslbctl cluster take-over instead{hint}.\nType the name of the cluster ({cluster}) to continue: "
     );
     if std::io::stdin().is_terminal() {
         let _ = write!(std::io::stderr(), "{}", paint(false, Tone::Warn, &prompt));

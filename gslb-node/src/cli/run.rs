@@ -17,6 +17,7 @@ use crate::demo;
 use crate::join::{self, JoinError, Place};
 use crate::node::{RunningNode, StartError, limit_malloc_thresholds};
 use gslb_consensus::raft::is_in_use;
+use gslb_identity::Identity;
 
 pub(super) const EXIT_FAILED: u8 = 1;
 /// Exit code for a usage or configuration error.
@@ -120,8 +121,10 @@ fn check(file: &Path) -> ExitCode {
             for warning in config.anycast.iter().flat_map(AnycastConfig::warnings) {
                 let _ = writeln!(io::stderr(), "{}: warning: {warning}", file.display());
             }
-            // An observer runs no health checks.
-            if config.observe_from.is_empty() && is_ping_denied() {
+            // Observers and witnesses run no health checks.
+            let is_witness =
+                Identity::load(&config.identity).is_ok_and(|identity| identity.witness);
+            if config.observe_from.is_empty() && !is_witness && is_ping_denied() {
                 let message = "if you use icmp monitors, allow this user to send pings: sysctl net.ipv4.ping_group_range";
                 let _ = writeln!(io::stderr(), "{}: warning: {message}", file.display());
             }

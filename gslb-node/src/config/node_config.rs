@@ -62,6 +62,31 @@ impl NodeConfig {
         self.anycast.iter().flat_map(|anycast| &anycast.addresses).map(SocketAddr::ip).collect()
     }
 
+    /// Returns the settings for a witness, which has no DNS listeners.
+    ///
+    /// # Errors
+    /// Fails if the file has settings that only a node that answers queries can use.
+    pub fn for_witness(mut self) -> Result<Self, String> {
+        let settings = [
+            ("[anycast]", self.anycast.is_some()),
+            ("[backup]", self.backup.is_some()),
+            ("[dns.tls]", self.dns.tls.is_some()),
+            ("[dnstap]", self.dnstap.is_some()),
+            ("[place]", !self.databases.is_empty()),
+            ("[query_log]", self.query_log.is_some()),
+        ];
+        let unusable: Vec<&str> =
+            settings.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect();
+        if !unusable.is_empty() {
+            return Err(format!(
+                "this node is a witness, which only votes: remove {}",
+                unusable.join(", ")
+            ));
+        }
+        self.dns.listen.clear();
+        Ok(self)
+    }
+
     /// Returns the summary of the settings that the node includes in its report.
     pub fn reported_settings(&self) -> NodeSettings {
         let timers = self.raft.timers;

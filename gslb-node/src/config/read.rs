@@ -491,6 +491,8 @@ filter = \"a=b=c\"
             listen: None,
             timers: Some("global"),
             upstreams,
+            site: None,
+            witness: false,
         })
     }
 

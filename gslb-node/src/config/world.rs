@@ -18,7 +18,12 @@ use super::query_logs::DnstapTo;
 /// starting. If the node is running, ports that are in use are assumed to be its own.
 pub fn check_environment(config: &NodeConfig) -> Faults {
     let mut errors = Faults::default();
-    check_sockets(config, is_in_use(&config.data), &mut errors);
+    let identity = Identity::load(&config.identity);
+    let is_witness = identity.as_ref().is_ok_and(|identity| identity.witness);
+    match if is_witness { config.clone().for_witness() } else { Ok(config.clone()) } {
+        Ok(config) => check_sockets(&config, is_in_use(&config.data), &mut errors),
+        Err(reason) => errors.add("identity", reason),
+    }
     let mut dirs = vec![("data", &config.data)];
     dirs.extend(config.query_log.iter().map(|log| ("query_log.dir", &log.files.dir)));
     if let Some(DnstapTo::Files(files)) = config.dnstap.as_ref().map(|dnstap| &dnstap.to) {
@@ -29,7 +34,7 @@ pub fn check_environment(config: &NodeConfig) -> Faults {
             errors.add(path, format!("cannot write to the directory {}: {error}", dir.display()));
         }
     }
-    match Identity::load(&config.identity) {
+    match identity {
         Ok(identity) => {
             if let Err(error) = identity.cluster_key() {
                 errors.add("identity", error.to_string());

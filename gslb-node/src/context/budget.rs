@@ -73,7 +73,7 @@ impl Context {
     pub(crate) fn budget(&self) -> ClusterBudget {
         let own = ClusterBudget::for_node(&self.identity.name, own_budget(&self.budget));
         let reports = self
-            .other_members()
+            .other_serving_members()
             .into_iter()
             .filter_map(|id| Some(self.heartbeats.last(id)?.report));
         let serving = reports.filter(|report| !report.dns.is_empty());

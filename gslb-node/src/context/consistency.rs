@@ -5,7 +5,7 @@ use super::error::{ApiError, Result};
 use gslb_api::{Consistency, ErrorCode, Miss, ReadLabel};
 use gslb_clock as clock;
 use gslb_consensus::raft::RaftStatus;
-use gslb_state::{Revision, State};
+use gslb_state::State;
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -38,6 +38,15 @@ impl Context {
             }
         }
     }
+
+    /// Like [`Self::read`], but includes the emergency changes that this node serves.
+    pub(crate) async fn read_effective(
+        &self,
+        consistency: Consistency,
+    ) -> Result<(Arc<State>, ReadLabel)> {
+        let (_, label) = self.read(consistency).await?;
+        Ok((self.cluster.effective_state(), label))
+    }
 }
 
 /// Time without contact with a quorum after which the quorum counts as lost, in ms. With any Raft timer settings, a
@@ -59,10 +68,8 @@ impl Context {
             let links = self.heartbeats.link_states(state.nodes.keys().copied());
             links.values().any(|link| link.missed == Some(Miss::Removed))
         };
-        state.has_removed(self.node_id()) || (has_lost_quorum(&raft) && is_refused())
+        state.has_removed(self.node_id())
+            || self.cluster.takeover_status().is_removed
+            || (has_lost_quorum(&raft) && is_refused())
     }
-}
-
-pub(crate) fn config_revision(state: &State) -> Revision {
-    Revision { history: state.history, index: state.config_index }
 }

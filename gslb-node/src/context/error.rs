@@ -13,6 +13,10 @@ use gslb_state::{RefusalCode, Reply};
 
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 
+/// The last line of every refusal for a missing quorum.
+pub(crate) const EMERGENCY_HINT: &str =
+    "Without a quorum, `drain`, `force`, `set-weight` and `clear` work if you add --emergency";
+
 #[derive(Clone, Debug)]
 pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
@@ -87,6 +91,14 @@ impl ApiError {
         Self::unavailable(ErrorCode::Observer, message)
     }
 
+    /// Returns a 503 error for a request that witnesses do not support. `members` are the API addresses to use instead.
+    pub(crate) fn witness(members: &[&str]) -> Self {
+        let alternatives =
+            if members.is_empty() { "another member".to_owned() } else { members.join(", ") };
+        let message = format!("this node is a witness, which only votes: use {alternatives}");
+        Self::unavailable(ErrorCode::Witness, message)
+    }
+
     /// Returns the error for a change that was refused and had no effect.
     pub(crate) fn refused(code: RefusalCode, message: impl AsRef<str>) -> Self {
         let status = match code {
@@ -115,13 +127,15 @@ impl ApiError {
             ProposeError::NoQuorum { .. } => (
                 ErrorCode::NoQuorum,
                 format!(
-                    "no quorum: too few nodes are reachable; nothing was changed; {}. See gslbctl status",
+                    "no quorum: too few nodes are reachable; nothing was changed; {}. See gslbctl status\n{EMERGENCY_HINT}",
                     context.when_stale.describe()
                 ),
             ),
             ProposeError::NoLeader => (
                 ErrorCode::NoLeader,
-                "the cluster has no leader right now; nothing was changed: try again".to_owned(),
+                format!(
+                    "the cluster has no leader right now; nothing was changed: try again\n{EMERGENCY_HINT}"
+                ),
             ),
             ProposeError::Stopped { reason } => (
                 ErrorCode::Stopped,
@@ -135,7 +149,7 @@ impl ApiError {
             ProposeError::Unknown { reason } => {
                 let message = format!(
                     "the cluster did not answer in time ({reason}): the change may or may not have been \
-                     made. Check gslbctl audit before you try again"
+                     made. Check gslbctl audit before you try again\n{EMERGENCY_HINT}"
                 );
                 return Self::new(StatusCode::GATEWAY_TIMEOUT, ErrorCode::UnknownOutcome, message);
             }
@@ -171,6 +185,9 @@ impl From<RequestError> for ApiError {
 fn leader_hint(context: &Context) -> Option<Box<LeaderHint>> {
     let id = context.cluster.status().leader?;
     let state = context.cluster.state();
+    if state.is_witness(id) {
+        return None;
+    }
     let record = state.nodes.get(&id);
     Some(Box::new(LeaderHint {
         id,

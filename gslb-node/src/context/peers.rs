@@ -142,15 +142,22 @@ impl Context {
     }
 
     async fn poll_each(&self, path: &str, timeout_for: impl Fn(u64) -> Duration) {
-        join_all(
-            self.other_members().into_iter().map(|id| self.fetch_report(id, path, timeout_for(id))),
-        )
-        .await;
+        // Poll lost nodes too, so that `status` shows whether they run.
+        let lost = Vec::from_iter(self.cluster.state().takeovers.lost.iter().copied());
+        let nodes = self.other_members().into_iter().chain(lost);
+        join_all(nodes.map(|id| self.fetch_report(id, path, timeout_for(id)))).await;
     }
 
+    /// Returns the IDs of the other members, except those that are lost since a takeover.
     pub(crate) fn other_members(&self) -> Vec<u64> {
         let (state, own) = (self.cluster.state(), self.node_id());
-        state.nodes.keys().copied().filter(|id| *id != own).collect()
+        state.nodes.keys().copied().filter(|id| *id != own && !state.is_lost(*id)).collect()
+    }
+
+    /// Returns the other members that answer queries and run probes.
+    pub(crate) fn other_serving_members(&self) -> Vec<u64> {
+        let (state, own) = (self.cluster.state(), self.node_id());
+        state.serving_members().map(|(id, _)| id).filter(|id| *id != own).collect()
     }
 
     /// Sends a GET request to another member and returns the body. Returns `None` on a timeout, an error or a status
@@ -161,10 +168,12 @@ impl Context {
         response.ok()?.ok().filter(|(status, _)| *status == 200).map(|(_, body)| body)
     }
 
-    /// Fetches a JSON list from `path` on every other member, and concatenates the lists.
+    /// Fetches a JSON list from `path` on every other serving member, and concatenates the lists.
     pub(crate) async fn collect_from_peers<T: DeserializeOwned>(&self, path: &str) -> Vec<T> {
-        let bodies =
-            join_all(self.other_members().into_iter().map(|id| self.get_from_peer(id, path))).await;
+        let bodies = join_all(
+            self.other_serving_members().into_iter().map(|id| self.get_from_peer(id, path)),
+        )
+        .await;
         let lists = bodies.iter().flatten().filter_map(|body| serde_json::from_slice(body).ok());
         lists.flat_map(|list: Vec<T>| list).collect()
     }

@@ -85,12 +85,12 @@ impl Reports {
         serde_json::to_vec(&self.report()).unwrap_or_default()
     }
 
-    /// Returns the last report of each member that is not silent, including this node. An entry is `None` if the member
+    /// Returns the last report of each serving member that is not silent, including this node. An entry is `None` if the member
     /// has not had time to respond yet.
     pub(crate) fn reachable_members(&self) -> Vec<Option<NodeReport>> {
         let reachable = self
             .context
-            .other_members()
+            .other_serving_members()
             .into_iter()
             .filter(|id| !self.context.heartbeats.is_silent(*id));
         let reports = reachable.map(|id| self.context.heartbeats.last(id).map(|last| last.report));
@@ -130,8 +130,10 @@ pub(crate) async fn known_nodes(
 /// Marks the leader in `members`, taking it from the member report with the highest Raft term. An observer does not
 /// take part in Raft, so it has no other way to find the leader.
 fn mark_reported_leader(members: &mut [NodeStatus]) {
-    let latest = reachable_reports(members).map(|report| (report.term, report.leader)).max();
-    let leader = latest.and_then(|(_, leader)| leader);
+    // Terms are comparable only within one history.
+    let latest = reachable_reports(members)
+        .max_by_key(|report| (report.revision.history, report.term, report.leader));
+    let leader = latest.and_then(|report| report.leader);
     for member in members {
         member.node.leads = leader == Some(member.node.id);
     }
@@ -179,6 +181,7 @@ pub(crate) async fn refresh_reports(context: &Context) -> Revision {
 pub(crate) fn member_lines(state: &State, raft: &RaftStatus) -> Vec<NodeLine> {
     let is_observer = raft.role == Role::Observer;
     let member = |id: u64| match raft.members.iter().find(|m| m.id == id) {
+        _ if state.is_lost(id) => MemberKind::Lost,
         Some(member) if member.voter => MemberKind::Voter,
         Some(_) => MemberKind::Learner,
         // An observer does not receive the Raft membership, so it cannot distinguish voters from learners.
@@ -191,6 +194,7 @@ pub(crate) fn member_lines(state: &State, raft: &RaftStatus) -> Vec<NodeLine> {
         raft: record.raft.clone(),
         api: record.api.clone(),
         member: member(*id),
+        witness: state.is_witness(*id),
         leads: raft.leader == Some(*id),
         seat: role_line(state, *id),
         ..NodeLine::default()
@@ -213,6 +217,11 @@ pub(crate) fn observer_line(id: u64, record: &ObserverRecord) -> NodeLine {
 fn role_line(state: &State, id: u64) -> SeatLine {
     let DesiredRole { learner, drained, replaced_by } = state.desired_roles.role(id);
     SeatLine { standby: learner, drained, replaced_by }
+}
+
+/// Returns the nodes that answer DNS queries.
+pub(crate) fn serving_nodes(nodes: &[NodeStatus]) -> Vec<NodeStatus> {
+    nodes.iter().filter(|status| status.node.serves()).cloned().collect()
 }
 
 pub(crate) fn reachable_reports(nodes: &[NodeStatus]) -> impl Iterator<Item = &NodeReport> {

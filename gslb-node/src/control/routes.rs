@@ -16,8 +16,8 @@ use crate::hosts::HostNames;
 use crate::latency::LatencyTables;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
 use crate::{
-    anycast, audit, backups, capacity, certificates, dnssec, drills, geoip, health, hosts, latency,
-    probe_first, query_log, tsig, zones,
+    anycast, audit, backups, capacity, certificates, dnssec, drills, emergency, geoip, health,
+    hosts, latency, probe_first, query_log, takeover, tsig, zones,
 };
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
@@ -47,7 +47,24 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/place-data/files/{name}", put(geoip::routes::upload))
         .route("/v1/place-data/diff", post(geoip::lookup::diff))
         .layer(DefaultBodyLimit::disable());
-    let small = Router::new()
+    let small = small_body_routes()
+        .merge(routes::routes())
+        .layer(from_fn_with_state(control.clone(), assign_change_id))
+        .layer(DefaultBodyLimit::max(BODY_MAX));
+    for_known_callers(large.merge(files).merge(small), &control)
+        .with_state(control.clone())
+        .merge(join_route(control.clone()))
+        .merge(liveness_routes(control))
+        .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
+        .method_not_allowed_fallback(async || {
+            let message = "this path does not support that method";
+            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::MethodNotAllowed, message)
+        })
+}
+
+/// Builds the routes whose requests have a small body or none, except for the routes of the table of changes.
+fn small_body_routes() -> Router<Control> {
+    Router::new()
         .route("/v1/config/sums", get(apply::sums))
         .route("/v1/config/probing", get(probe_first::progress::list))
         .route("/v1/history", get(history::list))
@@ -56,6 +73,8 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/history/{revision}/restore", post(history::restore))
         .route("/v1/weights", get(overview::weights))
         .route("/v1/overrides", get(endpoints::overrides))
+        .route("/v1/emergency-changes", get(emergency::routes::list))
+        .route("/v1/emergency-changes/{id}", get(emergency::routes::nodes))
         .route("/v1/drills", get(drills::reports::list).post(drill::start))
         .route("/v1/drill-schedules", get(drills::schedules::list))
         .route("/v1/rules", get(safety_rule::list))
@@ -87,6 +106,9 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/secondaries", get(zones::routes::secondaries))
         .route("/v1/nodes", get(nodes::list).post(nodes::add))
         .route("/v1/nodes/{node}", delete(nodes::remove))
+        .route("/v1/takeovers", get(takeover::routes::list_takeovers))
+        .route("/v1/takeovers", post(takeover::routes::take_over))
+        .route("/v1/takeovers/choice", post(takeover::routes::choose_side))
         .route("/v1/audit", get(audit::routes::audit))
         .route("/v1/audit/retention", get(audit::routes::retention))
         .route("/v1/audit/verify", get(audit::routes::verify))
@@ -97,18 +119,6 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/issuer", put(joining::put_issuer))
         .route("/metrics", get(ready::metrics))
         .route("/v1/snapshot", get(backups::archive::save))
-        .merge(routes::routes())
-        .layer(from_fn_with_state(control.clone(), assign_change_id))
-        .layer(DefaultBodyLimit::max(BODY_MAX));
-    for_known_callers(large.merge(files).merge(small), &control)
-        .with_state(control.clone())
-        .merge(join_route(control.clone()))
-        .merge(liveness_routes(control))
-        .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
-        .method_not_allowed_fallback(async || {
-            let message = "this path does not support that method";
-            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::MethodNotAllowed, message)
-        })
 }
 
 /// Adds the middleware for authenticated routes. The check for a removed node runs before authentication, because a

@@ -27,7 +27,7 @@ use gslbctl::ConsoleSite;
 use gslbctl::client::Client;
 use gslbctl::cluster;
 use gslbctl::context::Context;
-use gslbctl::node::{NewNode, add, add_founder};
+use gslbctl::node::{NewNode, NodeKind, add, add_founder};
 
 const CLUSTER: &str = "demo";
 /// Timeout for forming the cluster.
@@ -149,7 +149,8 @@ async fn form_cluster(dir: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Resul
     for (name, n) in NODES.into_iter().zip(1..) {
         let out = dir.join(name);
         let new = NewNode {
-            observer: false,
+            kind: NodeKind::Member,
+            site: None,
             name: name.to_owned(),
             raft: ports.raft(n).to_string(),
             api: ports.api(n).to_string(),
@@ -203,7 +204,7 @@ async fn add_when_ready(dir: &Path, new: &NewNode, nodes: &mut [Node]) -> Result
         let mut ticks = clock::ticks(POLL_INTERVAL);
         loop {
             ticks.tick().await;
-            match add(dir, new).await {
+            match add(dir, None, new).await {
                 Ok(_) => return Ok(()),
                 Err(error) if Instant::now() > until => return Err(cluster_error(error)),
                 Err(_) => {}

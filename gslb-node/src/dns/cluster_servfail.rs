@@ -165,7 +165,7 @@ pub(crate) fn describe_servfail(reason: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_api::{NodeLine, NodeReport};
 
     fn node(name: &str, heard: bool, failing_zones: usize) -> NodeStatus {
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn failed_zone_counts_with_its_whole_demand_on_the_failing_nodes() {
-        let state = declared(&TRAFFIC.replace("g.example", "z0.example"));
+        let state = declared(&traffic_file().replace("g.example", "z0.example"));
         let name: DnsName = "www.z0.example".parse().unwrap();
         let rates: QueryRates = [(name, 1, 8.0)].into_iter().collect();
         let share = |failing_zones: [usize; 2], rates: &QueryRates| {

@@ -158,16 +158,19 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use geo::PlaceTable;
     use gslb_data_path::answer::{Meta, Staleness};
     use gslb_data_path::compile::Compiler;
+    use gslb_test_traffic::TrafficFile;
 
     /// Returns a dry run for zone `g.example` and the names `n0` to `nN`. With `Staleness::Refused`, every query fails.
     fn dry_run(stale: Staleness, more_names: usize) -> DryRun {
-        let name = |n| format!("[[names]]\nname = \"n{n}.g.example\"\npool = \"web\"\n");
-        let state =
-            declared(&format!("{TRAFFIC}{}", (0..more_names).map(name).collect::<String>()));
+        let mut file = TrafficFile::extending(traffic_file());
+        for n in 0..more_names {
+            file.name(format!("n{n}.g.example"), "web");
+        }
+        let state = declared(&file.finish());
         let published = Compiler::new(1).compile(&state, &Arc::new(PlaceTable::empty())).unwrap();
         let source = "192.0.2.9".parse().unwrap();
         let meta = Meta { source, tcp: false, now_s: 0, stale, signatures_expired: false };

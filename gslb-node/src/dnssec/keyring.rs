@@ -10,7 +10,7 @@ use gslb_identity::{Identity, ZoneKey};
 use gslb_model::limits::REGIONS_MAX;
 use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
 use gslb_state::State;
-use gslb_state::dnssec::SignedZone;
+use gslb_state::dnssec::{KeptKey, SignedZone};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -164,6 +164,7 @@ impl Keyring {
                 second: second.flatten(),
                 zsk: zsk.flatten(),
                 published_zsk: published.map(|key| key.dnskey().into()),
+                kept: signed.kept_keys.iter().map(|key| self.open_kept(key)).collect(),
             });
             (zone.clone(), key)
         };
@@ -179,6 +180,12 @@ impl Keyring {
         }
         let confirmed_s = seconds(self.0.confirmed_s.load(Ordering::Relaxed) * 1_000);
         SigningTime { now_s: seconds(self.0.clock.voters_ms()), confirmed_s }
+    }
+
+    /// Decrypts a key of another side. If that fails, the key is only published, and the zone is still served.
+    fn open_kept(&self, key: &KeptKey) -> signing::KeptKey {
+        let signer = key.sealed.as_ref().and_then(|sealed| self.open(&key.public, sealed));
+        signing::KeptKey { dnskey: key.dnskey().into(), signer }
     }
 
     fn open(&self, public: &[u8], sealed: &[u8]) -> Option<Arc<dyn Sign>> {

@@ -3,6 +3,7 @@
 
 use super::Dnssec;
 use super::disable::disable_steps;
+use super::kept_keys::releases;
 use super::key_generation::{new_key, seal_for_one};
 use super::steps::steps;
 use crate::context::Context;
@@ -12,7 +13,7 @@ use gslb_api::{NodeStatus, ParentLine};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
 use gslb_state::dnssec::{ConfirmDs, SetZoneSigning, SignedZone, Stage, StartRollover, Zsk};
-use gslb_state::{Command, State};
+use gslb_state::{Command, Revision, State};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -53,6 +54,19 @@ fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> V
     state.dnssec.iter().filter_map(confirm).collect()
 }
 
+/// Returns the due steps that depend on the DS records of the parent zones.
+fn steps_after_parents(
+    state: &State,
+    parents: &BTreeMap<DnsName, ParentLine>,
+    now_ms: u64,
+) -> Vec<Command> {
+    let mut commands = ds_confirmations(state, parents);
+    commands.extend(disable_steps(state, parents, now_ms));
+    commands.extend(releases(state, parents, now_ms));
+    commands.retain(|command| !state.is_paused_step(command));
+    commands
+}
+
 /// Takes each key step of the signed zones once it is due.
 ///
 /// `passes_trial` runs a trial build of a scheduled key change, and returns whether the change fits into the memory and
@@ -63,19 +77,20 @@ pub(crate) async fn run<F: Future<Output = bool>>(
     passes_trial: impl Fn(Command) -> F,
 ) {
     let context = &dnssec.context;
-    // For each pending key step, the log index of the state in which this leader first saw the step. All nodes must
+    // For each pending key step, the revision of the state in which this leader first saw the step. All nodes must
     // serve that state before the step is taken.
-    let mut first_seen_index: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
+    let mut first_seen: BTreeMap<(DnsName, u64), Revision> = BTreeMap::new();
     let mut last_schedule_check: Option<Instant> = None;
     loop {
         sleep(POLL_INTERVAL).await;
         let (state, raft) = (context.cluster.state(), context.cluster.status());
         let parents = dnssec.parents();
-        let disabled = disable_steps(&state, &parents, context.cluster.voters_ms());
-        for command in ds_confirmations(&state, &parents).into_iter().chain(disabled) {
+        for command in steps_after_parents(&state, &parents, context.cluster.voters_ms()) {
             context.propose_as_leader(command).await;
         }
-        if last_schedule_check.is_none_or(|at| at.elapsed() >= SCHEDULE_CHECK_INTERVAL) {
+        let checks_schedule =
+            last_schedule_check.is_none_or(|at| at.elapsed() >= SCHEDULE_CHECK_INTERVAL);
+        if checks_schedule && !state.rollovers_paused() {
             last_schedule_check = Some(Instant::now());
             for command in planned_keys(context, &state) {
                 if passes_trial(command.clone()).await {
@@ -85,15 +100,15 @@ pub(crate) async fn run<F: Future<Output = bool>>(
         }
         let (steps, sealed_for_one) = (steps(&state), finish_cluster_key_rotation(context, &state));
         if steps.is_empty() && sealed_for_one.is_none() {
-            first_seen_index.clear();
+            first_seen.clear();
             continue;
         }
         let (mut nodes, observers) = known_nodes(reports, &state, &raft).await;
         let mut all_serve = |step_key: (DnsName, u64), nodes: &[NodeStatus]| {
-            let index = *first_seen_index.entry(step_key).or_insert(state.index);
+            let revision = *first_seen.entry(step_key).or_insert(state.revision());
             nodes
                 .iter()
-                .all(|node| node.report.as_ref().is_some_and(|report| report.served.index >= index))
+                .all(|node| node.report.as_ref().is_some_and(|report| report.served >= revision))
         };
         if let Some((issuer, commands)) = sealed_for_one
             && all_serve((DnsName::root(), issuer), &nodes)
@@ -103,6 +118,7 @@ pub(crate) async fn run<F: Future<Output = bool>>(
                 context.propose_as_leader(command).await;
             }
         }
+        nodes.retain(|status| status.node.serves());
         nodes.extend(observers);
         let Some(own) = dnssec.keys.report() else { continue };
         for step in steps {
@@ -207,6 +223,17 @@ mod tests {
         assert_eq!(due(&gone, 101_000), 0, "the zone is not in the traffic file");
         signed_zone_mut(&mut state, &zone).rollover = Some(previous());
         assert_eq!(due(&state, 101_000), 0);
+    }
+
+    #[test]
+    fn ds_is_not_confirmed_while_a_node_is_lost() {
+        let (zone, mut state) = planned(true);
+        let keys = vec![key_tag(&state.dnssec[&zone].dnskey())];
+        signed_zone_mut(&mut state, &zone).rollover = Some(previous());
+        let parents = [(zone, ParentLine { keys, ttl_s: 60, seen_ms: 1, failed: None })].into();
+        assert!(matches!(steps_after_parents(&state, &parents, 0)[..], [Command::ConfirmDs(_)]));
+        Arc::make_mut(&mut state.takeovers).lost.insert(2);
+        assert!(steps_after_parents(&state, &parents, 0).is_empty());
     }
 
     #[test]

@@ -13,6 +13,7 @@
 
 pub(crate) mod cluster_key;
 pub(crate) mod disable;
+mod kept_keys;
 pub(crate) mod key_generation;
 pub(crate) mod keyring;
 pub(crate) mod leader;

@@ -36,6 +36,7 @@ pub(crate) async fn signed_zones(
     };
     Ok(Json(DnssecReply {
         revision: state.revision(),
+        rollovers_paused: state.rollovers_paused(),
         read,
         now_ms: now_ms(&state),
         zones: zones.into_iter().map(line).collect(),
@@ -49,6 +50,7 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
         let (rtype, data) = presentation(RecordRef { owner, rtype, ttl: KEY_TTL, rdata });
         format!("{zone} {KEY_TTL} IN {rtype} {data}")
     };
+    let signing = signed.kept_keys.iter().filter(|key| key.sealed.is_some());
     ZoneKeyLine {
         tag: key_tag(&dnskey),
         algorithm: signed.algorithm.to_string(),
@@ -58,6 +60,8 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
         ds: record(DS, &ds_rdata(zone.wire(), &dnskey)),
         dnskey: record(DNSKEY, &dnskey),
         names_hidden: signed.hides_names,
+        kept_tags: signed.kept_keys.iter().map(|key| key_tag(&key.dnskey())).collect(),
+        kept_signing_tags: signing.map(|key| key_tag(&key.dnskey())).collect(),
         disabling: signed.disabling.map(|disabling| DisablingLine {
             since_ms: disabling.since_ms,
             until_ms: disabling.until_ms,

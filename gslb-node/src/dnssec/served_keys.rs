@@ -103,6 +103,7 @@ mod tests {
             second: None,
             zsk: None,
             published_zsk: None,
+            kept: Vec::new(),
         })
     }
 

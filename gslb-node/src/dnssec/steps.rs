@@ -75,6 +75,7 @@ pub(crate) fn steps(state: &State) -> Vec<Step<'_>> {
             );
         }
     }
+    steps.retain(|step| !state.is_paused_step(&step.command));
     steps
 }
 
@@ -122,7 +123,20 @@ mod tests {
     use crate::dnssec::warnings::tests::signed;
     use crate::members::alarms::tests::node;
     use gslb_api::ServedZone;
+    use gslb_state::dnssec::Rollover;
     use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    #[test]
+    fn rollover_has_no_pending_step_while_a_node_is_lost() {
+        let (zone, mut state) = signed(true);
+        let (public, sealed, stage) = (vec![8; 32], Vec::new(), Stage::Next);
+        let rollover = Rollover { public, sealed, stage, since_ms: 0, until_ms: 0 };
+        Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().rollover = Some(rollover);
+        assert_eq!(steps(&state).len(), 1);
+        Arc::make_mut(&mut state.takeovers).lost.insert(2);
+        assert!(steps(&state).is_empty());
+    }
 
     #[test]
     fn overdue_step_warning_names_blocking_node() {

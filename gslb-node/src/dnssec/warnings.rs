@@ -49,13 +49,23 @@ fn warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<String> {
     let second = signed.rollover.as_ref().filter(|rollover| rollover.is_published());
     let second = second.map(|rollover| key_tag(&rollover.dnskey()));
     let is_known = |tag: &u16| *tag == own || Some(*tag) == second;
-    (!at_parent.iter().any(is_known)).then(|| {
-        format!(
-            "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: \
+    if at_parent.iter().any(is_known) {
+        return None;
+    }
+    let signing = signed.kept_keys.iter().filter(|key| key.sealed.is_some());
+    if let Some(kept) =
+        signing.map(|key| key_tag(&key.dnskey())).find(|tag| at_parent.contains(tag))
+    {
+        return Some(format!(
+            "the parent of {zone} has a DS record for key {kept}, which is kept only for that record since a takeover. \
+             Replace the record with that of key {own} (gslbctl dnssec ds {zone})"
+        ));
+    }
+    Some(format!(
+        "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: \
              resolvers that validate reject every answer. Replace the record with the output of gslbctl dnssec ds \
              {zone} --early"
-        )
-    })
+    ))
 }
 
 #[cfg(test)]
@@ -63,6 +73,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
     use gslb_model::SigningAlgorithm;
+    use gslb_state::dnssec::KeptKey;
     use gslb_state::dnssec::Rollover;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
@@ -100,6 +111,11 @@ pub(crate) mod tests {
         assert_eq!(warning_for(&state, &[tag, tag ^ 1]), "");
         assert!(warning_for(&plain, &[tag]).contains("is not signed"));
         assert!(warning_for(&state, &[tag ^ 1]).contains("Replace the record"));
+        let (public, sealed) = (vec![9; 32], Some(vec![1]));
+        let kept = KeptKey { public, is_ksk: true, sealed, awaits_parent: true, until_ms: 0 };
+        let kept_tag = key_tag(&kept.dnskey());
+        Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().kept_keys = vec![kept];
+        assert!(warning_for(&state, &[kept_tag]).contains("since a takeover"));
         let (public, sealed, stage) = (vec![8; 32], Vec::new(), Stage::Previous);
         let old = Rollover { public, sealed, stage, since_ms: 5, until_ms: 5 };
         Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().rollover = Some(old);

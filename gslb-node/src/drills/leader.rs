@@ -140,17 +140,17 @@ async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u6
     let revision = step.revision;
     let path = format!("/v1/node?at_least={revision}&wait_ms=1000");
     let state = supervisor.context.cluster.state();
-    let polls = state.nodes.keys().map(async |id| {
-        let serves = if *id == supervisor.context.node_id() {
+    let polls = state.serving_members().map(async |(id, _)| {
+        let serves = if id == supervisor.context.node_id() {
             serves(supervisor, revision).await
         } else {
             supervisor
                 .context
-                .fetch_report(*id, &path, PEER_TIMEOUT)
+                .fetch_report(id, &path, PEER_TIMEOUT)
                 .await
                 .is_some_and(|report| report.served >= revision)
         };
-        serves.then(|| (*id, since()))
+        serves.then(|| (id, since()))
     });
     futures::future::join_all(polls).await.into_iter().flatten().collect()
 }

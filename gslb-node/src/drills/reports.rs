@@ -15,7 +15,7 @@ pub(crate) async fn list(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<DrillsReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+    let (state, read) = context.read_effective(params.consistency).await?;
     Ok(Json(DrillsReply {
         revision: state.revision(),
         read,

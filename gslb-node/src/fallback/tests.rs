@@ -3,25 +3,30 @@ use crate::probe::parse_config;
 use gslb_state::feed::GeoIpFileInfo;
 use gslb_state::geoip::Rollout;
 use gslb_state::{EndpointState, Health};
+use gslb_test_traffic::TrafficFile;
 
-const OLD: &str = r#"
-    regions = [{ id = "fra" }]
-    monitors = [{ id = "m", kind = "tcp", port = 80 }]
-    [[pools]]
-    id = "web"
-    monitor = "m"
-    endpoints = [
-        { id = "f1", region = "fra", address = "192.0.2.1" },
-        { id = "f2", region = "fra", address = "192.0.2.2" },
-    ]
-"#;
+fn old_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("fra");
+    file.monitor("m", "tcp").port(80);
+    file.pool("web").monitor("m");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.endpoint("f2", "fra").address("192.0.2.2");
+    file.finish()
+}
 
 fn configured(text: &str, index: u64) -> State {
     State { config: parse_config(text), config_index: index, index, ..State::default() }
 }
 
 fn without_f2(index: u64) -> State {
-    configured(&OLD.replace(r#"{ id = "f2", region = "fra", address = "192.0.2.2" },"#, ""), index)
+    configured(
+        &old_file().replace(
+            "[[pools.endpoints]]\nid = \"f2\"\nregion = \"fra\"\naddress = \"192.0.2.2\"\n",
+            "",
+        ),
+        index,
+    )
 }
 
 fn down(mut state: State, endpoint: &str) -> Arc<State> {
@@ -46,7 +51,7 @@ fn die(fallback: &Fallback, state: &State) -> Fallback {
 
 #[test]
 fn second_death_falls_back_with_current_health() {
-    let (_data, fallback) = serving(&down(configured(OLD, 5), "f2"));
+    let (_data, fallback) = serving(&down(configured(&old_file(), 5), "f2"));
     let killer = down(without_f2(9), "f1");
     let fallback = die(&fallback, &killer);
     assert!(Arc::ptr_eq(&fallback.filter(&killer), &killer));
@@ -58,13 +63,13 @@ fn second_death_falls_back_with_current_health() {
         let (pool, endpoint) = served.config.endpoint(&id.parse().unwrap()).unwrap();
         assert_eq!(served.endpoint_state(pool, endpoint).0, EndpointState::Sick, "{id}");
     }
-    let undone = Arc::new(configured(OLD, 12));
+    let undone = Arc::new(configured(&old_file(), 12));
     assert!(Arc::ptr_eq(&fallback.filter(&undone), &undone));
 }
 
 #[test]
 fn replaying_older_states_does_not_reset_the_count() {
-    let (_data, mut fallback) = serving(&Arc::new(configured(OLD, 5)));
+    let (_data, mut fallback) = serving(&Arc::new(configured(&old_file(), 5)));
     let (older, killer) = (Arc::new(without_f2(2)), without_f2(9));
     for _ in 0..2 {
         fallback = die(&fallback, &killer);
@@ -77,7 +82,7 @@ fn replaying_older_states_does_not_reset_the_count() {
 
 #[test]
 fn success_or_an_orderly_stop_resets_the_count() {
-    let (data, fallback) = serving(&Arc::new(configured(OLD, 5)));
+    let (data, fallback) = serving(&Arc::new(configured(&old_file(), 5)));
     let next = Arc::new(without_f2(9));
     let fallback = die(&die(&fallback, &next), &next);
     fallback.close();
@@ -91,14 +96,14 @@ fn success_or_an_orderly_stop_resets_the_count() {
 
 #[test]
 fn failed_geoip_files_do_not_hold_back_the_configuration() {
-    let (_data, fallback) = serving(&Arc::new(configured(OLD, 5)));
+    let (_data, fallback) = serving(&Arc::new(configured(&old_file(), 5)));
     let file = GeoIpFileInfo { name: "city.mmdb".into(), bytes: 1, sha256: [1; 32] };
     let rollout = Rollout { files: vec![file], ..Rollout::default() };
-    let mut killer = configured(OLD, 5);
+    let mut killer = configured(&old_file(), 5);
     Arc::make_mut(&mut killer.places).active = rollout.clone();
     let fallback = die(&die(&fallback, &killer), &killer);
 
-    let mut waiting = configured(OLD, 5);
+    let mut waiting = configured(&old_file(), 5);
     Arc::make_mut(&mut waiting.places).next = Some(rollout);
     assert_eq!(fallback.filter(&Arc::new(waiting)).places.next, None);
 
@@ -114,7 +119,7 @@ fn damaged_files_count_as_missing() {
     for name in ["builds", "serving", "serving-traffic"] {
         std::fs::write(data.path().join(name), [1, 0xff, 0xff]).unwrap();
     }
-    let killer = Arc::new(configured(OLD, 5));
+    let killer = Arc::new(configured(&old_file(), 5));
     let fallback = die(&die(&Fallback::open(data.path()), &killer), &killer);
     assert_eq!(fallback.revision(), Revision::default());
     assert!(fallback.filter(&killer).config.pools.is_empty());
@@ -122,7 +127,7 @@ fn damaged_files_count_as_missing() {
 
 #[test]
 fn partial_state_uses_stored_structure() {
-    let worked = down(configured(OLD, 5), "f2");
+    let worked = down(configured(&old_file(), 5), "f2");
     let (data, fallback) = serving(&worked);
     fallback.store(|_, _| true);
     fallback.store_traffic(&worked);
@@ -135,7 +140,7 @@ fn partial_state_uses_stored_structure() {
         let (pool, endpoint) = served.config.endpoint(&id.parse().unwrap()).unwrap();
         assert_eq!(served.endpoint_state(pool, endpoint).0, EndpointState::Sick, "{id}");
     }
-    let grown = State { is_partial: true, ..configured(OLD, 5) };
+    let grown = State { is_partial: true, ..configured(&old_file(), 5) };
     assert_eq!(fallback.failed_parts(&grown), [ServingPart::Records].into());
-    assert!(fallback.failed_parts(&configured(OLD, 12)).is_empty());
+    assert!(fallback.failed_parts(&configured(&old_file(), 12)).is_empty());
 }

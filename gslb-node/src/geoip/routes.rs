@@ -139,6 +139,7 @@ pub(crate) async fn place_data(
         let is_loading = member.report.as_ref().is_some_and(|report| report.places.lacks_rollout);
         member.heard &= has_responded || is_loading;
     }
+    members.retain(|member| member.node.serves());
     let nodes = [members, observers].concat();
     let silent = nodes.iter().filter(|status| !status.heard);
     let unreachable = silent.map(|status| status.node.name.clone()).collect();
@@ -193,7 +194,8 @@ pub(crate) fn piece_from_members(
     async move {
         let path = format!("{PEER_PATH}{hash}?from={from}");
         let state = cluster.state();
-        for id in state.nodes.keys().filter(|id| **id != cluster.status().node_id) {
+        let is_source = |id| state.is_serving_member(id) && id != cluster.status().node_id;
+        for id in state.nodes.keys().filter(|id| is_source(**id)) {
             if let Ok((200, piece)) = cluster.peer(*id).get(&path).await {
                 return Ok(piece);
             }

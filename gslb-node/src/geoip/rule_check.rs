@@ -130,6 +130,7 @@ mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
     use geo::{PlacePatch, Prefix};
+    use gslb_test_traffic::TrafficFile;
 
     fn table() -> PlaceTable {
         let place = |country: &str, subdivision: Option<&str>, city: Option<&str>| PlacePatch {
@@ -154,12 +155,12 @@ mod tests {
     }
 
     fn notes_by(table: &PlaceTable, rule: &str) -> Vec<String> {
-        let text = format!(
-            "[[regions]]\nid = \"fra\"\n[[policies]]\nid = \"near\"\n[[policies.filters]]\nkind = \"geo\"\n\
-             rules = [{{ {rule}, regions = [\"fra\"] }}]\n\
-             [[places]]\nprefix = \"10.9.0.0/16\"\ncity = \"Our Office\"\n"
-        );
-        unknown_location_notes(&declared(&text).config, table)
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.policy("near");
+        file.filter("geo").value("rules", format!(r#"[{{ {rule}, regions = ["fra"] }}]"#));
+        file.place("10.9.0.0/16").string("city", "Our Office");
+        unknown_location_notes(&declared(&file.finish()).config, table)
     }
 
     #[test]

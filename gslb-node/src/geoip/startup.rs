@@ -67,6 +67,6 @@ async fn may_be_available(geoip: &Geoip, file: &GeoIpFileInfo) -> bool {
         // usually has the file.
         Err(_) => status.leader == Some(id),
     };
-    let others = state.nodes.keys().copied().filter(|id| *id != status.node_id);
+    let others = state.serving_members().map(|(id, _)| id).filter(|id| *id != status.node_id);
     join_all(others.map(may_have)).await.contains(&true)
 }

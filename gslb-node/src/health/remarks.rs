@@ -105,7 +105,7 @@ impl<'p> Remarks<'p> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::Vote;
     use std::sync::Arc;
 
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn only_warnings_of_passing_probes_are_listed() {
-        let state = declared(TRAFFIC);
+        let state = declared(&traffic_file());
         let passing = ["web-fra-1", "web-iad-1"].map(|id| probe(id, ProbePhase::Up, "expires"));
         let warnings = Remarks::new(&passing).probe_warnings(&state);
         assert_eq!(warnings, ["endpoint web-fra-1 and 1 more: expires"]);
@@ -133,7 +133,7 @@ mod tests {
         };
         let warnings = |setting: &str| {
             let pool = format!("id = \"web\"\n{setting}\n");
-            let mut state = declared(&TRAFFIC.replace("id = \"web\"\n", &pool));
+            let mut state = declared(&traffic_file().replace("id = \"web\"\n", &pool));
             Arc::make_mut(&mut state.server_shares).insert("web-fra-1".parse().unwrap(), 20);
             Remarks::new(std::slice::from_ref(&line)).share_warnings(&state)
         };

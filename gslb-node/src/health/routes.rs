@@ -46,7 +46,7 @@ pub(crate) async fn heartbeat(
     let state = probes.context.cluster.state();
     let unknown = || ApiError::not_found(format!("there is no endpoint {endpoint}"));
     let id: EndpointId = endpoint.parse().map_err(|_| unknown())?;
-    let region = &state.config.endpoint(&id).ok_or_else(unknown)?.1.region;
+    let region = state.config.endpoint(&id).ok_or_else(unknown)?.1.physical_region();
     let grant = &operator.principal.grant;
     let is_outside = grant.is_limited() && !grant.regions.contains(region);
     if grant.role < Role::Operator || (grant.role == Role::Operator && is_outside) {
@@ -59,7 +59,7 @@ pub(crate) async fn heartbeat(
     let forwarded = join_all(
         probes
             .context
-            .other_members()
+            .other_serving_members()
             .into_iter()
             .map(|node| forward_heartbeat(&probes.context, node, &id)),
     )
@@ -87,7 +87,7 @@ pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let mut all = probes.lines();
     let others = probes
         .context
-        .other_members()
+        .other_serving_members()
         .into_iter()
         .filter(|node| !probes.context.heartbeats.is_silent(*node));
     let remote = join_all(others.map(|node| fetch_measurements(&probes.context, node))).await;

@@ -121,7 +121,7 @@ pub(crate) fn frozen_alarms(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::{NodeRecord, ProbingNode, Vote};
     use std::sync::Arc;
 
@@ -130,7 +130,7 @@ mod tests {
     /// Builds a state with a pool of two endpoints. Nodes 1 and 2 vote both endpoints up. Node 3 has voted one endpoint
     /// down since minute 5, and the other since minute 6.
     fn disputed() -> State {
-        let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
+        let probed = traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
         let probed = format!("{probed}[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n");
         let mut state = declared(&probed);
         let health = Arc::make_mut(&mut state.health);

@@ -57,7 +57,7 @@ pub(crate) fn lookup_warnings(reports: &Reports, state: &State) -> Vec<String> {
 impl<'s> Findings<'s> {
     fn examine(&mut self, name: &'s DnsName, reports: &Reports, state: &State) {
         let (results, committed) = (results_for(reports, name), state.hosts.get(name));
-        let both = FamilyLookups::both(&results, committed, state.nodes.len());
+        let both = FamilyLookups::both(&results, committed, state.serving_members().count());
         if !state.resolves(name) {
             // An observer has no results, only the committed state.
             let is_gone = committed.map(|_| format!("{NO_SUCH_NAME} or has no addresses"));
@@ -201,18 +201,19 @@ mod tests {
     use crate::hosts::merge_tests::{addresses, name, reports};
     use crate::probe::parse_config;
     use gslb_state::{Hosts, NodeRecord};
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     /// Returns a cluster of three nodes, with one endpoint for each name.
     fn state(hosts: Hosts) -> State {
-        let endpoint = |(n, name): (usize, &DnsName)| {
-            format!("{{ id = \"e{n}\", region = \"fra\", alias = \"{name}\" }},")
-        };
-        let endpoints: String = hosts.keys().enumerate().map(endpoint).collect();
-        let config = parse_config(&format!(
-            "regions = [{{ id = \"fra\" }}]\nmonitors = [{{ id = \"m\", kind = \"icmp\" }}]\n\
-             pools = [{{ id = \"web\", monitor = \"m\", endpoints = [{endpoints}] }}]\n"
-        ));
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "icmp");
+        file.pool("web").monitor("m");
+        for (n, name) in hosts.keys().enumerate() {
+            file.endpoint(format!("e{n}"), "fra").alias(name);
+        }
+        let config = parse_config(&file.finish());
         let node = |id: u64| {
             (id, NodeRecord { name: format!("n{id}"), raft: String::new(), api: String::new() })
         };

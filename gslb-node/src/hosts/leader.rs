@@ -46,7 +46,13 @@ pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
         for name in names {
             let before = state.hosts.get(name);
             let is_awaited = awaited.contains(name) && !state.resolves(name);
-            let now = decisions.decide(name, before, reports, state.nodes.len(), is_awaited);
+            let now = decisions.decide(
+                name,
+                before,
+                reports,
+                state.serving_members().count(),
+                is_awaited,
+            );
             let now = now.map(|addresses| or_served_addresses(&state, name, addresses));
             let now = now.filter(|_| !expired.contains(name));
             if now.as_ref() != before {
@@ -116,15 +122,18 @@ mod tests {
     use crate::hosts::merge_tests::reports;
     use crate::probe::parse_config;
     use gslb_state::Hosts;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     #[test]
     fn secondary_zone_overrules_nxdomain() {
-        let zone = "[[zones]]\nname = \"a.example\"\n";
-        let records = "records = \"\"\"\n@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n\"\"\"\n";
-        let own = State { config: parse_config(&format!("{zone}{records}")), ..State::default() };
-        let mut state =
-            own.with_config(parse_config(&format!("{zone}primaries = [\"192.0.2.9\"]\n")));
+        let (mut primary, mut secondary) = (TrafficFile::default(), TrafficFile::default());
+        primary
+            .zone("a.example")
+            .records("@ 60 SOA ns1 h 1 60 60 60 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+        secondary.zone("a.example").strings("primaries", ["192.0.2.9"]);
+        let own = State { config: parse_config(&primary.finish()), ..State::default() };
+        let mut state = own.with_config(parse_config(&secondary.finish()));
         let name: DnsName = "ns1.a.example".parse().unwrap();
         assert!(or_served_addresses(&state, &name, Vec::new()).is_empty());
         let (served, other) = (IpAddr::from([192, 0, 2, 53]), IpAddr::from([192, 0, 2, 1]));

@@ -71,7 +71,7 @@ pub(crate) async fn resolve_new(
         return Lookups::default();
     }
     let (mut pending, members) =
-        (request_lookups(context, own, &names, within), before.nodes.len());
+        (request_lookups(context, own, &names, within), before.serving_members().count());
     let mut reports = Vec::new();
     while let Some(report) = pending.next().await {
         reports.extend(report);
@@ -242,23 +242,24 @@ fn merge_answers(
 mod tests {
     use super::*;
     use crate::probe::parse_config;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     /// Returns a configuration whose only name has a pool of these host names, with or without a monitor.
     fn config(labels: &[impl AsRef<str>], is_probed: bool) -> Arc<Config> {
-        let endpoint = |(n, label): (usize, &str)| {
-            format!("{{ id = \"e{n}\", region = \"fra\", alias = \"{label}.example.net\" }}")
-        };
-        let endpoints: Vec<String> =
-            labels.iter().map(AsRef::as_ref).enumerate().map(endpoint).collect();
-        let monitor = if is_probed { "monitor = \"m\"," } else { "" };
-        parse_config(&format!(
-            "regions = [{{ id = \"fra\" }}]\nmonitors = [{{ id = \"m\", kind = \"icmp\" }}]\n\
-             names = [{{ name = \"www.a.example\", pool = \"web\" }}]\n\
-             pools = [{{ id = \"web\", {monitor} endpoints = [{}] }}]\n\
-             zones = [{{ name = \"a.example\", primaries = [\"192.0.2.53\"] }}]\n",
-            endpoints.join(", ")
-        ))
+        let mut file = TrafficFile::default();
+        file.zone("a.example").strings("primaries", ["192.0.2.53"]);
+        file.region("fra");
+        file.monitor("m", "icmp");
+        let pool = file.pool("web");
+        if is_probed {
+            pool.monitor("m");
+        }
+        for (n, label) in labels.iter().enumerate() {
+            file.endpoint(format!("e{n}"), "fra").alias(format!("{}.example.net", label.as_ref()));
+        }
+        file.name("www.a.example", "web");
+        parse_config(&file.finish())
     }
 
     fn host(label: &str) -> DnsName {

@@ -37,7 +37,9 @@ pub(super) fn request_lookups<'r>(
     let request = Bytes::from(postcard::to_stdvec(&(within, names)).unwrap_or_default());
     let requests = FuturesUnordered::new();
     requests.push(look_up_now(own, names, within).map(Some).boxed());
-    for id in context.other_members().into_iter().filter(|id| !context.heartbeats.is_silent(*id)) {
+    for id in
+        context.other_serving_members().into_iter().filter(|id| !context.heartbeats.is_silent(*id))
+    {
         let (peer, request) = (context.cluster.peer(id), request.clone());
         let answers = async move {
             let response = timeout(within + TRANSIT_TIMEOUT, peer.post(PEER_PATH, request)).await;
@@ -81,7 +83,7 @@ pub(crate) async fn collect_lookups(context: &Context, own: &HostNames) -> Repor
     if own.0.is_empty() {
         return Reports::new();
     }
-    let theirs = context.other_members().into_iter().map(|id| async move {
+    let theirs = context.other_serving_members().into_iter().map(|id| async move {
         Some((id, Report::decode(&context.get_from_peer(id, PEER_PATH).await?)?))
     });
     let mut all: Reports = join_all(theirs).await.into_iter().flatten().collect();

@@ -71,6 +71,8 @@ pub async fn join(address: &str, token: &Path, destination: &Place) -> Result<Pa
             listen: config::is_elsewhere(&reply.api).then_some(Ipv4Addr::UNSPECIFIED.into()),
             timers: reply.timers.as_ref().map(TimerProfile::as_str),
             upstreams: &[],
+            site: None,
+            witness: reply.witness,
         });
         write_new(&destination.file(), &text)
             .map_err(|e| JoinError::File(format!("{}: {e}", destination.file().display())))?;
@@ -91,6 +93,7 @@ fn save_identity(dir: &Path, reply: JoinReply) -> Result<(), JoinError> {
         cluster_uuid: reply.cluster_uuid,
         node_id: reply.node_id,
         name: reply.name,
+        witness: reply.witness,
         ca_pem: reply.authorities,
         cert_pem: reply.certificate,
     };

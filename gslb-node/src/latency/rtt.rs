@@ -125,7 +125,7 @@ impl LatencyTables {
 
     /// Collects the RTT samples of all reachable members.
     pub(crate) async fn cluster_samples(&self, state: &State) -> Vec<Sample> {
-        let theirs = self.context.other_members().into_iter().map(|id| {
+        let theirs = self.context.other_serving_members().into_iter().map(|id| {
             let peer = self.context.cluster.peer(id);
             async move { peer.get(PEER_PATH).await }
         });

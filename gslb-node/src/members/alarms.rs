@@ -4,16 +4,16 @@ use super::Members;
 use super::upgrade::upgrade_alarms;
 use crate::context::text::format_span;
 use gslb_api::MemberKind;
-use gslb_state::{Generation, Revision};
+use gslb_state::Revision;
 use std::collections::BTreeSet;
 
 impl Members<'_> {
-    /// Returns the alarms about current and imminent problems of the members, the most urgent first. `revision` and
-    /// `generation` are the revision and the format generation of the replicated state.
-    pub(crate) fn alarms(&self, revision: Revision, generation: Generation) -> Vec<String> {
+    /// Returns the alarms about current and imminent problems of the members, the most urgent first. `revision` is
+    /// the revision of the replicated state.
+    pub(crate) fn alarms(&self, revision: Revision) -> Vec<String> {
         let mut alarms: Vec<String> = self.quorum().into_iter().collect();
         alarms.extend(self.connectivity_alarms());
-        alarms.extend(upgrade_alarms(self.nodes, generation));
+        alarms.extend(upgrade_alarms(self.nodes, self.generation));
         alarms.extend(self.self_reported_alarms(revision));
         alarms.extend(self.lost_entries());
         alarms.extend(self.clocks());
@@ -78,6 +78,7 @@ pub(crate) mod tests {
         DiskPace, Miss, NodeLine, NodeReport, NodeStatus, SeatLine, Space, SpaceLevel, Way,
     };
     use gslb_consensus::raft::{Member, RaftStatus, Role, Timers};
+    use gslb_state::Generation;
     use std::collections::BTreeMap;
 
     const REVISION: Revision = Revision { history: 1, index: 40 };
@@ -139,11 +140,14 @@ pub(crate) mod tests {
         }
 
         fn alarms(&self) -> Vec<String> {
+            self.alarms_in(Generation::NEWEST)
+        }
+
+        fn alarms_in(&self, generation: Generation) -> Vec<String> {
             let timers = Timers::Region;
             let (nodes, raft, when_stale) = (&self.nodes, &self.raft, WhenStale::Serve);
             let former_names = &BTreeMap::from([(7, "old".to_owned())]);
-            Members { nodes, former_names, raft, timers, when_stale }
-                .alarms(REVISION, Generation::NEWEST)
+            Members { nodes, former_names, raft, timers, when_stale, generation }.alarms(REVISION)
         }
     }
 
@@ -253,10 +257,13 @@ pub(crate) mod tests {
             "needs 2 of 3 voters; n1 reaches 1, including itself",
             "If n2, n3 are running, n1 is cut off",
             "new addresses, list these as `peers`",
-            "gslbctl snapshot restore --help",
+            "add --emergency to drain",
+            "gslbctl cluster take-over --plan",
         ] {
             assert!(alarms[0].contains(part), "{alarms:#?}");
         }
+        let upgrading = &cluster.alarms_in(Generation::FOURTEENTH)[0];
+        assert!(upgrading.contains("restore a backup") && !upgrading.contains("add --emergency"));
         cluster.raft.leader = Some(1);
         let alarms = cluster.alarms();
         assert!(alarms[0].starts_with("changes may be refused. A quorum needs 2"), "{alarms:#?}");

@@ -19,6 +19,7 @@ pub(crate) fn write_raft(context: &Context, out: &mut Exposition<'_>) -> fmt::Re
         ("raft_term", "The current term", status.term as f64),
         ("raft_voters", "Voting members of the cluster", voters as f64),
         ("raft_members", "Members of the cluster", status.members.len() as f64),
+        ("raft_witness", "1 on a witness, which only votes", context.identity.witness.into()),
         ("raft_halted", "1 if this node no longer receives updates", is_halted.into()),
     ] {
         out.gauge(name, help, value)?;

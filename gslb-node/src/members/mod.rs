@@ -18,6 +18,7 @@ use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeRole, NodeStatus};
 use gslb_consensus::raft::{RaftStatus, Timers};
+use gslb_state::Generation;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy)]
@@ -28,6 +29,8 @@ pub(crate) struct Members<'a> {
     pub(crate) raft: &'a RaftStatus,
     pub(crate) timers: Timers,
     pub(crate) when_stale: WhenStale,
+    /// The format generation of the replicated state.
+    pub(crate) generation: Generation,
 }
 
 impl Members<'_> {

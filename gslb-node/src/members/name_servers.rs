@@ -30,7 +30,9 @@ impl NodeHosts {
     pub(crate) fn new(context: &Context, state: &State, listeners: &[SocketAddr]) -> Self {
         let own = listeners.iter().map(SocketAddr::ip).filter(|ip| !ip.is_unspecified());
         let mut all = Self { hosts: own.map(Host::Address).collect(), anycast: Vec::new() };
-        let members = state.nodes.iter().map(|(id, node)| (*id, [&node.raft, &node.api]));
+        // Lost nodes count too, because they remain name servers until they are removed.
+        let members = state.nodes.iter().filter(|(id, _)| !state.is_witness(**id));
+        let members = members.map(|(id, node)| (*id, [&node.raft, &node.api]));
         let observers = state.observers.iter().map(|(id, node)| (*id, [&node.feed, &node.api]));
         for (id, advertised) in members.chain(observers) {
             let report = context.heartbeats.last(id).map(|last| last.report);
@@ -48,15 +50,21 @@ impl NodeHosts {
     }
 }
 
-/// A node that is unreachable or was removed.
+/// A node that gives no current answers.
 struct LostNode<'a> {
     name: &'a str,
-    /// The time since the removal, in ms. `None` if the node is still part of the cluster.
-    removed_ms_ago: Option<u64>,
+    cause: Cause,
     hosts: BTreeSet<Host>,
 }
 
-/// Returns one warning for each dead or removed node that an NS record names. `nodes` holds members and observers.
+#[derive(Clone, Copy)]
+enum Cause {
+    Unreachable,
+    Witness,
+    Removed { ms_ago: u64 },
+}
+
+/// Returns one warning for each witness, dead or removed node that an NS record names. `nodes` holds members and observers.
 pub(crate) fn warnings(
     state: &State,
     nodes: &[NodeStatus],
@@ -87,12 +95,13 @@ pub(crate) fn warnings(
 
 fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> String {
     let (servers, zones, name) = (first_and_more(servers), first_and_more(zones), node.name);
-    let problem = match node.removed_ms_ago {
-        Some(ms) => format!(
+    let problem = match node.cause {
+        Cause::Removed { ms_ago } => format!(
             "was removed {} ago: resolvers that try that server get outdated answers or none. Remove",
-            format_span(ms / 1_000)
+            format_span(ms_ago / 1_000)
         ),
-        None => "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove"
+        Cause::Witness => "is a witness and answers no queries. Remove".to_owned(),
+        Cause::Unreachable => "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove"
             .to_owned(),
     };
     format!(
@@ -101,11 +110,11 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> St
     )
 }
 
-/// Returns whether this node or any peer reaches a node.
-fn is_running(status: &NodeStatus, nodes: &[NodeStatus]) -> bool {
+/// Returns whether a node answers queries, and this node or any peer reaches it.
+fn is_answering(status: &NodeStatus, nodes: &[NodeStatus]) -> bool {
     let reaches =
         |report: &NodeReport| report.ways.get(&status.node.id).is_some_and(|way| way.heard);
-    status.heard || reachable_reports(nodes).any(reaches)
+    status.node.serves() && (status.heard || reachable_reports(nodes).any(reaches))
 }
 
 fn lost_nodes<'a>(
@@ -114,16 +123,16 @@ fn lost_nodes<'a>(
     heartbeats: &Heartbeats,
     now_ms: u64,
 ) -> Vec<LostNode<'a>> {
-    let dead = nodes.iter().filter(|status| !is_running(status, nodes)).map(|status| LostNode {
+    let dead = nodes.iter().filter(|status| !is_answering(status, nodes)).map(|status| LostNode {
         name: &status.node.name,
-        removed_ms_ago: None,
+        cause: if status.node.serves() { Cause::Unreachable } else { Cause::Witness },
         hosts: hosts_of_node(state, [&status.node.raft, &status.node.api], status.report.as_ref()),
     });
     let removed = state.former_nodes.recent(now_ms).map(|former| {
         let report = heartbeats.last(former.id).map(|last| last.report);
         LostNode {
             name: &former.record.name,
-            removed_ms_ago: Some(now_ms.saturating_sub(former.removed_ms)),
+            cause: Cause::Removed { ms_ago: now_ms.saturating_sub(former.removed_ms) },
             hosts: hosts_of_node(state, [&former.record.raft, &former.record.api], report.as_ref()),
         }
     });
@@ -132,7 +141,7 @@ fn lost_nodes<'a>(
 
 /// Returns the hosts at which a running node or a secondary server answers, and the anycast prefixes of running nodes.
 fn running_hosts(state: &State, nodes: &[NodeStatus]) -> NodeHosts {
-    let running = nodes.iter().filter(|status| is_running(status, nodes)).flat_map(|status| {
+    let running = nodes.iter().filter(|status| is_answering(status, nodes)).flat_map(|status| {
         hosts_of_node(state, [&status.node.raft, &status.node.api], status.report.as_ref())
     });
     let secondaries = state.secondaries.values().flat_map(|secondary| &secondary.notify);
@@ -236,6 +245,12 @@ mod tests {
                 warnings_for("203.0.113.2", |nodes| nodes[1].node.api = format!("{host}:8053"));
             assert!(found.len() == 1 && found[0].contains(host), "{found:?}");
         }
+    }
+
+    #[test]
+    fn running_witness_is_no_name_server() {
+        let found = warnings_for("192.0.2.1", |nodes| nodes[0].node.witness = true);
+        assert!(found.len() == 1 && found[0].contains("n1, which is a witness"), "{found:?}");
     }
 
     #[test]

@@ -2,7 +2,9 @@
 
 use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
-use gslb_state::Revision;
+use gslb_api::CriticalSite;
+use gslb_consensus::raft::RaftStatus;
+use gslb_state::{Generation, Revision, State};
 
 /// The alarm that is shown first on a node that was removed from the cluster. The node receives no more updates, so the
 /// rest of its status is outdated.
@@ -10,11 +12,26 @@ pub(crate) const REMOVED: &str = "this node was removed from the cluster, so thi
                                               is outdated: use another node (`servers` in ctl.toml), \
                                               and stop this one. To join again it needs empty directories";
 
+/// Returns the sites whose loss would lose the quorum.
+pub(crate) fn critical_sites(state: &State, raft: &RaftStatus) -> Vec<CriticalSite> {
+    let voters = raft.members.iter().filter(|member| member.voter);
+    CriticalSite::find(voters.map(|voter| state.sites.get(&voter.id).map_or("", String::as_str)))
+}
+
+/// The advice for an operator who cannot restore the quorum soon.
+const WITHOUT_QUORUM: &str = "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear. To \
+                              continue with the reachable members alone: gslbctl cluster take-over --plan";
+
+/// The advice for a cluster that lost its quorum before it supported emergency changes and takeovers.
+const WITHOUT_QUORUM_OR_UPGRADE: &str = "--emergency and cluster take-over are unavailable, because the upgrade to \
+                                         version 0.4 has not finished. If the quorum cannot return, restore a backup";
+
 impl Members<'_> {
     /// Returns an alarm if the cluster has no quorum, or if some voters are lost and the quorum is at risk.
     pub(crate) fn quorum(&self) -> Option<String> {
         let meanwhile = if self.has_state() {
-            format!("changes are refused; {}", self.when_stale.describe())
+            let exception = if self.supports_emergency() { " without --emergency" } else { "" };
+            format!("changes are refused{exception}; {}", self.when_stale.describe())
         } else {
             "changes are refused, and this node has no data yet to answer DNS queries".to_owned()
         };
@@ -38,6 +55,10 @@ impl Members<'_> {
         }
     }
 
+    fn supports_emergency(&self) -> bool {
+        self.generation >= Generation::FIFTEENTH
+    }
+
     /// Returns whether this node has any data from which to answer DNS queries. A node that never joined has no data.
     fn has_state(&self) -> bool {
         let own_report = self.reports().find(|report| report.id == self.raft.node_id);
@@ -59,19 +80,21 @@ impl Members<'_> {
             );
         }
         let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
+        let meanwhile =
+            if self.supports_emergency() { WITHOUT_QUORUM } else { WITHOUT_QUORUM_OR_UPGRADE };
         if lost.len() == 1 {
             return format!(
                 "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
                  {names} is running, check the network between the nodes. Otherwise start {names} again. If it \
                  has a new address, list that address as `peers` in [raft] of every node.toml, and restart the \
-                 nodes. If it is lost for good: gslbctl snapshot restore --help"
+                 nodes. {meanwhile}"
             );
         }
         format!(
             "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
              {names} are running, {own_name} is cut off: check its network. Otherwise start them again. \
              If they have new addresses, list these as `peers` in [raft] of every node.toml, and restart \
-             the nodes. If they are lost for good: gslbctl snapshot restore --help"
+             the nodes. {meanwhile}"
         )
     }
 

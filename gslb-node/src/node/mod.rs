@@ -7,7 +7,8 @@
 //! ```
 //!
 //! `wiring` creates the features, and [`RunningNode`] starts and stops their tasks. The replicated state, the GeoIP
-//! data and the serving set pass through watch channels, so that no task can block another.
+//! data and the serving set pass through watch channels, so that no task can block another. A witness starts
+//! only the cluster and the API.
 
 mod observing;
 mod open_files;
@@ -18,6 +19,7 @@ mod signals;
 mod sockets;
 mod start_error;
 pub(crate) mod wiring;
+mod witness;
 
 pub use crate::health::reports::sink as report_sink;
 pub use gslb_serve::limit_malloc_thresholds;

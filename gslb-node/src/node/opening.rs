@@ -24,6 +24,8 @@ pub(super) fn prepare(
 ) -> Result<(Arc<NodeConfig>, Arc<Identity>, Sockets), StartError> {
     start_log(&config.log.filter, config.log.is_json).map_err(StartError::Log)?;
     let identity = load_identity(&config)?;
+    let config =
+        if identity.witness { config.for_witness().map_err(StartError::Witness)? } else { config };
     ensure_writable(&config.data)
         .map_err(|error| StartError::Directory(config.data.clone(), error))?;
     open_files::raise_limit();
@@ -119,8 +121,11 @@ pub(super) async fn open_all(
 ) -> Result<(Cluster, GeoipFiles, Trail), StartError> {
     let audit = config.data_dir.join("audit");
     let join_error = |error: tokio::task::JoinError| StartError::System(error.to_string());
+    let is_witness = config.identity.witness;
     let loading = spawn_blocking(move || {
-        geoip.load_first();
+        if !is_witness {
+            geoip.load_first();
+        }
         geoip
     });
     let started =

@@ -13,7 +13,7 @@ use super::opening::{cluster_config, geoip_files, open_all, prepare, seed};
 use super::signals::{Signals, wait_for_stdin_eof};
 use super::start_error::StartError;
 use super::wiring::Wiring;
-use super::{observing, removal};
+use super::{observing, removal, witness};
 use crate::anycast::{Announcer, AnnouncerParams, forget_routes};
 use crate::capacity::demand::report_demand;
 use crate::certificates::dns_over_tls::DnsCertificate;
@@ -88,12 +88,11 @@ impl RunningNode {
         let (cluster, geoip_watcher, trail) =
             open_all(cluster, sockets.raft, geoip_watcher).await?;
         let alone = QuorumLoss::default();
-        let (own, states) = (alone.effective.subscribe(), cluster.watch());
         let signatures = signatures.with_feed(identity.observer.then_some(&cluster));
         let (fallback, sampler) = (Fallback::open(&config.data), Sampler::default());
         let rollout =
             GeoipRollout::new(&geoip_watcher, &cluster, &compiling, &fallback, &config.data);
-        let sources = Sources { states, tables, own, fallback };
+        let sources = Sources::new(&cluster, tables, alone.effective.subscribe(), fallback);
         let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &sampler, &metrics)
             .map_err(StartError::System)?;
         let wiring = Wiring {
@@ -116,9 +115,15 @@ impl RunningNode {
         let features = features.map_err(|error| StartError::System(error.to_string()))?;
         let mut node = Self::idle(config, features);
         let _ = slot.set(node.control.clone());
+        node.tasks.spawn(certificates.watch_files());
+        if identity.witness {
+            node.tasks.spawn(witness::report_applied(node.cluster(), lanes.outputs.served));
+            node.start_api(sockets.api, sockets.plain)?;
+            return Ok(node);
+        }
         node.wait_for_state(alone.lost.clone());
         node.start_cookies(feed.cookies);
-        node.start_file_watchers(geoip_watcher, rollout, certificates);
+        node.start_file_watchers(geoip_watcher, rollout);
         node.start_parent_watch();
         node.start_demand(sampler);
         node.start_anycast();
@@ -171,12 +176,7 @@ impl RunningNode {
         ended
     }
 
-    fn start_file_watchers(
-        &mut self,
-        geoip_watcher: GeoipFiles,
-        rollout: GeoipRollout,
-        certificates: Certificates,
-    ) {
+    fn start_file_watchers(&mut self, geoip_watcher: GeoipFiles, rollout: GeoipRollout) {
         self.tasks.spawn(geoip_watcher.watch_files());
         self.tasks.spawn(rollout.run());
         let Serving { compiling, fallback, tables, .. } = &*self.features.serving;
@@ -187,7 +187,6 @@ impl RunningNode {
             states,
             tables.clone(),
         ));
-        self.tasks.spawn(certificates.watch_files());
     }
 
     fn start_anycast(&mut self) {
@@ -243,6 +242,9 @@ impl RunningNode {
     /// Opens the DNS listeners once there is a state to serve. Keeps them closed if the node was removed from the
     /// cluster before it started, and closes them if that is discovered later.
     async fn answer(&mut self) -> Result<(), StartError> {
+        if self.identity().witness {
+            return Ok(());
+        }
         self.ready.join_next().await;
         let mut removed = self.removed.subscribe();
         while removed.wait_for(|removed| !removed).await.is_ok() {
@@ -253,7 +255,9 @@ impl RunningNode {
             }
             let addresses = self.features.dns.open().map_err(StartError::Dns)?;
             tracing::info!(?addresses, "answering DNS");
+            self.cluster().serving_reporter().set_closed(false);
             let _ = removed.wait_for(|removed| *removed).await;
+            self.cluster().serving_reporter().set_closed(true);
             let dns = Arc::clone(&self.features.dns);
             let _ = spawn_blocking(move || dns.close()).await;
         }
@@ -264,6 +268,7 @@ impl RunningNode {
     /// and stops the cluster last.
     async fn shut_down(mut self) {
         self.features.serving.fallback.close();
+        self.cluster().serving_reporter().set_closed(true);
         if let Some(anycast) = self.features.anycast.announcer.get() {
             anycast.leave().await;
         }
@@ -281,6 +286,7 @@ impl RunningNode {
     }
 
     fn wait_for_state(&mut self, lost: watch::Sender<bool>) {
+        self.cluster().serving_reporter().set_closed(true);
         let features = Arc::clone(&self.features);
         self.ready.spawn(async move {
             let Features { context, geoip, serving, .. } = &*features;
@@ -425,9 +431,11 @@ impl RunningNode {
         if !self.identity().observer {
             self.tasks.spawn(audit.write_trail());
             self.tasks.spawn(Arc::clone(audit).maintain_trail());
+            self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
+        }
+        if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(leader::lead(Arc::clone(&self.features), Arc::clone(reports)));
-            self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
             self.tasks
                 .spawn(notify_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));
             self.tasks.spawn(watch_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));

@@ -20,6 +20,8 @@ pub enum StartError {
     },
     /// The configuration file has settings that do not fit the node's role as a member or an observer.
     Role(&'static str),
+    /// The configuration file of a witness has settings that only a serving node can use.
+    Witness(String),
     Directory(PathBuf, io::Error),
     Listen {
         what: &'static str,
@@ -40,6 +42,7 @@ impl StartError {
             | Self::Identity(_)
             | Self::Name { .. }
             | Self::Role(_)
+            | Self::Witness(_)
             | Self::DnsCertificate(_)
             | Self::Cluster(raft::StartError::Identity(_)) => 2,
             Self::Directory(..) | Self::Cluster(raft::StartError::Open(_)) => 3,
@@ -51,7 +54,7 @@ impl StartError {
 impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Log(reason) => f.write_str(reason),
+            Self::Log(reason) | Self::Witness(reason) => f.write_str(reason),
             Self::Identity(error) => write!(f, "cannot use the node's identity: {error}"),
             Self::Name { file, identity } => {
                 write!(

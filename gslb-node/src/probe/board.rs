@@ -3,7 +3,7 @@
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
 use gslb_state::hosts::PreviousTargets;
-use gslb_state::{State, Subject};
+use gslb_state::{Revision, State, Subject};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -82,8 +82,8 @@ pub struct Board {
     endpoints: Mutex<BTreeMap<EndpointId, Entry>>,
     changes: watch::Sender<u64>,
     renewals: watch::Sender<Renewals>,
-    /// Log index of the configuration that the verdicts refer to. `None` until a scheduler has set it.
-    config_index: Mutex<Option<u64>>,
+    /// Revision of the configuration that the verdicts refer to. `None` until a scheduler has set it.
+    config: Mutex<Option<Revision>>,
     /// The previous targets that the verdicts refer to. `None` until a scheduler has set them.
     previous_targets: Mutex<Option<Arc<PreviousTargets>>>,
 }
@@ -173,26 +173,26 @@ impl Board {
         if known.is_some_and(|known| known != state.previous_targets) {
             self.changes.send_modify(|count| *count += 1);
         }
-        self.set_config_index(state.config_index);
+        self.set_config(state.config_revision());
     }
 
     /// Returns whether the verdicts may refer to other targets than those of `state`.
     pub fn is_outdated(&self, state: &State) -> bool {
         let known = self.previous_targets.lock().ignore_poison().clone();
         known.is_some_and(|known| known != state.previous_targets)
-            || self.is_older_than(state.config_index)
+            || self.is_older_than(state.config_revision())
     }
 
-    /// Records that the board no longer holds verdicts on the targets of configurations before `index`.
-    fn set_config_index(&self, index: u64) {
-        if self.config_index.lock().ignore_poison().replace(index) != Some(index) {
+    /// Records that the board no longer holds verdicts on the targets of configurations before `revision`.
+    fn set_config(&self, revision: Revision) {
+        if self.config.lock().ignore_poison().replace(revision) != Some(revision) {
             self.changes.send_modify(|count| *count += 1);
         }
     }
 
-    /// Returns whether the verdicts refer to a configuration before the one at log index `index`.
-    fn is_older_than(&self, index: u64) -> bool {
-        self.config_index.lock().ignore_poison().is_some_and(|own| own < index)
+    /// Returns whether the verdicts refer to a configuration before the one at `revision`.
+    fn is_older_than(&self, revision: Revision) -> bool {
+        self.config.lock().ignore_poison().is_some_and(|own| own < revision)
     }
 
     pub fn all(&self) -> BTreeMap<EndpointId, OwnVerdict> {
@@ -259,9 +259,11 @@ mod tests {
     fn board_is_outdated_until_the_scheduler_has_caught_up() {
         let board = Board::default();
         let changes = board.watch();
-        assert!(!board.is_older_than(7), "no scheduler runs");
-        board.set_config_index(6);
-        assert!(board.is_older_than(7) && !board.is_older_than(6));
+        let at = |history, index| Revision { history, index };
+        assert!(!board.is_older_than(at(0, 7)), "no scheduler runs");
+        board.set_config(at(0, 6));
+        assert!(board.is_older_than(at(0, 7)) && !board.is_older_than(at(0, 6)));
+        assert!(board.is_older_than(at(1, 5)), "the index can fall when a node changes sides");
         assert!(changes.has_changed().unwrap());
     }
 

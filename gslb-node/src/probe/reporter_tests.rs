@@ -8,28 +8,23 @@ use super::target::{parse_config, rules};
 use gslb_model::{EndpointId, MonitorId};
 use gslb_state::command::{ExpireProbingNode, PutConfig, SetGeneration, SetSite};
 use gslb_state::{Command, Envelope, Generation, NodeRecord, Reply, Report, State, Subject};
+use gslb_test_traffic::TrafficFile;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-const DOCUMENT: &str = r#"
-[[regions]]
-id = "eu"
-[[monitors]]
-id = "m"
-kind = "tcp"
-port = 80
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "a", region = "eu", address = "192.0.2.1" },
-  { id = "b", region = "eu", address = "192.0.2.2" },
-  { id = "c", region = "eu", address = "192.0.2.3" },
-]
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.region("eu");
+    file.monitor("m", "tcp").port(80);
+    file.pool("web").monitor("m");
+    file.endpoint("a", "eu").address("192.0.2.1");
+    file.endpoint("b", "eu").address("192.0.2.2");
+    file.endpoint("c", "eu").address("192.0.2.3");
+    file.finish()
+}
 
 /// A mock cluster that records every report and applies it, except for the next `refuse` reports, which it rejects.
 struct MockCluster {
@@ -43,7 +38,7 @@ impl MockCluster {
         let (state, reports, refuse) = Default::default();
         let cluster = Arc::new(Self { state, reports, refuse });
         cluster.add_node("");
-        cluster.change(Command::PutConfig(PutConfig::new(parse_config(DOCUMENT))));
+        cluster.change(Command::PutConfig(PutConfig::new(parse_config(&traffic_file()))));
         cluster
     }
 
@@ -259,7 +254,7 @@ async fn reports_are_accepted_after_clock_moves_back() {
 #[tokio::test(start_paused = true)]
 async fn node_registers_when_vantages_are_limited() {
     let cluster = MockCluster::new();
-    let text = DOCUMENT.replace("port = 80", "port = 80\nvantages = 1");
+    let text = traffic_file().replace("port = 80", "port = 80\nvantages = 1");
     cluster.change(Command::PutConfig(PutConfig::new(parse_config(&text))));
     let _board = start(&cluster);
     let live = |state: &Arc<State>| state.health.probing_nodes.get(&1).is_some_and(|v| v.live);
@@ -275,7 +270,7 @@ async fn node_registers_when_vantages_are_limited() {
 async fn later_failures_are_confirmed_in_frozen_pool() {
     let cluster = MockCluster::new();
     cluster.change(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
-    let text = DOCUMENT.replace("\"b\", region = \"eu\"", "\"b\", region = \"us\"");
+    let text = traffic_file().replace("\"b\"\nregion = \"eu\"", "\"b\"\nregion = \"us\"");
     let config = parse_config(&(text + "[[regions]]\nid = \"us\"\n"));
     cluster.change(Command::PutConfig(PutConfig::new(config)));
     let reached = Arc::new(AtomicBool::new(false));
@@ -320,9 +315,14 @@ async fn no_report_while_votes_match_verdicts() {
 async fn verdict_on_an_address_is_reported_once() {
     let cluster = MockCluster::new();
     cluster.change(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
-    let zone = "[[names]]\nname = \"a.example\"\npool = \"web\"\n[[zones]]\nname = \"a.example\"\n\
-        records = \"@ 60 SOA ns1 host 1 2 3 4 5\\n@ 60 NS ns1\\nns1 60 A 192.0.2.53\\nlb 60 A 192.0.2.7\"\n";
-    let text = DOCUMENT.replace("address = \"192.0.2.1\"", "alias = \"lb.a.example\"") + zone;
+    let mut file = TrafficFile::default();
+    file.zone("a.example").records(
+        "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\nlb 60 A 192.0.2.7",
+    );
+    file.name("a.example", "web");
+    let zone = file.finish();
+    let text =
+        traffic_file().replace("address = \"192.0.2.1\"", "alias = \"lb.a.example\"") + &zone;
     cluster.change(Command::PutConfig(PutConfig::new(parse_config(&text))));
     let board = start(&cluster);
     let [known, gone] = [7, 8].map(|last| Subject::at(&id("a"), [192, 0, 2, last].into()));

@@ -99,7 +99,7 @@ impl ProbeFirst {
                 && state.health.probing_nodes.get(id).is_none_or(|node| node.live)
         };
         let (nodes, absent): (Vec<u64>, Vec<u64>) =
-            state.nodes.keys().copied().partition(takes_part);
+            state.serving_members().map(|(id, _)| id).partition(takes_part);
         let limit = subjects.iter().map(|it| it.job.duration_max()).max().unwrap_or_default();
         let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
         let progress = ProbeProgress {

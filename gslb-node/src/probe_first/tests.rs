@@ -16,48 +16,43 @@ use gslb_state::{
     Command, Generation, Grant, Health, OverrideKind, OverrideTarget, ProbingNode, Role, State,
     Vote,
 };
+use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// In these tests, the addresses in 203.0.113.0/24 and 2001:db8:dead::/48 fail their probes, and all others pass.
-const FILE: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }]
-[[zones]]
-name = "x.example"
-records = """
-@ 60 SOA ns1 h 1 60 60 60 60
-@ 60 NS ns1
-ns1 60 A 192.0.2.53
-old 60 A 192.0.2.80
-lb 60 A 192.0.2.81
-shop 60 CNAME www
-"""
-[[monitors]]
-id = "m"
-kind = "http"
-path = "/up"
-timeout = "2s"
-headers = ["authorization: s3cret"]
-[[pools]]
-id = "web"
-monitor = "m"
-endpoints = [
-  { id = "fra-4", region = "fra", address = "198.51.100.1" },
-  { id = "fra-6", region = "fra", address = "2001:db8::1" },
-  { id = "iad-4", region = "iad", address = "198.51.100.2" },
-]
-[[policies]]
-id = "p"
-all_down = "all"
-[[names]]
-name = "www.x.example"
-pool = "web"
-policy = "p"
-"#;
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("x.example").records(
+        "@ 60 SOA ns1 h 1 60 60 60 60\n\
+         @ 60 NS ns1\n\
+         ns1 60 A 192.0.2.53\n\
+         old 60 A 192.0.2.80\n\
+         lb 60 A 192.0.2.81\n\
+         shop 60 CNAME www\n",
+    );
+    file.region("fra");
+    file.region("iad");
+    file.monitor("m", "http")
+        .path("/up")
+        .timeout("2s")
+        .strings("headers", ["authorization: s3cret"]);
+    file.pool("web").monitor("m");
+    file.endpoint("fra-4", "fra").address("198.51.100.1");
+    file.endpoint("fra-6", "fra").address("2001:db8::1");
+    file.endpoint("iad-4", "iad").address("198.51.100.2");
+    file.policy("p").string("all_down", "all");
+    file.name("www.x.example", "web").policy("p");
+    file.finish()
+}
 
-const DEAD_POOL: &str = "[[pools]]\nid = \"new\"\nmonitor = \"m\"\n\
-    endpoints = [{ id = \"n\", region = \"fra\", address = \"203.0.113.9\" }]\n\
-    [[names]]\nname = \"new.x.example\"\npool = \"new\"\n";
+fn with_dead_pool() -> String {
+    let mut file = TrafficFile::extending(traffic_file());
+    file.pool("new").monitor("m");
+    file.endpoint("n", "fra").address("203.0.113.9");
+    file.name("new.x.example", "new");
+    file.finish()
+}
 
 /// Returns a state in which the endpoints in `down` have failed their probes, and all others have passed.
 fn serving(text: &str, down: &[&str]) -> State {
@@ -120,7 +115,7 @@ fn broken(before: &State, text: &str) -> String {
 
 /// Returns the file with `pools` more pools, each with `size` endpoints in one region and a steered name.
 fn with_pools(pools: usize, size: usize, address: impl Fn(usize) -> String) -> String {
-    let mut file = gslb_test_traffic::TrafficFile::extending(FILE);
+    let mut file = TrafficFile::extending(traffic_file());
     for pool in 0..pools {
         file.pool(format!("p{pool}")).monitor("m");
         for number in pool * size..(pool + 1) * size {
@@ -133,7 +128,8 @@ fn with_pools(pools: usize, size: usize, address: impl Fn(usize) -> String) -> S
 
 #[test]
 fn only_new_or_stricter_probes_are_sent() {
-    let by_name = FILE.replace("\"198.51.100.2\"", "\"198.51.100.2\", probe = \"lb.x.example\"");
+    let by_name =
+        traffic_file().replace("\"198.51.100.2\"", "\"198.51.100.2\"\nprobe = \"lb.x.example\"");
     let before = serving(&by_name, &[]);
     for (from, to, expected) in [
         ("198.51.100.1", "198.51.100.7", &["fra-4"][..]),
@@ -142,7 +138,7 @@ fn only_new_or_stricter_probes_are_sent() {
         ("\"2s\"", "\"1s\"", &["fra-4", "fra-6", "iad-4"]),
         ("\"2s\"", "\"3s\"", &[]),
         ("timeout", "interval = \"20s\"\ntimeout", &[]),
-        ("id = \"fra-4\",", "id = \"fra-4\", weight = 5,", &[]),
+        ("id = \"fra-4\"", "id = \"fra-4\"\nweight = 5", &[]),
         ("192.0.2.80", "192.0.2.90", &[]),
         ("monitor = \"m\"", "", &[]),
     ] {
@@ -154,37 +150,37 @@ fn only_new_or_stricter_probes_are_sent() {
 
 #[test]
 fn names_that_do_not_work_yet_are_not_delayed_or_refused() {
-    assert!(plan(&State::default(), FILE, Mode::Commit).is_none());
-    assert_eq!(sample(&State::default(), FILE, Mode::ProbingPreview).len(), 3);
-    let (before, text) = (serving(FILE, &[]), format!("{FILE}{DEAD_POOL}"));
+    assert!(plan(&State::default(), &traffic_file(), Mode::Commit).is_none());
+    assert_eq!(sample(&State::default(), &traffic_file(), Mode::ProbingPreview).len(), 3);
+    let (before, text) = (serving(&traffic_file(), &[]), with_dead_pool());
     assert!(sample(&before, &text, Mode::Commit)[0].job.is_brief);
     let found = findings(&before, &text);
     assert_eq!((found.violation, found.first_probes), (None, FirstProbes::Done(Vec::new())));
-    let down = serving(FILE, &["fra-4", "fra-6", "iad-4"]);
-    assert_eq!(broken(&down, &FILE.replace("198.51.100.", "203.0.113.")), "");
+    let down = serving(&traffic_file(), &["fra-4", "fra-6", "iad-4"]);
+    assert_eq!(broken(&down, &traffic_file().replace("198.51.100.", "203.0.113.")), "");
 }
 
 #[test]
 fn names_are_judged_by_address_family() {
-    let before = serving(FILE, &[]);
+    let before = serving(&traffic_file(), &[]);
     for (from, to, expected) in [
         ("198.51.100.", "203.0.113.", "www.x.example (A)"),
         ("2001:db8::", "2001:db8:dead::", "www.x.example (AAAA)"),
         ("198.51.100.1", "203.0.113.1", ""),
         ("198.51.100.", "192.0.2.", ""),
     ] {
-        assert_eq!(broken(&before, &FILE.replace(from, to)), expected, "{to}");
+        assert_eq!(broken(&before, &traffic_file().replace(from, to)), expected, "{to}");
     }
-    let dead_v6 = FILE.replace("2001:db8::", "2001:db8:dead::");
-    assert_eq!(broken(&serving(FILE, &["fra-6"]), &dead_v6), "");
-    let only_v4 = serving(&FILE.replace("2001:db8::1", "198.51.100.3"), &[]);
+    let dead_v6 = traffic_file().replace("2001:db8::", "2001:db8:dead::");
+    assert_eq!(broken(&serving(&traffic_file(), &["fra-6"]), &dead_v6), "");
+    let only_v4 = serving(&traffic_file().replace("2001:db8::1", "198.51.100.3"), &[]);
     assert_eq!(broken(&only_v4, &dead_v6), "www.x.example (AAAA)");
 }
 
 #[test]
 fn committed_failures_and_drains_count() {
-    let text = FILE.replace("198.51.100.1", "203.0.113.1");
-    assert_eq!(broken(&serving(FILE, &["iad-4"]), &text), "www.x.example (A)");
+    let text = traffic_file().replace("198.51.100.1", "203.0.113.1");
+    assert_eq!(broken(&serving(&traffic_file(), &["iad-4"]), &text), "www.x.example (A)");
     let target = OverrideTarget::Region("iad".parse().unwrap());
     let drain = SetOverride {
         target,
@@ -192,10 +188,10 @@ fn committed_failures_and_drains_count() {
         reason: "test".into(),
         for_ms: Some(60_000),
     };
-    let drained = serving(FILE, &[]).dry_run(Command::SetOverride(drain)).unwrap();
+    let drained = serving(&traffic_file(), &[]).dry_run(Command::SetOverride(drain)).unwrap();
     assert_eq!(broken(&drained, &text), "www.x.example (A)");
     // Moving a name to a pool that is known to be down needs no probe.
-    let text = format!("{FILE}{DEAD_POOL}");
+    let text = with_dead_pool();
     let found =
         findings(&serving(&text, &["n"]), &text.replace("pool = \"web\"", "pool = \"new\""));
     assert!(found.violation.is_some());
@@ -204,7 +200,7 @@ fn committed_failures_and_drains_count() {
 
 #[test]
 fn static_names_and_aliases_are_protected() {
-    let (before, text) = (serving(FILE, &[]), format!("{FILE}{DEAD_POOL}"));
+    let (before, text) = (serving(&traffic_file(), &[]), with_dead_pool());
     let steered = text.replace("old 60 A 192.0.2.80\n", "").replace("new.x.", "old.x.");
     assert_eq!(broken(&before, &steered), "old.x.example (A)");
     assert_eq!(broken(&before, &text.replace("CNAME www", "CNAME new")), "shop.x.example (A)");
@@ -213,7 +209,7 @@ fn static_names_and_aliases_are_protected() {
 #[test]
 fn dead_fallback_is_refused_only_while_it_is_served() {
     let with_fallback = |address: &str| {
-        FILE.replace("2001:db8::1", "198.51.100.3").replace(
+        traffic_file().replace("2001:db8::1", "198.51.100.3").replace(
             "all_down = \"all\"",
             &format!("all_down = \"fallback\"\nfallback = [\"{address}\"]"),
         )
@@ -233,27 +229,31 @@ fn dead_fallback_is_refused_only_while_it_is_served() {
 
 #[test]
 fn broken_monitor_is_left_to_the_brake() {
-    let found = findings_with(&serving(FILE, &[]), &FILE.replace("/up", "/typo"), |_| true);
+    let found = findings_with(
+        &serving(&traffic_file(), &[]),
+        &traffic_file().replace("/up", "/typo"),
+        |_| true,
+    );
     assert!(found.violation.unwrap().contains("www.x.example (A, AAAA)"));
     assert_eq!(found.first_probes, FirstProbes::Done(Vec::new()));
 }
 
 #[test]
 fn preview_sends_stored_secrets_only_to_known_addresses() {
-    let text = FILE.replace("/up", "/ready").replace("198.51.100.1", "198.51.100.7");
+    let text = traffic_file().replace("/up", "/ready").replace("198.51.100.1", "198.51.100.7");
     let with_secrets = |mode| {
-        let mut sample = sample(&serving(FILE, &[]), &text, mode);
+        let mut sample = sample(&serving(&traffic_file(), &[]), &text, mode);
         sample.retain(|subject| has_secrets(&subject.job.targets[0].monitor));
         sample.iter().map(|subject| subject.endpoint.id.to_string()).collect::<Vec<_>>()
     };
     assert_eq!(with_secrets(Mode::ProbingPreview), ["fra-6", "iad-4"]);
     assert_eq!(with_secrets(Mode::Commit).len(), 3);
-    assert!(sample(&serving(FILE, &[]), &text, Mode::Preview).is_empty());
+    assert!(sample(&serving(&traffic_file(), &[]), &text, Mode::Preview).is_empty());
 }
 
 #[test]
 fn sample_is_bounded() {
-    let before = serving(FILE, &[]);
+    let before = serving(&traffic_file(), &[]);
     let distinct = |number: usize| format!("10.0.{}.{}", number / 250, number % 250 + 1);
     for extra in [0, 1] {
         let size = |text: String| sample(&before, &text, Mode::Commit).len();
@@ -285,19 +285,19 @@ fn failed_sample_stands_for_its_group() {
 #[test]
 fn missing_route_fails_a_new_address_of_a_reached_family() {
     // Node 1 passes a probe over IPv4, and none over IPv6.
-    let mut before = serving(FILE, &[]);
+    let mut before = serving(&traffic_file(), &[]);
     let health = Arc::make_mut(&mut before.health);
     health.probing_nodes.insert(1, ProbingNode { incarnation: 1, seq: 1, live: true });
     let vote = Vote { up: true, since_ms: 1, reason: "200".to_owned(), is_confirmed: false };
     health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into());
     let no_route = || Outcome::NoRoute("Network is unreachable".to_owned());
-    let mistyped = FILE.replace("198.51.100.", "198.15.100.");
+    let mistyped = traffic_file().replace("198.51.100.", "198.15.100.");
     for (text, failed, is_refused) in [
         (mistyped.clone(), 2, true),
-        (FILE.replace("198.51.100.1", "198.15.100.1"), 1, false),
-        (format!("{FILE}{DEAD_POOL}"), 1, false),
-        (FILE.replace("2001:db8::1", "2001:db8::2"), 0, false),
-        (FILE.replace("/up", "/ready"), 0, false),
+        (traffic_file().replace("198.51.100.1", "198.15.100.1"), 1, false),
+        (with_dead_pool(), 1, false),
+        (traffic_file().replace("2001:db8::1", "2001:db8::2"), 0, false),
+        (traffic_file().replace("/up", "/ready"), 0, false),
     ] {
         let found = findings_from(&before, &text, |_| vec![no_route()]);
         assert_eq!(found.violation.is_some(), is_refused, "{text}");
@@ -313,8 +313,7 @@ fn missing_route_fails_a_new_address_of_a_reached_family() {
 
 #[test]
 fn cname_is_reported_with_the_families_of_its_target() {
-    let text = format!("{FILE}{DEAD_POOL}")
-        .replace("address = \"203.0.113.9\"", "alias = \"lb.x.example\"");
+    let text = with_dead_pool().replace("address = \"203.0.113.9\"", "alias = \"lb.x.example\"");
     let dead = text.replace("192.0.2.81", "203.0.113.81");
     assert_eq!(broken(&serving(&text, &[]), &dead), "new.x.example (A)");
 }

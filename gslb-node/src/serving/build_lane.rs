@@ -205,18 +205,25 @@ impl Builder {
         served: &ZoneKeys,
     ) -> Option<ZoneKeys> {
         let feed = self.signatures.feed.as_ref()?;
-        let (states, fallback) = (&self.sources.states, &self.sources.fallback);
-        let newest = || fallback.filter(&Arc::clone(&states.borrow()));
+        let Sources { states, emergencies, fallback, .. } = &self.sources;
+        let committed = || fallback.filter(&Arc::clone(&states.borrow()));
+        let view = || {
+            let held = Arc::clone(&emergencies.borrow());
+            let state = Arc::clone(&states.borrow());
+            held.view(&state)
+        };
+        let newest = || fallback.filter(&view().state);
         let Inputs { state, own, table, .. } = inputs;
         let keys =
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served).await;
-        let lacks_keys = !own.is_empty() && keys.values().any(Option::is_none);
-        // If signatures are missing, drop this observer's local probe results and retry with the committed health. No
-        // upstream node signs the answers that follow from those probe results, and the committed answers are better
-        // than no answers.
+        let is_local = !own.is_empty() || view().is_overlaid;
+        let lacks_keys = is_local && keys.values().any(Option::is_none);
+        // If signatures are missing, drop this observer's local probe results and emergency changes, and retry with the
+        // committed state. No upstream node signs the answers that follow from those inputs, and the committed answers
+        // are better than no answers.
         let retry = lacks_keys.then(|| {
             own.clear();
-            feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served)
+            feed.prepare(&self.compiling, state, &committed, LocalInputs { own, table }, served)
         });
         Some(OptionFuture::from(retry).await.unwrap_or(keys))
     }

@@ -71,16 +71,15 @@ impl Compiled {
         })
     }
 
-    /// Returns whether the traffic state (such as health, drains and weights) of `latest` can be applied to this
-    /// serving set without a new build.
-    pub(super) fn can_follow(&self, latest: &Inputs) -> bool {
-        // The history number changes when a backup is restored. The traffic state after a restore belongs to a
-        // different configuration, so it cannot be applied.
-        self.state.index > 0 && self.state.history == latest.state.history
+    /// Returns whether a later traffic state (such as health, drains and weights) can be applied to this serving set
+    /// without a new build. That includes the state of a new history, so that failover does not wait for the build
+    /// that follows a takeover.
+    pub(super) fn can_follow(&self) -> bool {
+        self.state.index > 0
     }
 
     pub(super) fn needs_update(&self, latest: &Inputs) -> bool {
-        self.can_follow(latest) && !self.traffic_from.has_same_traffic(latest)
+        self.can_follow() && !self.traffic_from.has_same_traffic(latest)
     }
 
     /// Returns whether the next step changes the answers that clients get.
@@ -134,7 +133,9 @@ impl Compiled {
     ) -> Result<Self, String> {
         let mut next = self.clone();
         if self.needs_update(&latest) {
-            let combined = with_structure_of(&latest.state, &self.state);
+            let mut combined = with_structure_of(&latest.state, &self.state);
+            // The history number seeds the choice of region for sticky clients, so it belongs to the structure.
+            combined.state.history = self.state.history;
             (next.state, next.defers_override) = (combined.state.into(), combined.defers_override);
             next.subtracted = subtracted(&next.state, &latest.own);
             let state = without(&next.state, &next.subtracted);

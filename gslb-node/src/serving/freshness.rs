@@ -104,6 +104,7 @@ pub(crate) async fn mark_stale(
             WhenStale::Servfail => Staleness::Refused,
         };
         lost.send_if_modified(|shown| std::mem::replace(shown, is_lost) != is_lost);
+        cluster.serving_reporter().set_servfail(stale == Staleness::Refused);
         if stale == publication.staleness() {
             continue;
         }

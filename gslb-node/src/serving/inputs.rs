@@ -1,9 +1,12 @@
 //! The inputs of a serving set.
 
 use geo::PlaceTable;
+use gslb_consensus::emergency::{HeldChanges, ServingReporter};
+use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::pending_change::{has_same_structure, has_same_traffic};
 use gslb_state::State;
+use gslb_state::emergency::EmergencyView;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -18,14 +21,19 @@ pub(crate) struct Sources {
     /// The node's own probe results, which apply while it has no quorum.
     pub(crate) own: watch::Receiver<OwnVerdicts>,
     pub(crate) fallback: Fallback,
+    pub(super) emergencies: watch::Receiver<Arc<HeldChanges>>,
+    /// The receiver of reports on which emergency changes are served.
+    pub(super) reporter: ServingReporter,
 }
 
 /// A snapshot of the inputs of a serving set.
 #[derive(Clone)]
 pub(super) struct Inputs {
-    /// The committed state, without the parts (such as a configuration or GeoIP data) whose build has crashed this
-    /// node.
+    /// The committed state with the emergency changes, and without the parts (such as a configuration or GeoIP data)
+    /// whose build has crashed this node.
     pub(super) state: Arc<State>,
+    /// The emergency changes that `state` contains.
+    pub(super) emergencies: Arc<EmergencyView>,
     pub(super) own: OwnVerdicts,
     pub(super) table: Arc<PlaceTable>,
     /// Whether the GeoIP files of the state are loaded. If not, `table` contains other data.
@@ -35,19 +43,32 @@ pub(super) struct Inputs {
 }
 
 impl Sources {
+    pub(crate) fn new(
+        cluster: &Cluster,
+        tables: watch::Receiver<GeoipTables>,
+        own: watch::Receiver<OwnVerdicts>,
+        fallback: Fallback,
+    ) -> Self {
+        let (states, emergencies) = (cluster.watch(), cluster.watch_emergencies());
+        Self { states, tables, own, fallback, emergencies, reporter: cluster.serving_reporter() }
+    }
+
     /// Returns the latest inputs, and marks them as seen.
     pub(super) fn read(&mut self) -> Inputs {
-        // Read the local probe results before the state. A local result is withdrawn once it is committed, so with the
-        // opposite order it could be missing from both reads.
+        // Read the local probe results and the emergency changes before the state. Each is withdrawn once it is
+        // committed, so with the opposite order it could be missing from both reads.
         let own = self.own.borrow_and_update().clone();
+        let held = Arc::clone(&self.emergencies.borrow_and_update());
         let committed = Arc::clone(&self.states.borrow_and_update());
-        let state = self.fallback.filter(&committed);
+        let emergencies = held.view(&committed);
+        let state = self.fallback.filter(&emergencies.state);
         let is_fallback = !has_same_structure(&state, &committed);
         let tables = self.tables.borrow_and_update();
         let has_geoip_files = tables.is_loaded(&state.places.active.files);
         Inputs {
             table: Arc::clone(tables.table_for(&state)),
             state,
+            emergencies,
             own,
             has_geoip_files,
             is_fallback,
@@ -60,6 +81,7 @@ impl Sources {
             changed = self.states.changed() => changed.is_ok(),
             changed = self.tables.changed() => changed.is_ok(),
             Ok(()) = self.own.changed() => true,
+            Ok(()) = self.emergencies.changed() => true,
         }
     }
 }

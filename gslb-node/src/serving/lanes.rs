@@ -92,6 +92,7 @@ impl Lanes {
     ) -> Result<Self, String> {
         let empty = Inputs {
             state: Arc::default(),
+            emergencies: Arc::default(),
             own: OwnVerdicts::new(),
             table: Arc::clone(&sources.tables.borrow().own),
             has_geoip_files: true,
@@ -157,8 +158,7 @@ impl Lanes {
     /// Reports the revisions that are served, after the loop has processed the traffic state of `latest`.
     fn report_progress(&mut self, latest: &Inputs) {
         let (active, revision) = (&mut self.active, latest.state.revision());
-        let is_current =
-            active.can_follow(latest) && !active.needs_update(latest) && active.is_current();
+        let is_current = active.can_follow() && !active.needs_update(latest) && active.is_current();
         if is_current && active.built_from.has_same_structure(latest) {
             if active.published.revision != revision {
                 let published = Published { revision, ..Published::clone(&active.published) };
@@ -170,6 +170,9 @@ impl Lanes {
                     .served
                     .send_if_modified(|served| replace(served, revision) != revision);
             }
+        }
+        if is_current {
+            self.sources.reporter.set_served(Arc::clone(&latest.emergencies));
         }
         let failed = self.sources.fallback.failed_parts(&Arc::clone(&self.sources.states.borrow()));
         self.outputs.pending.send_if_modified(|pending| {
@@ -386,7 +389,7 @@ impl Running {
             fallback.note_served(&active.state, revision);
         }
         lanes.outputs.locations.send_replace(Arc::clone(&active.locations));
-        // Never lower the served revision, except after a backup was restored. The served revision can be ahead of this
+        // Never lower the served revision, except in a new history. The served revision can be ahead of this
         // build. For example, the loop keeps reporting newer revisions during a build that only renews signatures.
         lanes.outputs.served.send_modify(|served| {
             if served.history != revision.history || *served < revision {

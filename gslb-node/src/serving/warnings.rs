@@ -56,7 +56,8 @@ fn describe(part: ServingPart) -> (&'static str, &'static str) {
 const LATE_MS: u64 = 30_000;
 
 pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) -> Vec<String> {
-    reachable_reports(members).flat_map(|report| warnings_for(report, state, now_ms)).collect()
+    let serving = reachable_reports(members).filter(|report| !state.is_witness(report.id));
+    serving.flat_map(|report| warnings_for(report, state, now_ms)).collect()
 }
 
 fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> {

@@ -39,7 +39,9 @@ impl Trials {
                 Ok(())
             }
             // Node ID 1 is reserved for the founding node, which records itself once it becomes leader.
-            Command::AddNode(_) | Command::AddObserver(_) if state.nodes.is_empty() => {
+            Command::AddNode(_) | Command::AddWitness(_) | Command::AddObserver(_)
+                if state.nodes.is_empty() =>
+            {
                 let message = "the first node is still starting: try again in a moment";
                 Err(Reply::refused(RefusalCode::Conflict, message))
             }

@@ -23,6 +23,8 @@ pub(super) fn placeholder_keys(
         key.signer = Arc::clone(&signer);
         let second = key.second.iter_mut().map(|second| &mut second.key);
         second.chain(&mut key.zsk).for_each(|other| other.signer = Arc::clone(&signer));
+        let kept = key.kept.iter_mut().filter_map(|kept| kept.signer.as_mut());
+        kept.for_each(|kept| *kept = Arc::clone(&signer));
     }
     Arc::new(keys)
 }

@@ -28,6 +28,7 @@ pub use drills::rule::{DefaultRulesRequest, RemoveRuleRequest, RuleRequest};
 pub use drills::schedule::{RemoveScheduleRequest, ScheduleRequest};
 pub use drills::stop_drill::StopRequest;
 pub use traffic::accept::AcceptRequest;
+pub use traffic::acknowledge::AcknowledgeRequest;
 pub use traffic::clear::ClearRequest;
 pub use traffic::confirm::ConfirmRequest;
 pub use traffic::geoip::PlaceDataRequest;
@@ -99,6 +100,9 @@ changes! {
         /// Ends a drain or a forced state.
         #[at(DELETE, "/v1/overrides/{target}")]
         Clear(ClearRequest),
+        /// Acknowledges a dropped emergency change, which ends its warning.
+        #[at(POST, "/v1/emergency-changes/{id}/acknowledge")]
+        AcknowledgeEmergency(AcknowledgeRequest),
         /// Keeps a configuration that would otherwise be rolled back automatically.
         #[at(POST, "/v1/history/{revision}/confirm")]
         Confirm(ConfirmRequest),
@@ -223,6 +227,16 @@ changes! {
 }
 
 impl ChangeRequest {
+    /// Returns whether the change is to be served even if there is no quorum.
+    pub fn is_emergency(&self) -> bool {
+        match self {
+            Self::Weight(request) => request.emergency,
+            Self::Override(request) => request.emergency,
+            Self::Clear(request) => request.emergency,
+            _ => false,
+        }
+    }
+
     /// Returns whether the request overrides the memory and CPU budget for large changes. Returns `None` if the change
     /// is not checked against that budget.
     pub fn overrides_budget(&self) -> Option<bool> {

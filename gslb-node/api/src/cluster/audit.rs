@@ -63,6 +63,18 @@ pub struct AuditLine {
     pub after: String,
     /// The SHA-256 over this record and all earlier records.
     pub hash: String,
+    /// The origin of the change, if it was an emergency change. `at_ms` is then the time of its commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub emergency: Option<EmergencyOrigin>,
+}
+
+/// The origin of an audited emergency change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmergencyOrigin {
+    /// The ID of the emergency change.
+    pub id: String,
+    /// The time at which the author made the change, in ms since 1970.
+    pub at_ms: u64,
 }
 
 /// The response to `GET /v1/audit/verify`.

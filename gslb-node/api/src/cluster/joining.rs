@@ -109,6 +109,9 @@ pub struct JoinReply {
     /// The Raft timers of the responding node. Absent if that node runs an older release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timers: Option<TimerProfile>,
+    /// Whether the new node is a witness, a member that only votes. Absent if it is not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub witness: bool,
 }
 
 /// The body of `POST /v1/certificate`, with which a node requests a new certificate from another node.

@@ -10,7 +10,9 @@ mod joining;
 mod node;
 mod node_state;
 mod old_meaning;
+mod sites;
 mod status;
+mod takeover;
 
 pub use access::*;
 pub use anycast::*;
@@ -19,4 +21,6 @@ pub use joining::*;
 pub use node::*;
 pub use node_state::*;
 pub use old_meaning::*;
+pub use sites::*;
 pub use status::*;
+pub use takeover::*;

@@ -73,7 +73,7 @@ pub struct NodeReport {
     /// The revision of the node's replicated state.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// The revision from which the node answers DNS queries.
+    /// The revision from which the node answers DNS queries. A witness reports the revision that it has applied.
     #[serde(with = "revision")]
     pub served: Revision,
     /// The progress of a large change. Present while the node is building its serving data, or after it has given up.
@@ -288,9 +288,12 @@ pub struct NodeLine {
     pub raft: String,
     /// The API address of the node.
     pub api: String,
-    /// The kind of membership: `voter`, `learner`, `added` (not joined yet) or `observer`. An observer lists voters and
-    /// learners as `member`.
+    /// The kind of membership: `voter`, `learner`, `added` (not joined yet), `lost` (not back since a takeover) or
+    /// `observer`. An observer lists voters and learners as `member`.
     pub member: MemberKind,
+    /// Whether the node is a witness, a member that only votes. Absent if it is not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub witness: bool,
     /// Whether this node is the leader, according to the queried node.
     pub leads: bool,
     /// The role settings that an operator has requested for the node.
@@ -309,6 +312,11 @@ pub struct NodeLine {
 }
 
 impl NodeLine {
+    /// Returns whether the node answers DNS queries, which every node but a witness does.
+    pub fn serves(&self) -> bool {
+        !self.witness
+    }
+
     /// Returns this entry with the version and commit from the node's report, if there is a report.
     pub fn with_version(self, report: Option<&NodeReport>) -> Self {
         let Some(report) = report else { return self };
@@ -365,6 +373,7 @@ string_enum! {
         Added = "added",
         Observer = "observer",
         Member = "member",
+        Lost = "lost",
     }
 }
 

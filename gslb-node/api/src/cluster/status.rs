@@ -1,9 +1,9 @@
 //! The status overview of the whole cluster.
 
 use crate::{
-    BalancerLoad, ClientsNow, ClientsState, DownEndpoint, DrillReport, HealthState,
-    MeasuredLatency, NodeLine, NodeReport, OldMeaning, OverrideLine, ReadLabel, RollbackLine,
-    StayingNames, revision,
+    BalancerLoad, ClientsNow, ClientsState, CriticalSite, DownEndpoint, DrillReport, EmergencyLine,
+    HealthState, MeasuredLatency, NodeLine, NodeReport, OldMeaning, OverrideLine, ReadLabel,
+    RollbackLine, StayingNames, revision,
 };
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
@@ -41,6 +41,9 @@ pub struct StatusReply {
     pub generation: Generation,
     /// The status of every node.
     pub nodes: Vec<NodeStatus>,
+    /// The sites whose loss would lose the quorum. They cause no warning. Absent if there are none, and on observers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub critical_sites: Vec<CriticalSite>,
     /// The status of every region.
     pub regions: Vec<RegionStatus>,
     /// All endpoints that fail their health checks, regardless of overrides and the mass-failure brake.
@@ -48,6 +51,10 @@ pub struct StatusReply {
     pub down: Vec<DownEndpoint>,
     /// All active overrides.
     pub overrides: Vec<OverrideLine>,
+    /// The active and conflicting emergency changes of the queried node, followed by the dropped changes that are not
+    /// acknowledged. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub emergency: Vec<EmergencyLine>,
     /// The configuration change that is rolled back unless it is confirmed. Absent if there is none, and on observers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<RollbackLine>,
@@ -73,6 +80,11 @@ pub struct StatusReply {
 }
 
 impl StatusReply {
+    /// Iterates over the nodes that answer DNS queries.
+    pub fn serving_nodes(&self) -> impl Iterator<Item = &NodeStatus> {
+        self.nodes.iter().filter(|status| status.node.serves())
+    }
+
     /// Returns whether some clients get failing endpoints or SERVFAIL, or have lost answers through an unconfirmed
     /// apply.
     pub fn has_failing_clients(&self) -> bool {
@@ -188,6 +200,8 @@ pub struct RuntimeWeightLine {
 string_enum! {
     /// The subject of a warning in [`StatusReply::warnings`].
     pub enum WarningCode {
+        Emergency = "emergency",
+        EmergencyDropped = "emergency_dropped",
         Node = "node",
         UnconfirmedLoss = "unconfirmed_loss",
         AllDown = "all_down",
@@ -214,6 +228,9 @@ string_enum! {
         Capacity = "capacity",
         RateLimited = "rate_limited",
         ForcedUp = "forced_up",
+        ClusterSplit = "cluster_split",
+        LostNodes = "lost_nodes",
+        DiscardedChanges = "discarded_changes",
         NameServer = "name_server",
         Anycast = "anycast",
         Freeze = "freeze",

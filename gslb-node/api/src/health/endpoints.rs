@@ -51,6 +51,9 @@ pub struct EndpointHealth {
     pub pool: String,
     /// The ID of the endpoint's region.
     pub region: String,
+    /// The ID of the region in which the endpoint physically is. Absent unless the endpoint declares a `site`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// The endpoint's IP address or alias host name.
     pub target: String,
     /// The health state of the endpoint.
@@ -214,6 +217,9 @@ string_enum! {
         OwnOverride = "override",
         RegionOverride = "override of its region",
         PoolOverride = "override of its pool in its region",
+        SiteOverride = "override of its site",
+        SitePoolOverride = "override of its pool in its site",
+        SiteWeight = "weight 0 of its site",
         Drill = "drill of its region",
         Frozen = "frozen by the brake",
     }
@@ -228,6 +234,9 @@ impl From<StateSource> for EndpointCause {
             StateSource::OwnOverride => Self::OwnOverride,
             StateSource::RegionOverride => Self::RegionOverride,
             StateSource::PoolOverride => Self::PoolOverride,
+            StateSource::SiteOverride => Self::SiteOverride,
+            StateSource::SitePoolOverride => Self::SitePoolOverride,
+            StateSource::SiteWeight => Self::SiteWeight,
             StateSource::Drill => Self::Drill,
         }
     }

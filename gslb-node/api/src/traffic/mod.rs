@@ -6,6 +6,7 @@
 mod clients;
 mod countries;
 mod decision;
+mod emergency;
 mod explanation;
 mod geoip;
 mod latency;
@@ -18,6 +19,7 @@ mod weights;
 pub use clients::*;
 pub use countries::*;
 pub use decision::*;
+pub use emergency::*;
 pub use explanation::*;
 pub use geoip::*;
 pub use latency::*;

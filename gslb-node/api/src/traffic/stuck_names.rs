@@ -23,6 +23,9 @@ pub struct StayingNames {
     pub names: Vec<String>,
     /// The number of further affected names that are not listed.
     pub more: usize,
+    /// The locations whose clients cannot move because of a `fence` filter. Absent if no client can move.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fenced: Vec<String>,
 }
 
 impl StayingNames {
@@ -33,6 +36,7 @@ impl StayingNames {
             get: stuck.get,
             names: stuck.names.iter().take(LISTED_NAMES_MAX).map(ToString::to_string).collect(),
             more: stuck.names.len().saturating_sub(LISTED_NAMES_MAX),
+            fenced: stuck.fenced.iter().map(ToString::to_string).collect(),
         }
     }
 
@@ -45,9 +49,10 @@ impl StayingNames {
     pub fn describe(all: &[Self]) -> Vec<String> {
         let mut groups: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
         for entry in all {
-            groups.entry((entry.are_answered(), entry.get, &entry.region)).or_default().push(entry);
+            let key = (entry.are_answered(), entry.get, &entry.region, !entry.fenced.is_empty());
+            groups.entry(key).or_default().push(entry);
         }
-        let sentences = groups.into_iter().map(|((_, get, region), entries)| {
+        let sentences = groups.into_iter().map(|((_, get, region, is_fenced), entries)| {
             let pools = abbreviated_list(
                 entries.iter().map(|entry| entry.describe_pool()),
                 entries.len(),
@@ -64,7 +69,10 @@ impl StayingNames {
                     format!("clients of {pools} get SERVFAIL while {region} is out")
                 }
             };
-            format!("{outcome}: no other region can take them")
+            match is_fenced {
+                true => format!("fenced {outcome}: no other region in their fence can take them"),
+                false => format!("{outcome}: no other region can take them"),
+            }
         });
         sentences.collect()
     }
@@ -73,7 +81,11 @@ impl StayingNames {
         // Show names without the trailing dot, as users type them.
         let names = self.names.iter().map(|name| name.strip_suffix('.').unwrap_or(name).to_owned());
         let names = abbreviated_list(names, self.names.len() + self.more, "names");
-        format!("pool {} ({names})", self.pool)
+        if self.fenced.is_empty() {
+            return format!("pool {} ({names})", self.pool);
+        }
+        let places = abbreviated_list(self.fenced.iter().cloned(), self.fenced.len(), "locations");
+        format!("pool {} ({names}; {places})", self.pool)
     }
 }
 
@@ -102,6 +114,7 @@ mod tests {
             get,
             names: (0..names).map(|n| format!("n{n}.{pool}.example.")).collect(),
             more,
+            fenced: Vec::new(),
         }
     }
 

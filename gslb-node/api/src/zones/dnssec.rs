@@ -22,6 +22,9 @@ pub struct DnssecReply {
     pub now_ms: u64,
     /// The DNSSEC status of every zone.
     pub zones: Vec<SignedZoneLine>,
+    /// True while key rollovers are paused, because nodes are lost since a takeover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rollovers_paused: bool,
 }
 
 /// The DNSSEC status of a zone.
@@ -80,6 +83,12 @@ pub struct ZoneKeyLine {
     /// The second KSK. Present only during a rollover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollover: Option<RolloverLine>,
+    /// The tags of the keys that stay published because the other side of a takeover had them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_tags: Vec<u16>,
+    /// Those of `kept_tags` that also sign the DNSKEY RRset, so that a DS record for one of them is valid.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_signing_tags: Vec<u16>,
     /// Present while DNSSEC is being disabled for the zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disabling: Option<DisablingLine>,

@@ -225,6 +225,7 @@ fn step(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_test_traffic::TrafficFile;
 
     /// Computes the traffic shares after one adjustment, for regions that are all in one pool.
     fn next_step(kept: &KeptShares, utilizations: &BTreeMap<RegionId, Utilization>) -> KeptShares {
@@ -399,34 +400,27 @@ mod tests {
 
     #[test]
     fn each_region_steps_by_its_own_timer_and_ttl() {
-        let text = r#"
-regions = [{ id = "r0" }, { id = "r1" }, { id = "r2" }]
-policies = [{ id = "any", filters = [{ kind = "weighted" }] }]
-names = [
-  { name = "slow.shop.example", pool = "slow", policy = "any", ttl = 300 },
-  { name = "fast.shop.example", pool = "fast", policy = "any", ttl = 15 },
-]
-[[zones]]
-name = "shop.example"
-records = """
-@ 3600 SOA ns1 hostmaster 1 7200 900 1209600 60
-@ 3600 NS ns1
-ns1 3600 A 192.0.2.53
-"""
-[[pools]]
-id = "slow"
-endpoints = [
-  { id = "a", region = "r0", address = "192.0.2.1" },
-  { id = "b", region = "r2", address = "192.0.2.2" },
-]
-[[pools]]
-id = "fast"
-endpoints = [
-  { id = "c", region = "r1", address = "192.0.2.3" },
-  { id = "d", region = "r2", address = "192.0.2.4" },
-]
-"#;
-        let config = gslb_model::document::read(text, None, &|_| Err(String::new())).unwrap();
+        let mut file = TrafficFile::default();
+        file.zone("shop.example").records(
+            "@ 3600 SOA ns1 hostmaster 1 7200 900 1209600 60\n\
+             @ 3600 NS ns1\n\
+             ns1 3600 A 192.0.2.53\n",
+        );
+        file.region("r0");
+        file.region("r1");
+        file.region("r2");
+        file.pool("slow");
+        file.endpoint("a", "r0").address("192.0.2.1");
+        file.endpoint("b", "r2").address("192.0.2.2");
+        file.pool("fast");
+        file.endpoint("c", "r1").address("192.0.2.3");
+        file.endpoint("d", "r2").address("192.0.2.4");
+        file.policy("any");
+        file.filter("weighted");
+        file.name("slow.shop.example", "slow").policy("any").ttl(300);
+        file.name("fast.shop.example", "fast").policy("any").ttl(15);
+        let text = file.finish();
+        let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
         let state = State { config: std::sync::Arc::new(config), ..State::default() };
         let (mut limiter, start) = (LoadLimiter::default(), Instant::now());
         for (second, ratios, expected) in [
@@ -448,19 +442,17 @@ endpoints = [
 
     #[test]
     fn traffic_moves_only_within_a_pool() {
-        let text = r#"
-regions = [{ id = "r0" }, { id = "r1" }, { id = "r2" }]
-[[pools]]
-id = "both"
-endpoints = [
-  { id = "a", region = "r0", address = "192.0.2.1" },
-  { id = "b", region = "r1", address = "192.0.2.2" },
-]
-[[pools]]
-id = "own"
-endpoints = [{ id = "c", region = "r2", address = "192.0.2.3" }]
-"#;
-        let config = gslb_model::document::read(text, None, &|_| Err(String::new())).unwrap();
+        let mut file = TrafficFile::default();
+        file.region("r0");
+        file.region("r1");
+        file.region("r2");
+        file.pool("both");
+        file.endpoint("a", "r0").address("192.0.2.1");
+        file.endpoint("b", "r1").address("192.0.2.2");
+        file.pool("own");
+        file.endpoint("c", "r2").address("192.0.2.3");
+        let text = file.finish();
+        let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
         let state = State { config: std::sync::Arc::new(config), ..State::default() };
         for (utilizations, expected) in [
             (

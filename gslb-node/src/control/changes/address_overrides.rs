@@ -102,9 +102,7 @@ fn failing(state: &State, covered: &[AddressMatch<'_>], consequence: &str) -> Op
 /// Returns a note for each override of a region or pool that keeps covered endpoints out of service.
 fn wider_overrides(state: &State, covered: &[AddressMatch<'_>]) -> Vec<String> {
     let wider = covered.iter().flat_map(|found| {
-        let region = &found.endpoint.region;
-        let in_pool = OverrideTarget::Pool(found.pool.id.clone(), region.clone());
-        [OverrideTarget::Region(region.clone()), in_pool]
+        OverrideTarget::covering(found.pool, found.endpoint).skip(1).map(|(target, _)| target)
     });
     let note = |target: OverrideTarget| {
         let set = state.overrides.get(&target).filter(|set| set.kind != OverrideKind::ForceUp)?;
@@ -173,32 +171,26 @@ fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<String> 
 
 #[cfg(test)]
 mod tests {
-    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use crate::control::tests::test_node::{TestNode, traffic_file};
+    use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 
-    const MORE: &str = r#"
-[[pools]]
-id = "api"
-endpoints = [
-  { id = "api-fra", region = "fra", address = "192.0.2.11" },
-  { id = "api-iad", region = "iad", address = "2001:db8::21" },
-  { id = "api-fra-6", region = "fra", address = "2001:db8::11" },
-]
-[[pools]]
-id = "old"
-endpoints = [
-  { id = "192.0.2.99", region = "fra", address = "192.0.2.98" },
-  { id = "old-2", region = "fra", address = "192.0.2.99" },
-]
-[[policies]]
-id = "sorry"
-all_down = "fallback"
-fallback = ["192.0.2.11"]
-"#;
+    fn with_more_pools() -> String {
+        let mut file = TrafficFile::extending(traffic_file());
+        file.pool("api");
+        file.endpoint("api-fra", "fra").address("192.0.2.11");
+        file.endpoint("api-iad", "iad").address("2001:db8::21");
+        file.endpoint("api-fra-6", "fra").address("2001:db8::11");
+        file.pool("old");
+        file.endpoint("192.0.2.99", "fra").address("192.0.2.98");
+        file.endpoint("old-2", "fra").address("192.0.2.99");
+        file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.11"]);
+        file.finish()
+    }
 
     async fn start() -> TestNode {
         let node = TestNode::start().await;
-        node.request_ok("PUT", "/v1/config", &format!("{TRAFFIC}{MORE}")).await;
+        node.request_ok("PUT", "/v1/config", &with_more_pools()).await;
         node
     }
 

@@ -7,7 +7,7 @@ use super::Changes;
 use super::address_overrides::already_cleared_note;
 use super::make::{notes, proposal};
 use crate::context::{ApiError, Result};
-use gslb_api::{ChangeRequest, Consistency, ErrorCode};
+use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
 use gslb_state::command::RemoveNode;
@@ -17,13 +17,36 @@ use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, 
 const SEARCH_LIMIT: usize = 100 * AUDIT_MAX;
 
 /// Change description in the reply to a repeated removal. An `apply` that changes nothing uses the same text.
-pub(crate) const NO_CHANGES: &str = "no changes";
+const NO_CHANGES: &str = "no changes";
 
 pub(crate) struct AlreadyRemoved {
     /// The proposal that would have removed the object. The caller must have the role that this proposal requires.
     pub(crate) proposal: Proposal,
     pub(crate) revision: Revision,
     pub(crate) notes: Vec<String>,
+}
+
+impl AlreadyRemoved {
+    pub(crate) fn into_applied(self) -> Applied {
+        Applied { notes: self.notes, ..Applied::new(self.revision, NO_CHANGES.to_owned()) }
+    }
+
+    pub(crate) fn into_plan(self) -> PlanReply {
+        PlanReply {
+            change: NO_CHANGES.to_owned(),
+            revision: self.revision,
+            settings: Some(Settings { now: "none".to_owned(), after: "none".to_owned() }),
+            notes: self.notes,
+            ..PlanReply::default()
+        }
+    }
+}
+
+/// Returns the details of a `clear` that has nothing to clear in `state`. Needs no quorum, unlike [`already_removed`].
+pub(crate) fn already_cleared(state: &State, proposal: &Proposal) -> Option<AlreadyRemoved> {
+    let notes =
+        [vec![already_ended_note(state, proposal)?], notes(state, &proposal.command)].concat();
+    Some(AlreadyRemoved { proposal: proposal.clone(), revision: state.revision(), notes })
 }
 
 /// Returns the details of the earlier removal if a request was refused only because its object is already removed.

@@ -4,6 +4,7 @@
 //! assumes equal traffic from every country and notes this assumption.
 
 use super::Changes;
+use super::site_change::SiteChange;
 use super::staying::staying_after;
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::capacity::projection::state_after;
@@ -46,8 +47,7 @@ impl Changes {
         proposal: Proposal,
         revision: Revision,
     ) -> Summary {
-        let region = affected_region(&before, &proposal.command);
-        if region.is_none()
+        if affected_region(&before, &proposal.command).is_none()
             && !matches!(proposal.command, Command::AcceptBrake(_) | Command::OverrideAddresses(_))
         {
             return Summary::default();
@@ -60,6 +60,12 @@ impl Changes {
         let Some(before) = self.prior_state(before, &proposal, revision).await else {
             return Summary { is_incomplete: true, ..Summary::default() };
         };
+        self.summary_on(before, proposal).await
+    }
+
+    /// Summarizes the effect that a command has on the state `before`.
+    pub(super) async fn summary_on(&self, before: Arc<State>, proposal: Proposal) -> Summary {
+        let region = affected_region(&before, &proposal.command);
         let (now, command) = (before.without_slow_starts(), proposal.command.clone());
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
@@ -144,9 +150,13 @@ fn effect(
     let shares: BTreeMap<RegionId, RegionShare> =
         shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect();
     let moved = shift.moved / total;
-    let mut summary = if moved < NEGLIGIBLE_SHARE {
+    let at_site = SiteChange::between(before, after, region);
+    let mut summary = if moved < NEGLIGIBLE_SHARE && at_site.is_some() {
+        "no traffic moves between regions".to_owned()
+    } else if moved < NEGLIGIBLE_SHARE {
         format!("no traffic moves: {}", no_effect_reason(before, after, region, command, &shares))
     } else {
+        let shares = at_site.as_ref().map_or_else(|| shares.clone(), |site| site.merge(&shares));
         let own = shares.get(region).copied().unwrap_or_default();
         let replaces_weight =
             matches!(command, Command::SetWeight(set) if set.current(before).is_some());
@@ -163,6 +173,7 @@ fn effect(
     if assumed && moved >= NEGLIGIBLE_SHARE {
         summary.push_str(" (no queries yet: assumes equal traffic from every country)");
     }
+    summary.extend(at_site.map(|change| format!("; {change}")));
     Effect { summary, moved, failing: 0.0, assumed, shares }
 }
 
@@ -301,8 +312,10 @@ fn no_effect_reason(
     command: &Command,
     shares: &BTreeMap<RegionId, RegionShare>,
 ) -> String {
-    let pools = || before.config.pools.values().filter(|pool| pool.regions().contains(region));
-    let is_up = |state: &State, pool: &Arc<Pool>| state.region_in(pool, region).is_up();
+    let pools = || before.config.pools.values().filter(|pool| pool.reaches(region));
+    let is_up = |state: &State, pool: &Arc<Pool>| {
+        state.region_in(pool, region).is_up() || state.site_in(pool, region).is_up()
+    };
     if before.config.names.is_empty() {
         return "no steered name is declared".to_owned();
     }

@@ -7,21 +7,23 @@
 //! POST /v1/plan --------------------------------+--> apply to a copy of the state --> preview
 //! ```
 
-use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};
-use super::already_removed::{NO_CHANGES, already_removed};
+use super::already_removed::already_removed;
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
+use super::{Changes, emergency};
 use crate::context::{Body, Operator, Result};
 use crate::control::cluster::access::grant_notes;
 use crate::dnssec::disable::disable_notes;
 use crate::dnssec::key_generation::KeyGenerator;
+use crate::emergency::submit::{has_quorum, is_quorum_failure};
 use crate::geoip::routes::repaired_rollout;
 use crate::trial::admission::Purpose;
 use axum::Json;
 use gslb_api::{Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
+use gslb_state::emergency::check_emergency_proposal;
 use gslb_state::{Command, Proposal, Revision, State};
 use std::sync::Arc;
 
@@ -34,8 +36,28 @@ pub(crate) async fn make(
     change(&changes, operator, &request).await
 }
 
-/// Commits a change, and replies with its effect on the answers.
+/// Makes a change, and replies with its effect on the answers. An emergency change is an ordinary change unless the
+/// quorum is missing.
 pub(crate) async fn change(
+    changes: &Changes,
+    operator: Operator,
+    request: &ChangeRequest,
+) -> Result<Json<Applied>> {
+    if !request.is_emergency() {
+        return ordinary_change(changes, operator, request).await;
+    }
+    let proposal = proposal(changes, request)?;
+    if has_quorum(&changes.context).await {
+        match ordinary_change(changes, operator.clone(), request).await {
+            // Both attempts have the same change ID, so the change applies once even if the first is committed later.
+            Err(error) if is_quorum_failure(&error) => {}
+            done => return done,
+        }
+    }
+    emergency::make(changes, operator, proposal).await.map(Json)
+}
+
+async fn ordinary_change(
     changes: &Changes,
     operator: Operator,
     request: &ChangeRequest,
@@ -53,8 +75,7 @@ pub(crate) async fn change(
         &principal.grant,
         &removed.proposal,
     )?;
-    let unchanged = Applied::new(removed.revision, NO_CHANGES.to_owned());
-    Ok(Json(Applied { notes: removed.notes, ..unchanged }))
+    Ok(Json(removed.into_applied()))
 }
 
 async fn commit_change(
@@ -99,6 +120,9 @@ pub(crate) fn steps(changes: &Changes, request: &ChangeRequest) -> Result<Steps>
     let mut proposal = request.proposal(&context)?;
     if request.overrides_budget() == Some(true) {
         proposal = proposal.overriding_budget()?;
+    }
+    if request.is_emergency() {
+        check_emergency_proposal(&proposal)?;
     }
     Ok(Steps { prerequisite: context.prerequisite(&proposal.command), proposal })
 }

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! routes, drill -> make: role, capacity, trial -> Raft -> summaries: effect, staying, notes -> reply
+//!                   `-> emergency: without a quorum, to the reachable nodes instead of Raft
 //! plan ----------> the same checks on a copy of the state -> preview
 //! ```
 
@@ -11,12 +12,14 @@ mod already_removed;
 pub(crate) mod answers;
 pub(crate) mod drill;
 pub(crate) mod effect;
+mod emergency;
 pub(crate) mod make;
 pub(crate) mod plan;
 mod prior_state;
 pub(crate) mod routes;
 pub(crate) mod safety_rule;
 mod shared_addresses;
+mod site_change;
 pub(crate) mod staying;
 pub(crate) mod summaries;
 mod weights_and_overrides;
@@ -28,6 +31,7 @@ use crate::dns::server::Dns;
 use crate::dnssec::Dnssec;
 use crate::features::Features;
 use crate::geoip::Geoip;
+use crate::health::Probes;
 use crate::hosts::HostNames;
 use crate::probe_first::ProbeFirst;
 use crate::trial::admission::Admission;
@@ -46,6 +50,7 @@ pub(crate) struct Changes {
     pub(super) geoip: Arc<Geoip>,
     pub(super) host_names: Arc<HostNames>,
     pub(super) probe_first: Arc<ProbeFirst>,
+    pub(super) probes: Arc<Probes>,
     pub(super) summaries: summaries::Summaries,
     /// Lock that lets only one memory-intensive request run at a time.
     large_request_lock: Arc<tokio::sync::Mutex<()>>,
@@ -69,6 +74,7 @@ impl Changes {
             geoip: Arc::clone(&features.geoip),
             host_names: Arc::clone(&features.host_names),
             probe_first: Arc::clone(&features.probe_first),
+            probes: Arc::clone(&features.probes),
             summaries: summaries::Summaries::default(),
             large_request_lock: Arc::default(),
             sums: Mutex::default(),

@@ -1,17 +1,19 @@
 //! Previews a change by running the real steering code on the measured query demand.
 
 use super::address_overrides::covered_endpoints;
-use super::already_removed::{NO_CHANGES, already_removed};
+use super::already_removed::already_removed;
 use super::effect::{affected_region, failing_after};
 use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
-use super::{Changes, make};
+use super::{Changes, emergency, make};
 use crate::anycast::arrivals::clients_of_site;
 use crate::capacity::loads::moves_clients;
 use crate::capacity::projection::state_after;
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
+use crate::context::error::EMERGENCY_HINT;
 use crate::context::{Body, Context, Principal, Result, now_ms};
+use crate::emergency::submit::has_quorum;
 use crate::trial::admission::Purpose;
 use axum::{Extension, Json};
 use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
@@ -27,17 +29,15 @@ pub(crate) async fn plan(
     Body(request): Body<ChangeRequest>,
 ) -> Result<Json<PlanReply>> {
     let _turn = changes.context.queues.turn(principal.key()).await;
+    if request.is_emergency() && !has_quorum(&changes.context).await {
+        let proposal = make::proposal(&changes, &request)?;
+        return emergency::preview(&changes, &principal, proposal).await.map(Json);
+    }
     let removed = match preview(&changes, &principal, &request).await {
         Err(refusal) => already_removed(&changes, &request, refusal).await?,
         done => return done,
     };
-    Ok(Json(PlanReply {
-        change: NO_CHANGES.to_owned(),
-        revision: removed.revision,
-        settings: Some(Settings { now: "none".to_owned(), after: "none".to_owned() }),
-        notes: removed.notes,
-        ..PlanReply::default()
-    }))
+    Ok(Json(removed.into_plan()))
 }
 
 async fn preview(
@@ -76,14 +76,22 @@ fn has_forecast(command: &Command) -> bool {
 
 /// Applies a command to a copy of this node's state, and forecasts where the current queries would be routed.
 pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<PlanReply> {
+    forecast_with(changes, proposal, quorum_refusal(&changes.context)).await
+}
+
+/// Like [`forecast`], but reports `quorum_refusal` instead of checking for a quorum.
+pub(super) async fn forecast_with(
+    changes: &Changes,
+    proposal: Proposal,
+    quorum_refusal: Option<String>,
+) -> Result<PlanReply> {
     // Forecast the final result of the change, not its first step. Regions in slow start count with their full share.
     let (now, demand_report) = (
-        changes.context.cluster.state().without_slow_starts(),
+        changes.context.cluster.effective_state().without_slow_starts(),
         changes.capacity.collect_demand().await,
     );
     let overload = changes.capacity.refuse_overload(&proposal).await.err();
-    let refused =
-        quorum_refusal(&changes.context).or(overload.map(|error| error.message().to_owned()));
+    let refused = quorum_refusal.or(overload.map(|error| error.message().to_owned()));
     let mut notes = make::notes(&now, &proposal.command);
     notes.extend(freeze_warnings(&now, now_ms(&now)));
     let mut now = now.without_freezes();
@@ -126,7 +134,7 @@ pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<Pl
 
 pub(crate) fn quorum_refusal(context: &Context) -> Option<String> {
     let lacks_quorum = !context.cluster.is_observer() && has_lost_quorum(&context.cluster.status());
-    lacks_quorum.then(|| "there is no quorum: see gslbctl status".to_owned())
+    lacks_quorum.then(|| format!("there is no quorum: see gslbctl status\n{EMERGENCY_HINT}"))
 }
 
 /// Previews a change that moves no traffic, by showing the affected settings before and after it.

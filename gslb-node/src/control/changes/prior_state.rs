@@ -24,7 +24,7 @@ impl Changes {
     ) -> Option<Arc<State>> {
         let latest = self.context.cluster.state();
         let prior = if latest.revision() < revision { latest } else { seen };
-        if prior.index + 1 == revision.index {
+        if prior.history == revision.history && prior.index + 1 == revision.index {
             return Some(prior);
         }
         let mut states = self.context.cluster.watch();
@@ -64,7 +64,7 @@ fn steer_alike(one: &State, other: &State) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use crate::control::tests::test_node::{TestNode, traffic_file};
     use gslb_consensus::raft::Origin;
     use gslb_state::command::SetWeight;
     use gslb_state::{Command, Proposal};
@@ -79,7 +79,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn summary_omitted_after_missed_steering_change() {
         let node = TestNode::start().await;
-        node.request_ok("PUT", "/v1/config", TRAFFIC).await;
+        node.request_ok("PUT", "/v1/config", &traffic_file()).await;
         let stale = node.cluster.state();
         let pool = stale.config.pools.keys().next().unwrap().to_string();
         let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));

@@ -45,12 +45,12 @@ fn shared_addresses<'c>(
     };
     let own =
         config.endpoints().filter(|(candidate, _)| pool.is_none_or(|pool| *pool == candidate.id));
-    let own = own.filter(|(_, endpoint)| endpoint.region == *region);
+    let own = own.filter(|(_, endpoint)| endpoint.is_in(region));
     let own: BTreeSet<IpAddr> = own.filter_map(|(_, endpoint)| address(&endpoint.target)).collect();
     let mut shared = BTreeMap::<IpAddr, BTreeSet<&RegionId>>::new();
-    for (_, endpoint) in config.endpoints().filter(|(_, endpoint)| endpoint.region != *region) {
+    for (_, endpoint) in config.endpoints().filter(|(_, endpoint)| !endpoint.is_in(region)) {
         if let Some(ip) = address(&endpoint.target).filter(|ip| own.contains(ip)) {
-            shared.entry(ip).or_default().insert(&endpoint.region);
+            shared.entry(ip).or_default().insert(endpoint.physical_region());
         }
     }
     shared

@@ -21,7 +21,10 @@ pub(crate) fn staying_after(
         return Vec::new();
     }
     let before = before.stuck_names();
-    let key = |stuck: &StuckNames<'_>| (stuck.region.clone(), stuck.pool.clone(), stuck.get);
+    let key = |stuck: &StuckNames<'_>| {
+        let fenced: Vec<_> = stuck.fenced.iter().copied().cloned().collect();
+        (stuck.region.clone(), stuck.pool.clone(), stuck.get, fenced)
+    };
     let is_new = |stuck: &StuckNames<'_>| !before.iter().any(|known| key(known) == key(stuck));
     let reported = after.iter().filter(|stuck| region == Some(stuck.region) || is_new(stuck));
     reported.map(StayingNames::new).collect()
@@ -40,7 +43,7 @@ pub(crate) fn staying_after_config(before: &State, put: &Command) -> Vec<Staying
 
 #[cfg(test)]
 mod tests {
-    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use crate::control::tests::test_node::{TestNode, traffic_file};
     use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 
@@ -50,7 +53,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn stuck_names_appear_in_preview_reply_and_status() {
         let node = TestNode::start().await;
-        let mut file = TrafficFile::extending(TRAFFIC);
+        let mut file = TrafficFile::extending(traffic_file());
         file.pool("old");
         file.endpoint("old-fra-1", "fra").address("192.0.2.9");
         file.name("old.g.example", "old");
@@ -100,5 +103,47 @@ mod tests {
         let drill = json!({ "region": "fra", "for": "1h", "reason": "x" }).to_string();
         let (_, started) = node.request("POST", "/v1/drills", &drill).await;
         assert_eq!(started["stays"][0]["pool"], "old", "{started}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn fenced_clients_that_stay_appear_in_preview_reply_and_status() {
+        let node = TestNode::start().await;
+        let mut file = TrafficFile::extending(traffic_file());
+        file.policy("eu");
+        let rules = r#"[{ continent = "EU", regions = ["fra"] }, { country = "GB", regions = ["fra", "iad"] }]"#;
+        file.filter("fence").value("rules", rules);
+        file.name("eu.g.example", "web").policy("eu");
+        node.request_ok("PUT", "/v1/config", &file.finish()).await;
+        let stays = json!(
+            "fenced clients of pool web (eu.g.example; continent EU) stay on fra: no other region in their fence can \
+             take them"
+        );
+        let drain = |target| {
+            let fields = json!({ "target": target, "kind": "drain", "reason": "x", "for": "1h" });
+            (json!({ "override": fields }), json!({ "clear": { "target": target } }))
+        };
+        let weigh = |weight: Value| json!({ "weight": { "region": "fra", "weight": weight } });
+        let drill = json!({ "drill": { "region": "fra", "for": "1h", "reason": "x" } });
+        for (change, end) in [
+            drain("fra"),
+            drain("192.0.2.0/28"),
+            (weigh(json!(0)), weigh(Value::Null)),
+            (drill, json!({ "stop_drill": { "id": 1 } })),
+        ] {
+            for (method, path, body, texts) in [
+                ("POST", "/v1/plan", change.to_string(), "notes"),
+                ("POST", "/v1/changes", change.to_string(), "notes"),
+                ("GET", "/v1/status", String::new(), "warnings"),
+            ] {
+                let reply = node.request(method, path, &body).await.1;
+                assert_eq!(
+                    reply["stays"][0]["fenced"],
+                    json!(["continent EU"]),
+                    "{change}: {reply}"
+                );
+                assert!(reply[texts].as_array().unwrap().contains(&stays), "{change}: {reply}");
+            }
+            assert_eq!(node.request("POST", "/v1/changes", &end.to_string()).await.0, 200, "{end}");
+        }
     }
 }

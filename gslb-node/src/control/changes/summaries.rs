@@ -49,7 +49,7 @@ impl Summaries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use crate::control::tests::test_node::{TestNode, traffic_file};
     use serde_json::json;
     use std::sync::mpsc;
 
@@ -65,14 +65,15 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn changes_succeed_without_summaries() {
         let node = TestNode::start().await;
-        node.request_ok("PUT", "/v1/config", TRAFFIC).await;
+        node.request_ok("PUT", "/v1/config", &traffic_file()).await;
         node.control.changes.summaries.0.close();
         let weight = json!({ "weight": { "region": "fra", "weight": 50 } });
         let reply = node.request_ok("POST", "/v1/changes", &weight.to_string()).await;
         assert!(reply["effect"].is_null() && reply["notes"] == json!([OMITTED]), "{reply}");
         assert_eq!(node.cluster.state().region_weight(&"fra".parse().unwrap()), 50);
 
-        let reply = node.request_ok("PUT", "/v1/config", &TRAFFIC.replace("2.21", "2.22")).await;
+        let reply =
+            node.request_ok("PUT", "/v1/config", &traffic_file().replace("2.21", "2.22")).await;
         assert_eq!(reply["changes"].as_array().unwrap().len(), 1, "{reply}");
         assert!(reply["notes"].as_array().unwrap().contains(&json!(OMITTED)), "{reply}");
 

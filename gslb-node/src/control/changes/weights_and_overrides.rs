@@ -38,7 +38,7 @@ fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
     let previous = set.current(state)?;
     let since = format_span(now_ms(state).saturating_sub(previous.at_ms) / 1_000);
     let record =
-        state.audit.entries.iter().rev().find(|entry| entry.index == previous.changed.index);
+        state.audit.entries.iter().rev().find(|entry| entry.revision() == previous.changed);
     let reason_text = record.map(|entry| entry.reason.as_str()).filter(|reason| !reason.is_empty());
     let reason_suffix = reason_text.map_or_else(String::new, |reason| format!(": {reason}"));
     let (weight, actor) = (previous.weight, &previous.actor);
@@ -149,7 +149,7 @@ fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
         OverrideTarget::Region(_) => false,
         OverrideTarget::Pool(_, pool_region) => pool_region == region,
         OverrideTarget::Endpoint(id) => {
-            state.config.endpoint(id).is_some_and(|(_, endpoint)| endpoint.region == *region)
+            state.config.endpoint(id).is_some_and(|(_, endpoint)| endpoint.is_in(region))
         }
     };
     let remaining = state.overrides.iter().filter(|(target, _)| is_in_region(target));
@@ -212,8 +212,8 @@ fn consequence_of_clear(state: &State, target: &OverrideTarget) -> String {
 
 fn is_targeted(target: &OverrideTarget, pool: &Pool, endpoint: &Endpoint) -> bool {
     match target {
-        OverrideTarget::Region(region) => endpoint.region == *region,
-        OverrideTarget::Pool(pool_id, region) => pool.id == *pool_id && endpoint.region == *region,
+        OverrideTarget::Region(region) => endpoint.is_in(region),
+        OverrideTarget::Pool(pool_id, region) => pool.id == *pool_id && endpoint.is_in(region),
         OverrideTarget::Endpoint(id) => endpoint.id == *id,
     }
 }
@@ -240,11 +240,7 @@ fn wider_override(state: &State, target: &OverrideTarget) -> Option<String> {
         OverrideTarget::Pool(_, region) => vec![OverrideTarget::Region(region.clone())],
         OverrideTarget::Endpoint(id) => {
             let (pool, endpoint) = state.config.endpoint(id)?;
-            let region = endpoint.region.clone();
-            vec![
-                OverrideTarget::Pool(pool.id.clone(), region.clone()),
-                OverrideTarget::Region(region),
-            ]
+            OverrideTarget::covering(pool, endpoint).skip(1).map(|(wider, _)| wider).collect()
         }
     };
     let mut overrides =
@@ -259,25 +255,28 @@ mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
     use gslb_state::{Health, Override};
+    use gslb_test_traffic::TrafficFile;
 
-    const TRAFFIC: &str = r#"
-regions = [{ id = "fra" }, { id = "iad" }]
-monitors = [{ id = "m", kind = "tcp", port = 80 }]
-names = [{ name = "www.a.example", pool = "web", policy = "p" }]
-zones = [{ name = "a.example", records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n" }]
-pools = [{ id = "web", monitor = "m", endpoints = [
-  { id = "f1", region = "fra", address = "192.0.2.1" },
-  { id = "i1", region = "iad", address = "192.0.2.2" },
-] }]
-[[policies]]
-id = "p"
-filters = [{ kind = "weighted" }]
-"#;
+    fn traffic_file(all_down: &str) -> String {
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "tcp").port(80);
+        file.pool("web").monitor("m");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("i1", "iad").address("192.0.2.2");
+        file.policy("p").string("all_down", all_down);
+        file.filter("weighted");
+        file.name("www.a.example", "web").policy("p");
+        file.finish()
+    }
 
     #[test]
     fn clear_reports_whether_failed_endpoints_are_served() {
         let consequence = |all_down: &str, is_iad_up: bool| {
-            let mut state = declared(&format!("{TRAFFIC}all_down = \"{all_down}\"\n"));
+            let mut state = declared(&traffic_file(all_down));
             for (id, up) in [("f1", false), ("i1", is_iad_up)] {
                 let committed = &mut Arc::make_mut(&mut state.health).agreed;
                 committed.insert(id.parse().unwrap(), Health { up, since_ms: 1 });

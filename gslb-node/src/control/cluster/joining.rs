@@ -65,7 +65,7 @@ pub(crate) async fn put(
         cluster: identity.cluster.clone(),
         cluster_uuid: identity.cluster_uuid.clone(),
         expires_ms: state.time_ms.saturating_add(for_ms),
-        members: state.nodes.values().map(|record| record.api.clone()).collect(),
+        members: state.serving_members().map(|(_, record)| record.api.clone()).collect(),
     }))
 }
 
@@ -216,6 +216,7 @@ pub(crate) async fn join(
         cluster_key: cluster_key.to_hex(),
         members,
         timers: Some(context.settings.timers.clone()),
+        witness: context.cluster.state().is_witness(id),
     }))
 }
 

@@ -4,7 +4,6 @@ use super::notes::existing_problem_notes;
 use super::replace::{Replacement, replace};
 use super::revision::parse_expect;
 use crate::context::budget::run_low_priority;
-use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Operator, Params, Result, Text};
 use crate::control::changes::Changes;
 use crate::geoip::rule_check::unknown_location_notes;
@@ -94,7 +93,7 @@ fn sent_parts(params: &ConfigParams, state: &State) -> Result<Option<BTreeSet<Pa
             Err(ApiError::bad_request(message))
         };
     };
-    let current = config_revision(state);
+    let current = state.config_revision();
     if *base_revision != current.to_string() {
         return Err(ApiError::conflict(format!(
             "the configuration changed at {current}, not at {base_revision}: compare the parts again"
@@ -108,7 +107,7 @@ fn sent_parts(params: &ConfigParams, state: &State) -> Result<Option<BTreeSet<Pa
 /// that differ.
 pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
-    let config = config_revision(&state).to_string();
+    let config = state.config_revision().to_string();
     let work = move || {
         let mut cached = changes.sums.lock().ignore_poison();
         *cached = cached.updated_for(&state.config);

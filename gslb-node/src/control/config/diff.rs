@@ -253,10 +253,12 @@ mod tests {
     #[test]
     fn policy_diff_names_the_array_of_a_rule() {
         let policy = |country: &str| {
-            config(&format!(
-                "[[regions]]\nid = \"fra\"\n[[policies]]\nid = \"p\"\nfilters = [\n\
-                 {{ kind = \"geo\", rules = [{{ country = \"{country}\", regions = [\"fra\"] }}] }},\n]\n"
-            ))
+            let mut file = TrafficFile::default();
+            file.region("fra");
+            file.policy("p");
+            file.filter("geo")
+                .value("rules", format!(r#"[{{ country = "{country}", regions = ["fra"] }}]"#));
+            config(&file.finish())
         };
         assert_eq!(
             diff(&policy("DE"), &policy("GB"))[0].lines,

@@ -2,7 +2,6 @@
 
 use super::dynamic_records;
 use super::notes::runtime_notes;
-use crate::context::consistency::config_revision;
 use crate::context::{Context, Params, Result};
 use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
@@ -22,7 +21,7 @@ pub(crate) async fn export(
     Params(params): Params<ReadParams>,
 ) -> Result<impl IntoResponse> {
     let (state, _) = context.read(params.consistency).await?;
-    let at = config_revision(&state);
+    let at = state.config_revision();
     let mut text = format!("{EXPORT_HEADER_PREFIX}{at}\n");
     for note in runtime_notes(&state, &state.config)
         .into_iter()

@@ -32,7 +32,7 @@ const DNS_OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The paths that an observer serves for GET.
-const OBSERVER_PATHS: [&str; 9] = [
+const OBSERVER_PATHS: [&str; 10] = [
     "/v1/status",
     "/v1/node",
     "/v1/wait",
@@ -40,12 +40,17 @@ const OBSERVER_PATHS: [&str; 9] = [
     "/v1/queries",
     "/v1/weights",
     "/v1/overrides",
+    "/v1/emergency-changes",
     "/v1/nodes",
     "/metrics",
 ];
 
 /// The only path that an observer serves for POST. The request changes nothing, and needs the observer's own queries.
 const GEOIP_DIFF_PATH: &str = "/v1/place-data/diff";
+
+/// The paths that a witness serves, for GET only. All other requests need GeoIP data, probes or a serving set.
+const WITNESS_PATHS: [&str; 5] =
+    ["/v1/node", "/v1/nodes", "/v1/whoami", "/v1/audit/verify", "/metrics"];
 
 /// Details of an API connection that the listener adds to each request, in addition to the [`Peer`].
 #[derive(Clone, Debug)]
@@ -105,6 +110,7 @@ pub(crate) async fn identify(
         AUTHENTICATED_LIMIT,
         cost(request.method(), request.uri().path()),
     )?;
+    refuse_on_witness(&authenticator.context, &request)?;
     request.extensions_mut().insert(principal);
     Ok(next.run(request).await)
 }
@@ -169,6 +175,18 @@ fn observer_refusal(context: &Context, request: &Request, peer: Option<&Peer>) -
     let state = context.cluster.state();
     let members: Vec<String> = state.nodes.values().map(|record| record.api.clone()).collect();
     Some(ApiError::observer(&members))
+}
+
+/// Returns an error if this node is a witness and only a serving member can handle the request.
+fn refuse_on_witness(context: &Context, request: &Request) -> Result<()> {
+    let is_supported =
+        request.method() == Method::GET && WITNESS_PATHS.contains(&request.uri().path());
+    if !context.identity.witness || is_supported {
+        return Ok(());
+    }
+    let state = context.cluster.state();
+    let members: Vec<&str> = state.serving_members().map(|(_, node)| node.api.as_str()).collect();
+    Err(ApiError::witness(&members))
 }
 
 /// Authenticates the caller. A bearer token takes precedence over a client certificate, because a token is sent

@@ -103,7 +103,7 @@ impl Inputs {
         let state = without(&self.committed, &self.subtracted);
         let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
         let current_cells =
-            self.cells.clone().filter(|cells| cells.config_index == state.config_index);
+            self.cells.clone().filter(|cells| cells.config == state.config_revision());
         let answers_for =
             |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
         let measured = current_cells.as_deref().and_then(answers_for);

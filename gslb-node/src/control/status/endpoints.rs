@@ -24,8 +24,8 @@ pub(crate) async fn health(
     clients: Arc<Clients>,
     Params(params): Params<HealthParams>,
 ) -> Result<Json<HealthReply>> {
-    let (committed, read) = context.read(params.consistency).await?;
-    let answers = clients.current_answers(committed).await;
+    let (effective, read) = context.read_effective(params.consistency).await?;
+    let answers = clients.current_answers(effective).await;
     let state = &*answers.state;
     let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {
         node: *node,
@@ -90,7 +90,7 @@ pub(crate) async fn overrides(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<Vec<OverrideLine>>> {
-    let (state, _) = context.read(params.consistency).await?;
+    let (state, _) = context.read_effective(params.consistency).await?;
     Ok(Json(override_lines(&state)))
 }
 
@@ -114,7 +114,8 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
     // Find out when the endpoint's state was forced. For a drill, use the time of its last step. Otherwise use the time
     // when the override was set.
     let override_since = state.override_for(pool, endpoint).map(|(set, _)| set.since_ms);
-    let drill = state.drill_on(&pool.id, &endpoint.region).filter(|_| reason == StateSource::Drill);
+    let drill = endpoint.regions().find_map(|region| state.drill_on(&pool.id, region));
+    let drill = drill.filter(|_| reason == StateSource::Drill);
     let forced_since =
         drill.and_then(|drill| drill.taken.last()).map(|step| step.at_ms).or(override_since);
     let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
@@ -128,6 +129,7 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
         region: endpoint.region.to_string(),
         target: endpoint.target.to_string(),
         state: health_state(answers, pool, endpoint),
+        site: endpoint.site.as_ref().map(ToString::to_string),
         why: reason.into(),
         agreed_up: committed.map(|h| h.up),
         since_ms: forced_since.or(committed.map(|health| health.since_ms)),

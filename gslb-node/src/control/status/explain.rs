@@ -79,7 +79,7 @@ pub(crate) async fn explain(
 }
 
 fn served_state(features: &Features) -> Arc<State> {
-    features.serving.fallback.filter(&features.context.cluster.state())
+    features.serving.fallback.filter(&features.context.cluster.effective_state())
 }
 
 /// Returns the state from which this node answers, with the region `assumed_down` forced down.

@@ -159,24 +159,27 @@ mod tests {
     use geo::PlaceTable;
     use gslb_data_path::compile::explain::{Asker, Lookup, explain};
     use gslb_data_path::compile::pool_view::Kind;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
-    const FILE: &str = r#"
-        zones = [{ name = "a.example", records = "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53" }]
-        regions = [{ id = "fra", weight = 1 }, { id = "iad", weight = 3 }]
-        policies = [{ id = "p", filters = [{ kind = "all" }] }]
-        names = [{ name = "www.a.example", pool = "web", policy = "p" }]
-        [[pools]]
-        id = "web"
-        endpoints = [
-            { id = "f1", region = "fra", alias = "lb.example.net" },
-            { id = "i1", region = "iad", address = "192.0.2.2" },
-        ]
-    "#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+        file.region("fra").weight(1);
+        file.region("iad").weight(3);
+        file.pool("web");
+        file.endpoint("f1", "fra").alias("lb.example.net");
+        file.endpoint("i1", "iad").address("192.0.2.2");
+        file.policy("p");
+        file.filter("all");
+        file.name("www.a.example", "web").policy("p");
+        file.finish()
+    }
 
     /// Returns the summary for a query type, while the host name has this address.
     fn summary_with(address: &str, kind: Kind, rtype: &str) -> String {
-        let (mut state, addresses) = (declared(FILE), vec![address.parse().unwrap()]);
+        let (mut state, addresses) = (declared(&traffic_file()), vec![address.parse().unwrap()]);
         Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), addresses);
         let (geoip, name) = (Arc::new(PlaceTable::empty()), "www.a.example".parse().unwrap());
         let client = Asker::Source("10.0.0.1".parse().unwrap());

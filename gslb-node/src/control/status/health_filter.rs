@@ -35,7 +35,8 @@ impl EndpointFilter {
     /// Returns whether an endpoint matches the region and pool filters.
     pub(crate) fn matches(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         (self.pools.is_empty() || self.pools.contains(&pool.id))
-            && (self.regions.is_empty() || self.regions.contains(&endpoint.region))
+            && (self.regions.is_empty()
+                || endpoint.regions().any(|region| self.regions.contains(region)))
     }
 
     /// Returns whether an endpoint matches the state filter. `down` also matches failing endpoints that an override or

@@ -9,7 +9,7 @@ use super::traffic_metrics;
 use crate::control::config::guard;
 use crate::features::Features;
 use crate::telemetry::{Exposition, Source, by};
-use crate::{capacity, certificates, dns, drills, health, members, rollback};
+use crate::{capacity, certificates, dns, drills, emergency, health, members, rollback, takeover};
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 
@@ -21,19 +21,25 @@ pub(crate) struct FeatureMetrics {
 impl Source for FeatureMetrics {
     fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let features = &self.features;
+        let certificate = features.certificates.borrow().clone();
+        if features.context.identity.witness {
+            members::metrics::write_raft(&features.context, out)?;
+            members::metrics::write_generation(&features.context.cluster, out)?;
+            return certificates::write_metrics(certificate, out);
+        }
         self.clients(out)?;
         dns::metrics::write(&features.dns, out)?;
         self.state(out)?;
         health::metrics::write_probes(&features.probes, out)?;
         members::metrics::write_raft(&features.context, out)?;
         members::metrics::write_generation(&features.context.cluster, out)?;
+        takeover::overview::write_metrics(&features.context, out)?;
         features.geoip.write_metrics(out)?;
         features.backups.write_metrics(out)?;
         features.anycast.write_metrics(out)?;
         features.dnssec.write_metrics(&features.context.cluster.state(), out)?;
         features.zones.write_metrics(out)?;
-        let report = features.certificates.borrow().clone();
-        certificates::write_metrics(report, out)
+        certificates::write_metrics(certificate, out)
     }
 }
 
@@ -61,12 +67,13 @@ impl FeatureMetrics {
     }
 
     fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
-        let state = self.features.context.cluster.state();
+        let state = self.features.context.cluster.effective_state();
         let served = self.features.context.served();
         let help = "Log index of the replicated state on this node";
         out.gauge("revision_applied", help, state.index as f64)?;
         out.gauge("revision_served", "Log index of the state that is served", served.index as f64)?;
-        let help = "Number of restores of the cluster";
+        let help =
+            "History number of the replicated state, which each restore and each takeover raises";
         out.gauge("revision_history", help, f64::from(state.history))?;
         let help =
             "1 while this node has been cut off so long that its answers are marked as stale";
@@ -81,6 +88,7 @@ impl FeatureMetrics {
         let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));
         out.gauges("overrides", "Active overrides, by kind", by("kind", kinds))?;
         drills::write_metrics(&state, out)?;
+        emergency::lines::write_metrics(&self.features.context, out)?;
         rollback::write_metrics(&state, out)?;
         let now_ms = clock::unix_ms().max(state.time_ms);
         let forgotten = state.overrides.values().filter(|set| set.is_forgotten(now_ms)).count();

@@ -187,15 +187,18 @@ impl PoolSum {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::command::SetOverride;
     use gslb_state::{Command, Health, OverrideKind};
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     fn statuses(down: &[&str], zone_failure: Option<&str>) -> Statuses {
-        let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
-        let more = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[names]]\nname = \"api.g.example\"\npool = \"web\"\n";
-        let mut state = declared(&format!("{probed}{more}"));
+        let probed = traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
+        let mut file = TrafficFile::extending(probed);
+        file.monitor("m", "icmp");
+        file.name("api.g.example", "web");
+        let mut state = declared(&file.finish());
         let failed = |id: &&str| (id.parse().unwrap(), Health { up: false, since_ms: 1 });
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
         statuses_in(&state, zone_failure)
@@ -237,7 +240,7 @@ mod tests {
 
     #[test]
     fn drained_endpoints_are_distinguished_from_failed_ones() {
-        let state = declared(TRAFFIC);
+        let state = declared(&traffic_file());
         let drain = SetOverride {
             target: state.override_target("fra").unwrap(),
             kind: OverrideKind::Drain,

@@ -67,21 +67,21 @@ impl Listing {
         clients: &Arc<Clients>,
         params: &NamesParams,
     ) -> Result<Self> {
-        let (committed, read) = features.context.read(params.consistency).await?;
+        let (effective, read) = features.context.read_effective(params.consistency).await?;
         let filter = Filter {
             text: params.contains.trim().to_ascii_lowercase(),
-            pools: parse_ids("pool", &params.pool, &committed.config.pools)?,
+            pools: parse_ids("pool", &params.pool, &effective.config.pools)?,
             only_problems: params.problems,
         };
         let raft = features.context.cluster.status();
         let (demand, (members, observers)) =
-            tokio::join!(features.capacity.fresh_demand(), known_nodes(reports, &committed, &raft));
+            tokio::join!(features.capacity.fresh_demand(), known_nodes(reports, &effective, &raft));
         let servfail = ClusterServfail::new(&[members, observers].concat());
-        let (revision, complete) = (committed.revision(), demand.is_complete);
-        let answers = clients.current_answers(committed).await;
+        let (revision, complete) = (effective.revision(), demand.is_complete);
+        let answers = clients.current_answers(effective).await;
         let work = move || {
             let (state, outdated) = (&*answers.state, Cells::default());
-            let is_current = demand.cells.config_index == state.config_index;
+            let is_current = demand.cells.config == state.config_revision();
             let inputs = Inputs {
                 state,
                 checks: &answers.checks,

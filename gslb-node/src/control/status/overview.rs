@@ -1,12 +1,11 @@
 //! API handlers for the cluster status and the runtime weights.
 
-use super::clients::{Clients, with_servfail};
+use super::clients::{Clients, CurrentAnswers, with_servfail};
 use super::endpoints::{down_endpoints, override_lines};
 use super::own_report::feed_line;
 use super::regions::{regions, runtime_weight_line};
 use super::summary::SummaryInputs;
-use crate::context::consistency::config_revision;
-use crate::context::reports::{Reports, known_nodes, refresh_reports};
+use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
 use crate::control::changes::staying::staying;
@@ -17,11 +16,12 @@ use crate::features::Features;
 use crate::health::remarks::Remarks;
 use crate::health::routes::covering_measurements;
 use crate::hosts::peers::collect_lookups;
-use crate::{drills, hosts, latency};
+use crate::members::quorum::critical_sites;
+use crate::{drills, emergency, hosts, latency};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, OldMeaning, ProbeLine, ReadParams, RollbackLine, StatusReply,
-    WeightLine, WeightsReply,
+    ClientsNow, ClientsState, OldMeaning, ProbeLine, ReadLabel, ReadParams, RollbackLine,
+    StatusReply, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, WeightKey};
@@ -36,15 +36,17 @@ pub(crate) async fn status(
     Params(params): Params<ReadParams>,
 ) -> Result<Json<StatusReply>> {
     let (at, lookups, measurements) = poll_members(&features).await;
-    let (committed, read) = features.context.read(params.consistency).await?;
-    let (raft, probes) = (features.context.cluster.status(), features.probes.lines());
-    let (members, observers) = known_nodes(&reports, &committed, &raft).await;
+    let (effective, read) = features.context.read_effective(params.consistency).await?;
+    let raft = features.context.cluster.status();
+    let (members, observers) = known_nodes(&reports, &effective, &raft).await;
     let nodes = [&*members, &*observers].concat();
-    let answers = clients.current_answers(committed).await;
+    let serving = serving_nodes(&nodes);
+    let answers = clients.current_answers(effective).await;
     let balancers = features.capacity.balancer_loads(&answers.state).await;
     let (state, regions) = (&*answers.state, regions(&answers, &nodes, &balancers));
     let (now_ms, stays) = (now_ms(state), staying(state));
     let suspects = Suspects::find(&clients.recent_changes, &answers.state, now_ms).await;
+    let emergency = emergency::lines::noteworthy(&features.context);
     let view = ClusterView {
         state,
         revision: at,
@@ -53,34 +55,45 @@ pub(crate) async fn status(
         members: &members,
         observers: &observers,
         nodes: &nodes,
+        serving: &serving,
         stays: &stays,
+        emergency: &emergency,
         suspects: &suspects,
         lookups: &lookups,
         remarks: &Remarks::new(&measurements),
     };
-    let (is_quorum_lost, coded_warnings) = view.warnings(&features, &raft);
+    Ok(Json(status_reply(&features, &view, &answers, &raft, read)))
+}
+
+/// Builds the status from the collected view of the cluster.
+fn status_reply(
+    features: &Features,
+    view: &ClusterView<'_>,
+    answers: &CurrentAnswers,
+    raft: &RaftStatus,
+    read: ReadLabel,
+) -> StatusReply {
+    let &ClusterView { state, now_ms, regions, nodes, .. } = view;
+    let (is_quorum_lost, coded_warnings) = view.warnings(features, raft);
     let (codes, warnings): (Vec<_>, Vec<_>) = coded_warnings.into_iter().unzip();
-    let (down, servfail) = (down_endpoints(&answers, &probes), ClusterServfail::new(&nodes));
+    let (down, servfail) =
+        (down_endpoints(answers, &features.probes.lines()), ClusterServfail::new(nodes));
     let inputs = SummaryInputs {
         servfail: &servfail,
-        answers: &answers,
+        answers,
         now_ms,
-        regions: &regions,
+        regions,
         down: &down,
-        nodes: &nodes,
+        nodes: view.serving,
         warnings: &warnings,
         codes: &codes,
-        suspects: &suspects,
-        stale_reason: stale_reason(&features, &raft),
-        lost_quorum: is_quorum_lost.then_some((&raft, features.context.when_stale)),
+        suspects: view.suspects,
+        stale_reason: stale_reason(features, raft),
+        lost_quorum: is_quorum_lost.then_some((raft, features.context.when_stale)),
     };
-    let clients_now = |all| match inputs.stale_reason {
-        Some(_) => ClientsNow { state: ClientsState::Unknown, ..all },
-        None => with_servfail(all, servfail.current_share(state, &answers.rates)),
-    };
-    Ok(Json(StatusReply {
-        summary: inputs.summary(),
-        clients: answers.clients.clone().map(clients_now),
+    StatusReply {
+        summary: emergency::warnings::lead_summary(view.emergency, inputs.summary()),
+        clients: clients_now(&inputs),
         cluster: features.context.identity.cluster.clone(),
         asked: features.context.node_id(),
         revision: state.revision(),
@@ -88,21 +101,32 @@ pub(crate) async fn status(
         time_ms: state.time_ms,
         now_ms,
         leader: raft.leader,
-        config: config_revision(state),
+        config: state.config_revision(),
         generation: state.generation,
-        nodes,
-        regions,
+        nodes: nodes.to_vec(),
+        critical_sites: critical_sites(state, raft),
+        regions: regions.to_vec(),
         down,
         overrides: override_lines(state),
+        emergency: view.emergency.to_vec(),
         rollback: RollbackLine::from_state(state),
         drills: drills::reports::running(state),
         latency: (!state.latency.measured.is_empty())
             .then(|| latency::routes::summarize(&state.latency.measured)),
-        stays,
+        stays: view.stays.to_vec(),
         old_meaning: OldMeaning::new(&state.old_settings(), &state.config),
         warnings,
         codes,
-    }))
+    }
+}
+
+/// Returns the health of the answers that clients get, or `None` if there are no steered names.
+fn clients_now(inputs: &SummaryInputs<'_>) -> Option<ClientsNow> {
+    let (answers, all) = (inputs.answers, inputs.answers.clients.clone()?);
+    Some(match inputs.stale_reason {
+        Some(_) => ClientsNow { state: ClientsState::Unknown, ..all },
+        None => with_servfail(all, inputs.servfail.current_share(&answers.state, &answers.rates)),
+    })
 }
 
 /// Requests fresh reports from the members. Returns the revision at that time, the members' lookups of host names, and
@@ -120,7 +144,7 @@ pub(crate) async fn weights(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<WeightsReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+    let (state, read) = context.read_effective(params.consistency).await?;
     let line = |key: WeightKey| {
         Some(WeightLine {
             region: key.1.to_string(),

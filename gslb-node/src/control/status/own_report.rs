@@ -5,7 +5,9 @@ use crate::context::budget::own_budget;
 use crate::context::reports::OBSERVER_REPORT_INTERVAL;
 use crate::dnssec::cluster_key::decryption_error;
 use crate::features::Features;
-use gslb_api::{FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange, version};
+use gslb_api::{
+    FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange, PlaceEdition, version,
+};
 use gslb_consensus::raft::Role;
 use gslb_state::Generation;
 
@@ -28,7 +30,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         lost_entries: raft.lost_entries.clone(),
         space: raft.space,
         disk: raft.disk,
-        ways: features.context.heartbeats.link_states(state.nodes.keys().copied()),
+        ways: features.context.heartbeats.link_states(features.context.other_members().into_iter()),
         subtracted: features.serving.subtracted().keys().map(ToString::to_string).collect(),
         backup_failed: features.backups.failure(),
         audit_missing: features
@@ -44,8 +46,11 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         revision: state.revision(),
         served: features.context.served(),
         pending: pending_change(&features.context),
-        places: features.geoip.edition(),
-        building: Some(PendingBuilds {
+        places: match features.context.identity.witness {
+            true => PlaceEdition::default(),
+            false => features.geoip.edition(),
+        },
+        building: (!features.context.identity.witness).then(|| PendingBuilds {
             latency_ms: features.latency.builds.building_ms(&state),
             geoip_ms: features.geoip.building_ms(),
         }),

@@ -26,7 +26,8 @@ pub(crate) async fn openapi() -> impl IntoResponse {
 /// `GET /readyz`: reports whether this node should receive DNS queries, with one line per check.
 ///
 /// `[+]` marks a check that passed, and `[-]` a failure that makes the status 503. `[!]` marks a failure that does not
-/// affect readiness: a node that has no leader or lags behind keeps answering queries.
+/// affect readiness: a node that has no leader or lags behind keeps answering queries. A witness is ready
+/// once it has joined the cluster.
 pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     let raft = features.context.cluster.status();
     let (committed, served) =
@@ -40,13 +41,15 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     if features.context.cluster.state().desired_roles.role(features.context.node_id()).drained {
         lines.add("[-]", "drained", "by an operator; to end it: gslbctl node drain NODE --clear");
     }
-    if !features.dns.is_open() {
+    let is_witness = features.context.identity.witness;
+    if !is_witness && !features.dns.is_open() {
         lines.add("[-]", "dns", "not open yet");
     }
+    let duty = if is_witness { "witness" } else { "serving" };
     if served > Revision::default() {
-        lines.add("[+]", "serving", &format!("ok, revision {served}"));
+        lines.add("[+]", duty, &format!("ok, revision {served}"));
     } else {
-        lines.add("[-]", "serving", "no revision yet");
+        lines.add("[-]", duty, "no revision yet");
     }
     match raft.leader {
         None if raft.role == Role::Observer => match feed_line(&features)
@@ -56,6 +59,7 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
             None => lines.add("[!]", "feed", "not connected; answering from the last known state"),
         },
         Some(id) => lines.add("[+]", "leader", &format!("ok, node {id}")),
+        None if is_witness => lines.add("[!]", "leader", "none known"),
         None => lines.add("[!]", "leader", "none known; answering from the last committed state"),
     }
     if served >= committed {
@@ -82,6 +86,8 @@ impl ReadinessReport {
 /// `GET /metrics`: returns the metrics in the Prometheus text format.
 pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> impl IntoResponse {
     // Refresh the cached client shares, which the scrape reads.
-    clients.current_answers(features.context.cluster.state()).await;
+    if !features.context.identity.witness {
+        clients.current_answers(features.context.cluster.effective_state()).await;
+    }
     ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode())
 }

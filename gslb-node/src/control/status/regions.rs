@@ -6,9 +6,10 @@ use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use crate::context::reports::answers_by_region;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::{Pool, Region, RegionId};
+use gslb_model::{Endpoint, Pool, Region, RegionId};
 use gslb_state::{
-    CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State, WeightKey,
+    CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State,
+    StateSource, WeightKey,
 };
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ struct RegionTotals {
     /// The override kind that all endpoints of the region share. It is `None` until the first endpoint has been added
     /// to the totals, and `Some(None)` if the endpoints have no common override.
     override_kind: Option<Option<OverrideKind>>,
+    /// Whether a drill has removed any endpoint of the region. The drill may be one of the endpoint's site.
+    is_drilled: bool,
 }
 
 pub(crate) fn regions(
@@ -37,7 +40,8 @@ pub(crate) fn regions(
     let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
     let mut gathered = gather(current);
     let status = |region: &Region| {
-        let RegionTotals { pools, override_kind } = gathered.remove(&region.id).unwrap_or_default();
+        let RegionTotals { pools, override_kind, is_drilled } =
+            gathered.remove(&region.id).unwrap_or_else(|| site_totals(current, &region.id));
         let target = OverrideTarget::Region(region.id.clone());
         let own = state.overrides.get(&target);
         let override_kind = own.map(|set| set.kind).or(override_kind.flatten());
@@ -46,6 +50,7 @@ pub(crate) fn regions(
             id: region.id.to_string(),
             state: match (health_state(&pools, override_kind), full_drill(state, &region.id)) {
                 (HealthState::Down, Some(_)) => HealthState::Drill,
+                (HealthState::Down, None) if is_drilled => HealthState::Drill,
                 // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
                 // region keeps serving the pools that have no other region.
                 (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
@@ -84,13 +89,14 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
         }
         for endpoint in &pool.endpoints {
             if let Some(region) = in_pool.get_mut(&endpoint.region) {
-                let result = current.checks.result(pool, endpoint);
-                region.sound += usize::from(result != CheckResult::Failing);
-                region.unknown += usize::from(result == CheckResult::NoResult);
-                region.failing += usize::from(current.failing.contains(&endpoint.id));
+                count_result(current, pool, endpoint, region);
             }
-            let kind = state.override_for(pool, endpoint).map(|(set, _)| set.kind);
-            let override_kind = &mut regions.entry(&endpoint.region).or_default().override_kind;
+            let source = state.endpoint_state(pool, endpoint).1;
+            let by_weight = (source == StateSource::SiteWeight).then_some(OverrideKind::Drain);
+            let kind = by_weight.or_else(|| Some(state.override_for(pool, endpoint)?.0.kind));
+            let totals = regions.entry(&endpoint.region).or_default();
+            totals.is_drilled |= source == StateSource::Drill;
+            let override_kind = &mut totals.override_kind;
             *override_kind =
                 Some(override_kind.map_or(kind, |before| before.filter(|_| before == kind)));
         }
@@ -99,6 +105,36 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
         }
     }
     regions
+}
+
+/// Collects the status of a region that has no endpoints of its own from the endpoints that have it as their site.
+fn site_totals(current: &CurrentAnswers, site: &RegionId) -> RegionTotals {
+    let state = &*current.state;
+    let mut totals = RegionTotals::default();
+    for pool in state.config.pools.values().filter(|pool| pool.reaches(site)) {
+        let mut status = region_pool(state, pool, site, state.site_in(pool, site));
+        for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.has_site(site)) {
+            count_result(current, pool, endpoint, &mut status);
+            if state.endpoint_state(pool, endpoint).1 == StateSource::SiteWeight {
+                totals.override_kind = Some(Some(OverrideKind::Drain));
+            }
+        }
+        totals.pools.push(status);
+    }
+    totals
+}
+
+/// Adds the result of an endpoint's health checks to the counts of its region.
+fn count_result(
+    current: &CurrentAnswers,
+    pool: &Pool,
+    endpoint: &Endpoint,
+    region: &mut RegionPool,
+) {
+    let result = current.checks.result(pool, endpoint);
+    region.sound += usize::from(result != CheckResult::Failing);
+    region.unknown += usize::from(result == CheckResult::NoResult);
+    region.failing += usize::from(current.failing.contains(&endpoint.id));
 }
 
 fn full_drill<'s>(state: &'s State, region: &RegionId) -> Option<&'s Drill> {

@@ -72,6 +72,11 @@ impl SummaryInputs<'_> {
         if let Some(reason) = &self.stale_reason {
             return reason.clone();
         }
+        if self.codes.contains(&WarningCode::ClusterSplit) {
+            let split = "The cluster is split: its sides may give different answers until an admin chooses one.";
+            let impact = self.client_impact().map(|impact| format!(" On this side: {impact}"));
+            return format!("{split}{}", impact.unwrap_or_default());
+        }
         if let Some(loss) = self.unconfirmed_loss().filter(|_| self.lost_quorum.is_none()) {
             return loss;
         }
@@ -84,8 +89,13 @@ impl SummaryInputs<'_> {
         let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
         let since = since.unwrap_or_default();
         match impact {
-            Some(impact) => format!("No quorum{since}: changes are refused. {impact}"),
-            None => format!("No quorum{since}: changes are refused; {}.", when_stale.describe()),
+            Some(impact) => {
+                format!("No quorum{since}: changes are refused without --emergency. {impact}")
+            }
+            None => format!(
+                "No quorum{since}: changes are refused without --emergency; {}.",
+                when_stale.describe()
+            ),
         }
     }
 
@@ -111,7 +121,7 @@ impl SummaryInputs<'_> {
         let impact = match silent {
             _ if affects_clients => "Some clients are affected".to_owned(),
             0 if self.codes.contains(&WarningCode::NameServer) => {
-                "NS records name a removed node, which can delay queries".to_owned()
+                "NS records name a removed node or a witness, which can delay queries".to_owned()
             }
             0 => "No known effect on clients".to_owned(),
             _ => format!("{silent} of {nodes} nodes do not answer: resolvers ask others"),
@@ -285,11 +295,13 @@ impl SummaryInputs<'_> {
         let reason = match forced.filter(|(set, _)| set.kind == OverrideKind::ForceUp) {
             Some((set, cause)) => {
                 let (ago, by) = (self.ago(set.since_ms), set_by(set));
-                let region =
-                    state.config.endpoint(first).map(|(_, endpoint)| endpoint.region.to_string());
+                let endpoint = state.config.endpoint(first).map(|(_, endpoint)| endpoint);
                 let target = match cause {
                     StateSource::OwnOverride => first.to_string(),
-                    _ => region.unwrap_or_default(),
+                    StateSource::SiteOverride | StateSource::SitePoolOverride => {
+                        endpoint.map(|own| own.physical_region().to_string()).unwrap_or_default()
+                    }
+                    _ => endpoint.map(|own| own.region.to_string()).unwrap_or_default(),
                 };
                 format!("{target} was forced up {ago}{by}")
             }
@@ -426,9 +438,10 @@ mod tests {
     use super::*;
     use crate::capacity::balancers::RegionLoads;
     use crate::control::status::regions::regions;
-    use crate::control::tests::test_node::{TRAFFIC, declared, set_weight};
+    use crate::control::tests::test_node::{declared, set_weight, traffic_file};
     use gslb_state::command::SetOverride;
     use gslb_state::{Command, Health, State};
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     const MINUTE: u64 = 60_000;
@@ -436,9 +449,11 @@ mod tests {
     /// Builds a state with two names, one of which prefers region `fra`. The endpoints in `down` have been down since
     /// minute 1.
     fn state_with_down(down: &[&str]) -> State {
-        let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
-        let more = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[names]]\nname = \"api.g.example\"\npool = \"web\"\n";
-        let mut state = declared(&format!("{probed}{more}"));
+        let probed = traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
+        let mut file = TrafficFile::extending(probed);
+        file.monitor("m", "icmp");
+        file.name("api.g.example", "web");
+        let mut state = declared(&file.finish());
         for id in ["web-fra-1", "web-iad-1"] {
             let agreed = &mut Arc::make_mut(&mut state.health).agreed;
             let health = Health { up: !down.contains(&id), since_ms: MINUTE };

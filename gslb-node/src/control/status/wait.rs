@@ -8,6 +8,7 @@ use gslb_api::{
     NodeBehind, NodeParams, NodeReport, NodeStatus, PendingChange, WAIT_MS_MAX, WaitParams,
     WaitReply, duration,
 };
+use gslb_consensus::raft::SideConflict;
 use gslb_state::Revision;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,11 +48,22 @@ pub(crate) async fn wait(
     let start = Instant::now();
     let deadline = start + Duration::from_millis(limit_ms);
     let state = context.cluster.state();
-    let waits = state.nodes.iter().map(async |(id, record)| {
-        let outcome = wait_for_node(&context, *id, params.revision, deadline).await;
+    let conflicts = context.cluster.takeover_status().conflicts;
+    // Include the lost nodes: a lost node that responds is either about to rejoin, or on the other side of a conflict.
+    let members = state.nodes.iter().filter(|(id, _)| !state.is_witness(**id));
+    let waits = members.map(async |(id, record)| {
+        let outcome = match conflicts.iter().find(|side| side.nodes.contains_key(id)) {
+            Some(side) => outcome_on_other_side(side),
+            None => wait_for_node(&context, *id, params.revision, deadline).await,
+        };
         (record.name.clone(), outcome)
     });
-    let outcomes = futures::future::join_all(waits).await;
+    let mut outcomes = futures::future::join_all(waits).await;
+    // The other side may also have nodes that this side has removed, or has never known.
+    for side in &conflicts {
+        let unlisted = side.nodes.iter().filter(|(id, _)| !state.nodes.contains_key(*id));
+        outcomes.extend(unlisted.map(|(_, name)| (name.clone(), outcome_on_other_side(side))));
+    }
     let (mut serving, mut behind, mut silent) = (Vec::new(), Vec::new(), Vec::new());
     let observer_outcomes = wait_for_observers(&context, params.revision, deadline).await;
     for (name, outcome) in outcomes.into_iter().chain(observer_outcomes) {
@@ -123,6 +135,12 @@ enum WaitOutcome {
     Behind(Option<Revision>),
     /// The node has not responded for 5 s.
     Silent,
+}
+
+/// Returns the outcome for a node on another side of a split cluster. That node never serves a change of this side,
+/// even if its own revision is higher.
+fn outcome_on_other_side(side: &SideConflict) -> WaitOutcome {
+    if side.is_reachable { WaitOutcome::Behind(None) } else { WaitOutcome::Silent }
 }
 
 /// Waits until one node serves the revision or counts as silent, or until the deadline.

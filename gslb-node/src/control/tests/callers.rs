@@ -1,10 +1,11 @@
 //! Tests of authentication, roles, tokens and the audit trail on a real single-node cluster.
 
-use super::test_node::{TRAFFIC, TestNode, text};
+use super::test_node::{TestNode, text, traffic_file};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use gslb_identity::{Peer, token};
 use gslb_model::digest::hex;
+use gslb_test_traffic::TrafficFile;
 use serde_json::{Value, json};
 
 fn user(name: &str) -> Option<Peer> {
@@ -30,6 +31,29 @@ async fn issuer_route_checks_the_role_before_the_body() {
         assert!(text(&error["message"]).contains("needs the role admin"), "{error}");
     }
     node.request_refused("PUT", "/v1/issuer", "{", (400, "bad_request")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn takeover_and_choice_need_an_admin_and_the_name_of_the_cluster() {
+    let node = TestNode::start().await;
+    let bearer = format!("Bearer {}", add_token(&node, "ci", "operator").await);
+    let headers = [("authorization", bearer.as_str())];
+    for (path, mut body) in
+        [("/v1/takeovers", json!({})), ("/v1/takeovers/choice", json!({ "node": "n1" }))]
+    {
+        body["reason"] = json!("INC-1");
+        let message =
+            node.request_refused("POST", path, &body.to_string(), (400, "bad_request")).await;
+        assert!(message.contains("confirm with the cluster's name"), "{message}");
+        body["plan"] = json!(true);
+        let (status, error) =
+            node.request_as(None, &headers, "POST", path, &body.to_string()).await;
+        assert_eq!((status, text(&error["code"])), (403, "forbidden"), "{path}: {error}");
+    }
+    node.request_refused("POST", "/v1/takeovers", r#"{"plan":true}"#, (409, "quorum_reachable"))
+        .await;
+    let listed = node.request_ok("GET", "/v1/takeovers", "").await;
+    assert_eq!((&listed["takeovers"], &listed["rollovers_paused"]), (&json!([]), &json!(false)));
 }
 
 const WEIGHT: &str = r#"{"region":"fra","weight":20,"reason":"CHG-1"}"#;
@@ -243,7 +267,8 @@ async fn previews_of_one_caller_do_not_starve_others() {
     let previews = (0..30).map(|_| node.request_as(None, &headers, "POST", &restore_path, ""));
     let mut previews: FuturesUnordered<_> = previews.collect();
     // Use a dry run, so that only the wait behind other callers is measured and not the Raft commit.
-    let apply = node.request("PUT", "/v1/config?dry_run=true", TRAFFIC);
+    let file = traffic_file();
+    let apply = node.request("PUT", "/v1/config?dry_run=true", &file);
     tokio::pin!(apply);
     let mut before = 0;
     let status = loop {
@@ -283,11 +308,16 @@ async fn lists_report_revision_age_and_consistency() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn region_operator_cannot_obtain_secret_headers() {
     let node = TestNode::start().await;
-    let monitor = "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"www.g.example\"\n\
-                   headers = [\"authorization: Basic YTpi\"]\n[[pools]]\nmonitor = \"m\"\n";
-    let before = TRAFFIC.replace("[[pools]]\n", monitor);
-    let own = "endpoints = [\n  { id = \"own\", region = \"fra\", address = \"192.0.2.66\" },";
-    let after = before.replace("endpoints = [", own);
+    let mut file = TrafficFile::extending(
+        traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n"),
+    );
+    file.monitor("m", "http")
+        .string("host", "www.g.example")
+        .strings("headers", ["authorization: Basic YTpi"]);
+    let before = file.finish();
+    let mut file = TrafficFile::extending(&before);
+    file.endpoint("own", "fra").address("192.0.2.66");
+    let after = file.finish();
     assert_eq!(node.request("PUT", "/v1/config", &before).await.0, 200);
     let grant = json!({ "grant": { "role": "operator", "regions": ["fra"] } });
     assert_eq!(node.request("PUT", "/v1/users/bo", &grant.to_string()).await.0, 200);

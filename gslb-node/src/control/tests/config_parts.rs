@@ -1,20 +1,19 @@
 //! Tests of applying a large traffic file by sending only the parts that differ.
 
-use super::test_node::{TRAFFIC, TestNode, declared};
+use super::test_node::{TestNode, declared, traffic_file};
 use gslb_api::ConfigSums;
+use gslb_test_traffic::TrafficFile;
 use gslbctl::config::traffic_parts::differing_parts;
 use serde_json::Value;
 
 /// Returns the test traffic file with `names` additional names, one of which uses `policy`.
 fn traffic(names: u32, policy: &str) -> String {
-    let mut text = TRAFFIC.to_owned();
+    let mut file = TrafficFile::extending(traffic_file());
     for name in 0..names {
         let policy = if name == 7 { policy } else { "near" };
-        text.push_str(&format!(
-            "[[names]]\nname = \"n{name}.g.example\"\npool = \"web\"\npolicy = \"{policy}\"\n"
-        ));
+        file.name(format!("n{name}.g.example"), "web").policy(policy);
     }
-    text
+    file.finish()
 }
 
 async fn sums(node: &TestNode) -> ConfigSums {

@@ -1,6 +1,6 @@
 //! Tests of `gslbctl` against a real node, through its TLS listener.
 
-use super::test_node::{TRAFFIC, TestNode};
+use super::test_node::{TestNode, traffic_file};
 use crate::control::serve_tls;
 use axum::http::{Extensions, HeaderMap, StatusCode};
 use axum::response::IntoResponse;
@@ -62,6 +62,7 @@ async fn client_fails_over_and_listener_stops_cleanly() {
         reason: String::new(),
         expect: None,
         override_safety: false,
+        emergency: false,
     });
     let applied: Applied = client.change(&weight).await.unwrap();
     assert_eq!(applied.change, "set-weight fra 7");
@@ -209,7 +210,8 @@ async fn rapid_applies_all_succeed() {
     let client = Client::new(&context(&node, &[&address])).unwrap();
     // Send more applies than the rate limit allows in one burst, each with a different change.
     for weight in 1..=60 {
-        let text = TRAFFIC.replace("id = \"iad\"\n", &format!("id = \"iad\"\nweight = {weight}\n"));
+        let text =
+            traffic_file().replace("id = \"iad\"\n", &format!("id = \"iad\"\nweight = {weight}\n"));
         let applied = client.put_toml("/v1/config", &ConfigParams::default(), text).await;
         let applied: ConfigApplied = applied.unwrap_or_else(|error| panic!("{weight}: {error}"));
         assert_eq!(applied.changes.len(), if weight == 1 { 6 } else { 1 }, "{applied:?}");

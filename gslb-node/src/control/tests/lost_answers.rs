@@ -1,12 +1,12 @@
 //! Tests of the guard for answers in use on a real single-node cluster. The node has seen queries for `www`.
 
-use super::test_node::{TRAFFIC, TestNode, text};
+use super::test_node::{TestNode, text, traffic_file};
 use gslb_identity::Peer;
 use serde_json::{Value, json};
 
 /// Returns a traffic file in which `www` has private addresses.
 fn private_addresses() -> String {
-    TRAFFIC.replace("192.0.2.11", "10.0.0.11").replace("192.0.2.21", "10.0.0.21")
+    traffic_file().replace("192.0.2.11", "10.0.0.11").replace("192.0.2.21", "10.0.0.21")
 }
 
 /// Returns the headline of `status` if it reports an unconfirmed loss.
@@ -63,8 +63,8 @@ async fn reverts_and_harmless_changes_need_no_confirmation() {
     }
     // Nobody queries the TXT record that the second file removes.
     for file in [
-        TRAFFIC.replace("ns1 300", "@ 300 TXT x\nns1 300"),
-        TRAFFIC.replace("192.0.2.11", "192.0.2.12"),
+        traffic_file().replace("ns1 300", "@ 300 TXT x\nns1 300"),
+        traffic_file().replace("192.0.2.11", "192.0.2.12"),
     ] {
         assert_eq!(put(&node, "", &file).await["notes"], json!([]));
     }
@@ -84,7 +84,7 @@ async fn cluster_without_the_rule_warns_until_the_answers_are_back() {
     assert!(headline.starts_with(&format!("Apply {revision} by ann broke answers")), "{headline}");
     assert!(headline.ends_with(&format!("gslbctl undo {revision}")), "{headline}");
     // A new apply with other addresses repairs the name. A later confirmed loss does not raise the alarm again.
-    put(&node, "", &TRAFFIC.replace("192.0.2.11", "192.0.2.12")).await;
+    put(&node, "", &traffic_file().replace("192.0.2.11", "192.0.2.12")).await;
     assert_eq!(alarm(&node).await, None);
     put(&node, "confirm_losses=true", &file).await;
     assert_eq!(alarm(&node).await, None);
@@ -99,7 +99,7 @@ async fn cluster_without_the_rule_warns_until_the_answers_are_back() {
 async fn undo_that_the_alarm_prints_may_remove_a_name_in_use() {
     let node = TestNode::start().await;
     node.request_ok("DELETE", "/v1/rules/protect-answers?reason=x", "").await;
-    let wildcard = TRAFFIC.replace("www.g.example", "*.g.example");
+    let wildcard = traffic_file().replace("www.g.example", "*.g.example");
     put(&node, "", &wildcard).await;
     let hiding = put(&node, "", &wildcard.replace("ns1 300", "www 300 TXT x\nns1 300")).await;
     assert!(alarm(&node).await.unwrap().contains("hidden by the new records"));
@@ -110,7 +110,8 @@ async fn undo_that_the_alarm_prints_may_remove_a_name_in_use() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn name_servers_must_keep_naming_a_node() {
     let node = TestNode::with_traffic().await;
-    let with_server = |address: &str| TRAFFIC.replace("A 192.0.2.1\n", &format!("A {address}\n"));
+    let with_server =
+        |address: &str| traffic_file().replace("A 192.0.2.1\n", &format!("A {address}\n"));
     assert_eq!(put(&node, "", &with_server("192.0.2.2")).await["notes"], json!([]));
     put(&node, "", &with_server("127.0.0.1")).await;
     let typo = with_server("127.0.1.1");

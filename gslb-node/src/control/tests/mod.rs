@@ -15,8 +15,9 @@ use gslb_consensus::raft::Origin;
 use gslb_identity::Peer;
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, NodeRecord, Reply};
+use gslb_test_traffic::TrafficFile;
 use serde_json::{Value, json};
-use test_node::{TRAFFIC, TestNode, declared, text};
+use test_node::{TestNode, declared, text, traffic_file};
 
 /// Returns the keys of a JSON object, sorted and separated by spaces.
 fn keys(value: &Value) -> String {
@@ -28,7 +29,7 @@ fn keys(value: &Value) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn dry_run_changes_nothing_and_export_round_trips() {
     let node = TestNode::start().await;
-    let (status, dry) = node.request("PUT", "/v1/config?dry_run=true", TRAFFIC).await;
+    let (status, dry) = node.request("PUT", "/v1/config?dry_run=true", &traffic_file()).await;
     assert_eq!((status, dry["changes"].as_array().unwrap().len()), (200, 6), "{dry}");
     let (_, empty) = node.request("GET", "/v1/config", "").await;
     assert_eq!(empty, "# exported from configuration 0.0\n");
@@ -52,21 +53,22 @@ async fn invalid_config_and_stale_expect_are_rejected() {
     node.apply().await;
     for path in ["/v1/config?expect=1", "/v1/config?expect=7.1", "/v1/config?expect=1&dry_run=true"]
     {
-        node.request_refused("PUT", path, TRAFFIC, (409, "conflict")).await;
+        node.request_refused("PUT", path, &traffic_file(), (409, "conflict")).await;
     }
     let (_, cluster) = node.request("GET", "/v1/status", "").await;
     let path = format!("/v1/config?expect={}", text(&cluster["config"]));
-    assert_eq!(node.request("PUT", &path, TRAFFIC).await.0, 200);
+    assert_eq!(node.request("PUT", &path, &traffic_file()).await.0, 200);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn unknown_country_code_rejected_unless_already_committed() {
     let node = TestNode::with_traffic().await;
     let with = |codes: &[&str]| {
-        let prefixes = codes.iter().zip(1..).map(|(code, n)| {
-            format!("[[places]]\nprefix = \"10.{n}.0.0/16\"\ncountry = \"{code}\"\n")
-        });
-        format!("{TRAFFIC}{}", prefixes.collect::<String>())
+        let mut file = TrafficFile::extending(traffic_file());
+        for (code, n) in codes.iter().zip(1..) {
+            file.place(format!("10.{n}.0.0/16")).string("country", code);
+        }
+        file.finish()
     };
     let (status, error) = node.request("PUT", "/v1/config", &with(&["UK"])).await;
     assert_eq!(status, 422, "{error}");
@@ -121,7 +123,7 @@ async fn setting_changes_can_be_planned_and_applied() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn requests_are_parsed_leniently() {
     let node = TestNode::start().await;
-    let json: toml::Value = toml::from_str(TRAFFIC).unwrap();
+    let json: toml::Value = toml::from_str(&traffic_file()).unwrap();
     let json = serde_json::to_string(&json).unwrap();
     let (status, dry) = node.request("PUT", "/v1/config?dry_run=True", &json).await;
     assert_eq!((status, &dry["dry_run"]), (200, &json!(true)), "{dry}");

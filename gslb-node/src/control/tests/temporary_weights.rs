@@ -1,6 +1,6 @@
 //! Tests of weights that are set as a percentage or for a limited time.
 
-use super::test_node::{TRAFFIC, TestNode};
+use super::test_node::{TestNode, traffic_file};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -43,7 +43,8 @@ async fn contradictory_weight_requests_are_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn reply_explains_how_the_weights_of_a_pool_are_scaled() {
     let node = TestNode::start().await;
-    let file = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nweights = { fra = 9, iad = 1 }\n");
+    let file =
+        traffic_file().replace("id = \"web\"\n", "id = \"web\"\nweights = { fra = 9, iad = 1 }\n");
     node.request_ok("PUT", "/v1/config", &file).await;
     let body = json!({ "region": "iad", "weight": 5 }).to_string();
     let reply = node.request_ok("POST", "/v1/weights", &body).await.to_string();

@@ -33,6 +33,7 @@ use gslb_serve::ServeConfig;
 use gslb_slowdown::scaled;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Generation, Revision, State};
+use gslb_test_traffic::TrafficFile;
 use serde_json::Value;
 use std::net::TcpListener;
 use std::path::Path;
@@ -46,35 +47,26 @@ use tower::ServiceExt;
 /// Timeout for each step of a test, long enough for a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Minimal traffic file with one zone, pool, policy and steered name, two regions and one static name.
-pub(crate) const TRAFFIC: &str = r#"
-[[zones]]
-name = "g.example"
-records = '''
-@ 300 IN SOA ns1 hostmaster 1 3600 600 86400 60
-@ 300 IN NS ns1
-ns1 300 IN A 192.0.2.1
-'''
-[[regions]]
-id = "fra"
-location = { lat = 50.11, lon = 8.68 }
-[[regions]]
-id = "iad"
-location = { lat = 39.04, lon = -77.49 }
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "web-fra-1", region = "fra", address = "192.0.2.11" },
-  { id = "web-iad-1", region = "iad", address = "192.0.2.21" },
-]
-[[policies]]
-id = "near"
-filters = [{ kind = "failover", order = ["fra", "iad"] }, { kind = "proximity" }, { kind = "weighted" }]
-[[names]]
-name = "www.g.example"
-pool = "web"
-policy = "near"
-"#;
+/// Returns a minimal traffic file with one zone, pool, policy and steered name, two regions and one static name.
+pub(crate) fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records(
+        "@ 300 IN SOA ns1 hostmaster 1 3600 600 86400 60\n\
+         @ 300 IN NS ns1\n\
+         ns1 300 IN A 192.0.2.1\n",
+    );
+    file.region("fra").location(50.11, 8.68);
+    file.region("iad").location(39.04, -77.49);
+    file.pool("web");
+    file.endpoint("web-fra-1", "fra").address("192.0.2.11");
+    file.endpoint("web-iad-1", "iad").address("192.0.2.21");
+    file.policy("near");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.filter("proximity");
+    file.filter("weighted");
+    file.name("www.g.example", "web").policy("near");
+    file.finish()
+}
 
 pub(crate) struct TestNode {
     /// Temporary directory of the node. The cluster's CA is stored at its root.
@@ -190,10 +182,10 @@ impl TestNode {
     }
 
     pub(crate) async fn apply(&self) {
-        self.request_ok("PUT", "/v1/config", TRAFFIC).await;
+        self.request_ok("PUT", "/v1/config", &traffic_file()).await;
     }
 
-    /// Starts a node and applies [`TRAFFIC`].
+    /// Starts a node and applies [`traffic_file`].
     pub(crate) async fn with_traffic() -> Self {
         let node = Self::start().await;
         node.apply().await;
@@ -246,9 +238,8 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
     let trials =
         Trials::new(budget, &compiling, &files.tables, &signatures.store, &signatures.keys);
     let rollout = GeoipRollout::new(&files, cluster, &compiling, &fallback, data);
-    let (states, tables, own) =
-        (cluster.watch(), files.tables.subscribe(), watch::Sender::default());
-    let sources = Sources { states, tables, own: own.subscribe(), fallback };
+    let own = watch::Sender::default();
+    let sources = Sources::new(cluster, files.tables.subscribe(), own.subscribe(), fallback);
     let lanes = Lanes::new(sources, &compiling, signatures, own, &sampler, &metrics).unwrap();
     let context = Arc::new(Context {
         cluster: cluster.clone(),

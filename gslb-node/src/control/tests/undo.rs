@@ -1,6 +1,6 @@
 //! Tests of the configuration history and rollbacks on a real single-node cluster.
 
-use super::test_node::{TRAFFIC, TestNode, text};
+use super::test_node::{TestNode, text, traffic_file};
 use gslb_identity::Peer;
 use serde_json::json;
 
@@ -37,7 +37,7 @@ async fn removing_queried_names_needs_confirmation() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn apply_is_listed_compared_undone_and_restored() {
     let node = TestNode::start().await;
-    let first = revision(&node, "/v1/config?reason=CHG-1", TRAFFIC).await;
+    let first = revision(&node, "/v1/config?reason=CHG-1", &traffic_file()).await;
     let exported = async || {
         let (_, export) = node.request("GET", "/v1/config", "").await;
         // Skip the first line, which contains the revision.
@@ -88,13 +88,13 @@ async fn apply_is_listed_compared_undone_and_restored() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn preview_reports_reverted_changes_of_others() {
     let node = TestNode::start().await;
-    let exported = revision(&node, "/v1/config", TRAFFIC).await;
+    let exported = revision(&node, "/v1/config", &traffic_file()).await;
     let weights = |fra: u16, iad: u16| {
         let replacement = |id: &str, weight| {
             (format!("id = \"{id}\"\n"), format!("id = \"{id}\"\nweight = {weight}\n"))
         };
         let [(a, b), (c, d)] = [replacement("fra", fra), replacement("iad", iad)];
-        TRAFFIC.replacen(&a, &b, 1).replacen(&c, &d, 1)
+        traffic_file().replacen(&a, &b, 1).replacen(&c, &d, 1)
     };
     let bo = || Some(Peer::Admin("bo".to_owned()));
     let path = "/v1/config?reason=CHG-7";

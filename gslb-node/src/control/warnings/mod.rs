@@ -17,19 +17,21 @@ use crate::context::consistency::has_lost_quorum;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::members::Members;
+use crate::takeover::overview::Overview;
 use crate::{
-    anycast, capacity, certificates, dns, dnssec, drills, geoip, health, hosts, members, rollback,
-    serving, trial, zones,
+    anycast, capacity, certificates, dns, dnssec, drills, emergency, geoip, health, hosts, members,
+    rollback, serving, trial, zones,
 };
 use gslb_api::released_text::split_command;
-use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
+use gslb_api::{EmergencyLine, MemberKind, NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
 use std::collections::BTreeMap;
 use suspects::Suspects;
 
 /// The warnings that end with a command that changes the replicated state.
-const ADVISING_A_CHANGE: [WarningCode; 4] = [
+const ADVISING_A_CHANGE: [WarningCode; 5] = [
+    WarningCode::EmergencyDropped,
     WarningCode::UnconfirmedLoss,
     WarningCode::SuspectChange,
     WarningCode::VerdictsFrozen,
@@ -46,7 +48,10 @@ pub(crate) struct ClusterView<'a> {
     pub(crate) observers: &'a [NodeStatus],
     /// The members, followed by the observers.
     pub(crate) nodes: &'a [NodeStatus],
+    /// The nodes that answer DNS queries.
+    pub(crate) serving: &'a [NodeStatus],
     pub(crate) stays: &'a [StayingNames],
+    pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
     /// The members' results for the host names of endpoints.
     pub(crate) lookups: &'a hosts::Reports,
@@ -61,7 +66,7 @@ impl ClusterView<'_> {
         features: &Features,
         raft: &RaftStatus,
     ) -> (bool, Vec<(WarningCode, String)>) {
-        let &Self { state, revision: at, now_ms, regions, nodes, .. } = self;
+        let &Self { state, now_ms, regions, nodes, .. } = self;
         let (alarms, is_stale) = self.member_alarms(features, raft);
         // If the state is stale, node alarms come first, because all other warnings may be outdated. Otherwise warnings
         // that affect clients come first.
@@ -70,7 +75,12 @@ impl ClusterView<'_> {
         let name_servers =
             members::name_servers::warnings(state, nodes, &features.context.heartbeats, now_ms);
         let hidden = features.zones.hidden(state);
+        let takeovers = Overview::new(&features.context, state);
+        let file_error = features.context.cluster.emergency_file_error();
         let groups = [
+            (WarningCode::Emergency, emergency::warnings::uncommitted(self.emergency, file_error)),
+            (WarningCode::EmergencyDropped, emergency::warnings::dropped(self.emergency)),
+            (WarningCode::ClusterSplit, takeovers.split_warnings()),
             (WarningCode::Node, first),
             (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
@@ -99,8 +109,24 @@ impl ClusterView<'_> {
             (WarningCode::Capacity, capacity::warnings::capacity_warnings(regions)),
             (WarningCode::RateLimited, dns::warnings::rate_limit_warnings(nodes)),
             (WarningCode::ForcedUp, overrides::forced_warnings(state)),
+            (WarningCode::LostNodes, takeovers.lost_warnings(!state.dnssec.is_empty())),
+            (WarningCode::DiscardedChanges, takeovers.discarded_warnings(now_ms)),
             (WarningCode::Node, later),
             (WarningCode::NameServer, name_servers),
+        ];
+        let groups =
+            groups.into_iter().chain(self.minor_warnings(features, hidden.record_warnings()));
+        (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
+    }
+
+    /// Returns the groups of warnings that follow those about clients and nodes.
+    fn minor_warnings(
+        &self,
+        features: &Features,
+        hidden_records: Vec<String>,
+    ) -> Vec<(WarningCode, Vec<String>)> {
+        let &Self { state, revision: at, now_ms, nodes, .. } = self;
+        vec![
             (WarningCode::Anycast, anycast::warnings::anycast_warnings(state, nodes)),
             (WarningCode::RollbackOverdue, rollback::overdue_warnings(state, now_ms)),
             (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),
@@ -112,21 +138,23 @@ impl ClusterView<'_> {
             (WarningCode::SecretHeaders, health::secret_headers::withheld_warnings(state)),
             (WarningCode::VantageOut, health::warnings::probing_node_warnings(state, nodes)),
             (WarningCode::ProbesDiffer, health::warnings::dispute_warnings(state, now_ms)),
-            (WarningCode::PlacesMissing, geoip::warnings::missing_warnings(state, nodes)),
+            (WarningCode::PlacesMissing, geoip::warnings::missing_warnings(state, self.serving)),
             (WarningCode::PlacesRefused, geoip::warnings::refused_warnings(nodes)),
-            (WarningCode::PlacesDiffer, geoip::warnings::differing_warnings(nodes)),
+            (WarningCode::PlacesDiffer, geoip::warnings::differing_warnings(self.serving)),
             (WarningCode::LateBuild, serving::warnings::late_warnings(state, self.members, now_ms)),
             (WarningCode::OverBudget, trial::admission::refusal_warnings(nodes)),
             (WarningCode::Observer, members::observers::warnings(self.observers, at)),
             (WarningCode::Secondary, zones::warnings::secondary_warnings(&features.zones, state)),
-            (WarningCode::RecordsHidden, hidden.record_warnings()),
-            (WarningCode::ZoneKeys, dnssec::steps::key_warnings(&features.dnssec, state, nodes)),
+            (WarningCode::RecordsHidden, hidden_records),
+            (
+                WarningCode::ZoneKeys,
+                dnssec::steps::key_warnings(&features.dnssec, state, self.serving),
+            ),
             (
                 WarningCode::Certificate,
                 certificates::warnings::certificate_warnings(nodes, state, now_ms),
             ),
-        ];
-        (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
+        ]
     }
 
     /// Returns the alarms about members, and a flag that is true if this node's state is stale. The state is stale if
@@ -142,9 +170,12 @@ impl ClusterView<'_> {
         let former = self.state.former_nodes.recent(self.state.time_ms);
         let former_names: BTreeMap<_, _> =
             former.map(|node| (node.id, node.record.name.clone())).collect();
-        let members =
-            Members { nodes: self.members, former_names: &former_names, raft, timers, when_stale };
-        (members.alarms(self.revision, self.state.generation), has_lost_quorum(raft))
+        // Lost nodes have their own warning.
+        let mut nodes = self.members.to_vec();
+        nodes.retain(|status| status.node.member != MemberKind::Lost);
+        let (former_names, generation) = (&former_names, self.state.generation);
+        let members = Members { nodes: &nodes, former_names, raft, timers, when_stale, generation };
+        (members.alarms(self.revision), has_lost_quorum(raft))
     }
 }
 

@@ -120,7 +120,7 @@ pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
 mod tests {
     use super::*;
 
-    use crate::control::tests::test_node::{TRAFFIC, declared, set_weight};
+    use crate::control::tests::test_node::{declared, set_weight, traffic_file};
     use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};
     use gslb_state::{Command, Health, Revision, RuntimeWeight};
     use std::sync::Arc;
@@ -130,7 +130,7 @@ mod tests {
     fn set(target: OverrideTarget, kind: OverrideKind, expires_ms: Option<u64>) -> State {
         let (reason, owner, changed) = ("x".to_owned(), "ann".to_owned(), Revision::default());
         let entry = Override { kind, reason, owner, since_ms: 0, expires_ms, changed };
-        State { overrides: Arc::new([(target, entry)].into()), ..declared(TRAFFIC) }
+        State { overrides: Arc::new([(target, entry)].into()), ..declared(&traffic_file()) }
     }
 
     fn drain_warnings(expires_ms: Option<u64>, now_ms: u64) -> Vec<String> {
@@ -177,7 +177,7 @@ mod tests {
         let Command::SetWeight(set) = set_weight("fra", 20) else { panic!("not a weight") };
         let limit = Some(TimeLimit { for_ms: 24 * HOUR, then: AfterExpiry::Previous });
         let command = Command::SetWeight(SetWeight { limit, ..set });
-        let state = State { generation: Generation::NEWEST, ..declared(TRAFFIC) };
+        let state = State { generation: Generation::NEWEST, ..declared(&traffic_file()) };
         let state = state.dry_run_as("ann", command).unwrap();
         assert!(override_warnings(&state, 23 * HOUR - 1).is_empty());
         let ending = override_warnings(&state, 23 * HOUR + 30 * 60_000);

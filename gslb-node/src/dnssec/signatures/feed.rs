@@ -52,7 +52,19 @@ struct FeedKey {
     /// The CDS record to publish. Up to format generation 13, it is never `Cds::Delete`.
     cds: signing::Cds,
     hashes_names: bool,
+    /// The kept keys follow the list of zones, because older observers cannot decode a further field here.
+    #[serde(skip)]
+    kept: Vec<FeedKeptKey>,
 }
+
+#[derive(Clone, Serialize, Deserialize)]
+struct FeedKeptKey {
+    dnskey: Vec<u8>,
+    signs_keys: bool,
+}
+
+/// The kept keys of the zones that have any. They occur only after a takeover, which requires feed version 6.
+type FeedKeptKeys = BTreeMap<DnsName, Vec<FeedKeptKey>>;
 
 /// Encodes the signed zones and their public keys for observers.
 pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
@@ -68,18 +80,39 @@ pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
         expiration: key.expiration,
         cds: key.cds,
         hashes_names: key.uses_nsec3,
+        kept: key
+            .kept
+            .iter()
+            .map(|key| FeedKeptKey {
+                dnskey: key.dnskey.to_vec(),
+                signs_keys: key.signer.is_some(),
+            })
+            .collect(),
     };
     let zones: Vec<FeedZone> =
         keys.iter().map(|(zone, zone_key)| (zone.clone(), zone_key.as_ref().map(key))).collect();
-    postcard::to_stdvec(&zones).unwrap_or_default().into()
+    let kept = |(zone, key): &FeedZone| Some((zone.clone(), key.as_ref()?.kept.clone()));
+    let kept: FeedKeptKeys =
+        zones.iter().filter_map(kept).filter(|(_, keys)| !keys.is_empty()).collect();
+    let encoded = match kept.is_empty() {
+        true => postcard::to_stdvec(&zones),
+        false => postcard::to_stdvec(&(zones, kept)),
+    };
+    encoded.unwrap_or_default().into()
 }
 
 /// Decodes the list of signed zones that this observer has received. A zone is missing from the result if its keys have
 /// not arrived yet.
 fn received_zones(store: &SignatureStore) -> BTreeMap<DnsName, Option<FeedKey>> {
     let encoded = store.zones().borrow().clone();
-    let zones: Vec<FeedZone> = postcard::from_bytes(&encoded).unwrap_or_default();
-    zones.into_iter().collect()
+    let (zones, rest): (Vec<FeedZone>, _) = postcard::take_from_bytes(&encoded).unwrap_or_default();
+    let mut zones: BTreeMap<_, _> = zones.into_iter().collect();
+    for (zone, kept) in postcard::from_bytes::<FeedKeptKeys>(rest).unwrap_or_default() {
+        if let Some(Some(key)) = zones.get_mut(&zone) {
+            key.kept = kept;
+        }
+    }
+    zones
 }
 
 /// Returns the inception time of the stored signatures for each zone.
@@ -111,6 +144,14 @@ fn build_keys(
         }),
         zsk: key.for_records.map(|dnskey| other(zone, dnskey)),
         published_zsk: key.published.map(Into::into),
+        kept: key
+            .kept
+            .into_iter()
+            .map(|FeedKeptKey { dnskey, signs_keys }| signing::KeptKey {
+                dnskey: dnskey.into(),
+                signer: signs_keys.then(|| signer(zone)),
+            })
+            .collect(),
     };
     let zones = state.dnssec.keys();
     zones
@@ -347,5 +388,41 @@ impl SignatureFeed {
             count += self.store.import(&self.cluster.fetch_signatures(signed).await?);
         }
         Ok(count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dnssec::warnings::tests::signed;
+
+    #[test]
+    fn observers_receive_kept_keys_after_the_released_list() {
+        let (zone, state) = signed(true);
+        let store = Arc::new(SignatureStore::default());
+        let signer: Arc<dyn Sign> = FedSigner::strict(&store);
+        let keys = |kept| {
+            let key = signing::ZoneKey {
+                dnskey: [1].into(),
+                inception: 1,
+                expiration: 2,
+                cds: signing::Cds::Key,
+                uses_nsec3: false,
+                signer: Arc::clone(&signer),
+                second: None,
+                zsk: None,
+                published_zsk: None,
+                kept,
+            };
+            ZoneKeys::from([(zone.clone(), Some(key))])
+        };
+        let ksk = signing::KeptKey { dnskey: [2].into(), signer: Some(Arc::clone(&signer)) };
+        let zsk = signing::KeptKey { dnskey: [3].into(), signer: None };
+        let (plain, with_kept) = (keys(Vec::new()), keys(vec![ksk, zsk]));
+        assert!(encode_zones(&with_kept).starts_with(&encode_zones(&plain)));
+        for sent in [plain, with_kept] {
+            store.set_zones(encode_zones(&sent));
+            assert_eq!(build_keys(&state, received_zones(&store), |_| Arc::clone(&signer)), sent);
+        }
     }
 }

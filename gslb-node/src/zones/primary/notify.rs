@@ -84,7 +84,7 @@ impl Target<'_> {
         let (mut pending_zones, mut silent_rounds) = (PendingNotifies::default(), 0);
         loop {
             let state = Arc::clone(&states.borrow_and_update());
-            if served.wait_for(|served| served.index >= state.index).await.is_err() {
+            if served.wait_for(|served| *served >= state.revision()).await.is_err() {
                 return;
             }
             for serial in known.differing(&state.serials) {

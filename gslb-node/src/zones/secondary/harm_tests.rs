@@ -5,13 +5,19 @@ use gslb_model::{DnsName, Zone};
 use gslb_state::command::PutConfig;
 use gslb_state::secondary_zones::{HeldTransfer, TransferLoss};
 use gslb_state::{Command, Generation, State};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-const FILE: &str = "[[zones]]\nname = \"a.example\"\nprimaries = \"192.0.2.53\"\n\
-    [[zones]]\nname = \"catalog.invalid\"\nprimaries = \"192.0.2.53\"\ncatalog = true\n\
-    [[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
-    endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
-    [[names]]\nname = \"lb.a.example\"\npool = \"web\"\n";
+fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("a.example").string("primaries", "192.0.2.53");
+    file.zone("catalog.invalid").string("primaries", "192.0.2.53").value("catalog", true);
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("f1", "fra").address("192.0.2.1");
+    file.name("lb.a.example", "web");
+    file.finish()
+}
 
 fn name(text: &str) -> DnsName {
     text.parse().unwrap()
@@ -31,7 +37,7 @@ fn with_hosts(hosts: &str) -> Arc<Zone> {
 
 pub(super) fn serving(zones: &[Arc<Zone>]) -> State {
     let empty = State { generation: Generation::NEWEST, ..State::default() };
-    let put = PutConfig::new(crate::probe::parse_config(FILE));
+    let put = PutConfig::new(crate::probe::parse_config(&traffic_file()));
     let declared = empty.dry_run(Command::PutConfig(put)).unwrap();
     zones.iter().fold(declared, |state, zone| state.with_transferred(zone))
 }

@@ -303,10 +303,14 @@ mod tests {
     use gslb_model::zone::read::read;
     use gslb_state::Generation;
     use gslb_state::command::PutConfig;
+    use gslb_test_traffic::TrafficFile;
 
     fn declaring(state: &State, zones: &[&str]) -> State {
-        let zone = |name| format!("[[zones]]\nname = \"{name}\"\nprimaries = \"192.0.2.53\"\n");
-        let config = crate::probe::parse_config(&zones.iter().map(zone).collect::<String>());
+        let mut file = TrafficFile::default();
+        for zone in zones {
+            file.zone(zone).string("primaries", "192.0.2.53");
+        }
+        let config = crate::probe::parse_config(&file.finish());
         state.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap()
     }
 

@@ -101,10 +101,11 @@ impl Notified {
 }
 
 impl Zones {
-    /// Forwards a NOTIFY to the leader. Returns false if the leader is unreachable.
+    /// Forwards a NOTIFY to the leader. Returns false if the leader is unreachable, or is a witness, which requests no
+    /// transfers.
     pub(crate) async fn forward_notify_to_leader(&self, apex: &DnsName, sender: IpAddr) -> bool {
         let cluster = &self.context.cluster;
-        match cluster.status().leader {
+        match cluster.status().leader.filter(|leader| !cluster.state().is_witness(*leader)) {
             Some(leader) if leader == self.context.node_id() => {
                 self.note_notify(apex, Some(sender));
                 true

@@ -2,7 +2,7 @@
 
 use super::node::check_addresses;
 use crate::changes::{RequestContext, Result, duration, sha256};
-use gslb_state::command::{PutInvite, RemoveInvite};
+use gslb_state::command::{InviteWitness, PutInvite, RemoveInvite};
 use gslb_state::{Command, NodeRecord};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,9 @@ pub struct InviteRequest {
     pub raft: String,
     /// The API address of the new node, as `host:port`.
     pub api: String,
+    /// Whether the node joins as a witness, a member that only votes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub witness: bool,
     /// The SHA-256 of the full token text, in hexadecimal.
     pub sha256: String,
     /// The lifetime of the invite, such as `1h`.
@@ -30,9 +33,14 @@ impl InviteRequest {
     pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         check_addresses(&self.raft, &self.api)?;
         let (sha256, for_ms) = (sha256(&self.sha256)?, duration("for", &self.lasts)?);
-        let Self { name, raft, api, reason, .. } = self;
+        let Self { name, raft, api, witness, reason, .. } = self;
         let record = NodeRecord { name, raft, api };
-        Ok(Command::PutInvite(PutInvite { record, sha256, for_ms, reason }))
+        let invite = PutInvite { record, sha256, for_ms, reason };
+        Ok(if witness {
+            Command::InviteWitness(InviteWitness { invite })
+        } else {
+            Command::PutInvite(invite)
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Adds or removes a node.
 
 use crate::changes::{RequestContext, RequestError, Result};
-use gslb_state::command::RemoveNode;
+use gslb_state::command::{AddWitness, RemoveNode};
 use gslb_state::{Command, NodeRecord, ObserverRecord, State};
 use serde::{Deserialize, Serialize};
 
@@ -18,17 +18,25 @@ pub struct NewNode {
     /// Whether the node is an observer, which receives the state through the feed and does not take part in Raft.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observer: bool,
+    /// Whether the node is a witness, a member that only votes. It answers no queries and runs no probes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub witness: bool,
 }
 
 impl NewNode {
     pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         check_addresses(&self.raft, &self.api)?;
-        let Self { name, raft, api, observer } = self;
-        Ok(if observer {
-            Command::AddObserver(ObserverRecord { name, feed: raft, api })
-        } else {
-            Command::AddNode(NodeRecord { name, raft, api })
-        })
+        let Self { name, raft, api, observer, witness } = self;
+        match (observer, witness) {
+            (false, false) => Ok(Command::AddNode(NodeRecord { name, raft, api })),
+            (true, false) => Ok(Command::AddObserver(ObserverRecord { name, feed: raft, api })),
+            (false, true) => {
+                Ok(Command::AddWitness(AddWitness { record: NodeRecord { name, raft, api } }))
+            }
+            (true, true) => Err(RequestError::bad_request(
+                "a node cannot be both an observer and a witness: set only one of them",
+            )),
+        }
     }
 }
 

@@ -26,6 +26,9 @@ pub struct ClearRequest {
     /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
+    /// If the node has no quorum, serves the change on the reachable nodes and commits it later. Requires a reason.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub emergency: bool,
 }
 
 impl ClearRequest {

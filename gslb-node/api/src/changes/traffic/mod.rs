@@ -3,6 +3,7 @@
 //! Each file validates the fields of a request and converts them into a command for the replicated state.
 
 pub(super) mod accept;
+pub(super) mod acknowledge;
 pub(super) mod clear;
 pub(super) mod confirm;
 pub(super) mod geoip;

@@ -38,11 +38,16 @@ pub struct WeightRequest {
     /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
+    /// If the node has no quorum, serves the change on the reachable nodes and commits it later. Requires a reason,
+    /// and `for` of at most 24h unless the weight is cleared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub emergency: bool,
 }
 
 impl WeightRequest {
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
-        let Self { region, pool, weight, percent, lasts, reason, expect, override_safety } = self;
+        let Self { region, pool, weight, percent, lasts, reason, expect, override_safety, .. } =
+            self;
         let weight = match (weight, percent) {
             (weight, None) => weight,
             (None, Some(percent)) => Some(percent_of_declared(context.state, &region, percent)?),

@@ -69,7 +69,7 @@ pub(crate) fn write_metrics(state: &State, now_ms: u64, out: &mut Exposition<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::safety::{LossCause, LostAnswers};
     use std::sync::Arc;
 
@@ -89,8 +89,10 @@ mod tests {
             actor: "ci".to_owned(),
             answers: LostAnswers { listed, unlisted: 0 },
         };
-        let state =
-            State { unconfirmed_losses: Arc::new(vec![Arc::new(loss)]), ..declared(TRAFFIC) };
+        let state = State {
+            unconfirmed_losses: Arc::new(vec![Arc::new(loss)]),
+            ..declared(&traffic_file())
+        };
         let expected = "apply 0.42 by ci broke answers in use 5 minutes ago, without confirmation: AAAA is lost, \
                         and 1 more. To go back: gslbctl undo 0.42";
         assert_eq!(warnings(&state, 301_000), [expected]);

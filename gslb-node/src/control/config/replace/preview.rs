@@ -3,7 +3,6 @@
 use super::reply::{consequences, diff_reply};
 use super::{Candidate, probes, rollback};
 use crate::context::budget::run_low_priority;
-use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::changes::answers::compare_for_preview;
 use crate::control::changes::safety_rule::freeze_warnings;
@@ -55,7 +54,7 @@ async fn describe(
     let work = consequences(before, put, &operator.principal.name, params, &reply.changes);
     run_low_priority("cannot compare the configurations", work).await?.add_to(&mut reply);
     if put.expect.is_some_and(|index| index != before.config_index) {
-        let at = config_revision(before);
+        let at = before.config_revision();
         return Err(ApiError::conflict(format!("the configuration changed at {at}")));
     }
     reply.notes.extend(dynamic_records::remaining_note(before, &put.config));

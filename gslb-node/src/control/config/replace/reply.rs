@@ -2,7 +2,6 @@
 
 use crate::context::Result;
 use crate::context::budget::run_low_priority;
-use crate::context::consistency::config_revision;
 use crate::control::changes::staying::staying_after_config;
 use crate::control::config::diff::diff;
 use crate::control::config::dynamic_records::record_notes;
@@ -74,7 +73,7 @@ pub(super) async fn diff_reply(
     let (changes, runtime) = run_low_priority(failed, work).await?;
     notes.extend(runtime);
     let reply = base_reply(before, params, Description { changes, notes, stays: Vec::new() });
-    Ok(ConfigApplied { compared: Some(config_revision(before).to_string()), ..reply })
+    Ok(ConfigApplied { compared: Some(before.config_revision().to_string()), ..reply })
 }
 
 /// Returns notes on the names that transferred zones would hide under the configuration `next`.

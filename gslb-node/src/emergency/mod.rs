@@ -1,0 +1,11 @@
+//! Emergency changes as operators see them. `gslb-consensus` stores, exchanges and commits these changes.
+//!
+//! ```text
+//! control::changes -> submit: no quorum? -> cluster -> the nodes that serve the change
+//! cluster: uncommitted and dropped changes -> lines -> routes, warnings, metrics
+//! ```
+
+pub(crate) mod lines;
+pub(crate) mod routes;
+pub(crate) mod submit;
+pub(crate) mod warnings;
