@@ -7,8 +7,10 @@ use crate::context::Context;
 use crate::print::Output;
 use crate::race::first_success;
 use crate::{ConnectError, CtlError, Result};
+use futures::future::join_all;
 use gslb_api::{
-    ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
+    ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole, PERSON_HEADER, REMOVED_HEADER,
+    ReadParams, StatusReply,
 };
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
@@ -41,6 +43,9 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout of a status request to one node. It is short, so that a console page has time to try another node before
 /// it reports that no node responds.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(2_500);
+
+/// How long an emergency change waits for the reports from which it selects a node.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The HTTP status which means that the outcome of a change is unknown.
 const STATUS_UNKNOWN_OUTCOME: u16 = 504;
@@ -108,6 +113,29 @@ impl Client {
         Self { output: Some(output), ..self }
     }
 
+    pub(crate) fn servers(&self) -> &[String] {
+        &self.servers
+    }
+
+    /// Returns a client that sends its requests only to `server`.
+    pub(crate) fn for_server(&self, server: &str) -> Self {
+        Self {
+            http: self.http.clone(),
+            servers: vec![server.to_owned()],
+            preferred: AtomicUsize::new(0),
+            has_selected: AtomicBool::new(true),
+            token: self.token.clone(),
+            user_address: self.user_address(),
+            output: self.output,
+        }
+    }
+
+    /// Returns a client that sends its requests only to the server that responded last.
+    pub(crate) fn without_failover(&self) -> Self {
+        let preferred = self.servers.get(self.preferred.load(Ordering::Relaxed));
+        self.for_server(preferred.map_or("", String::as_str))
+    }
+
     /// Returns the shared variable that holds the IP address of the console user. Changes are sent on behalf of that
     /// user.
     pub(super) fn user_address(&self) -> Arc<Mutex<Option<String>>> {
@@ -169,6 +197,7 @@ impl Client {
 
     pub async fn change<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
         let (method, path, fields) = route(change)?;
+        self.prefer_quorum(change).await;
         let response = if method == Method::DELETE {
             self.send(method, &path, &fields, &None, REQUEST_TIMEOUT).await?
         } else {
@@ -178,12 +207,23 @@ impl Client {
     }
 
     pub(crate) async fn plan<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
+        self.prefer_quorum(change).await;
         let (body, timeout) = (json_payload(change)?, change_timeout(change));
         json(self.send(Method::POST, "/v1/plan", &(), &body, timeout).await?).await
     }
 
     pub async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
         json(self.send(Method::POST, path, &(), &json_payload(body)?, REQUEST_TIMEOUT).await?).await
+    }
+
+    /// Like `post`, but with the long timeout, for a request that copies the whole state between nodes.
+    pub(crate) async fn post_slow<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T> {
+        let payload = json_payload(body)?;
+        json(self.send(Method::POST, path, &(), &payload, LARGE_CHANGE_TIMEOUT).await?).await
     }
 
     /// Sends a POST request without a body. Uses the long timeout, because the request activates a stored configuration
@@ -313,6 +353,33 @@ impl Client {
         self.preferred.store(index, Ordering::Relaxed);
         self.has_selected.store(true, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Selects the member with the most recent contact to a quorum, if `change` is an emergency change. A node that is
+    /// cut off would accept the change, although the majority could commit it.
+    async fn prefer_quorum(&self, change: &ChangeRequest) {
+        if !change.is_emergency() || self.servers.len() < 2 {
+            return;
+        }
+        let reports = join_all(self.servers.iter().map(|server| self.report_of(server))).await;
+        let members = reports.into_iter().enumerate().filter_map(|(index, report)| {
+            let report = report.filter(|report| report.role != NodeRole::Observer)?;
+            Some((report.leader.and(report.quorum_age_ms).unwrap_or(u64::MAX), index))
+        });
+        if let Some((_, index)) = members.min() {
+            self.preferred.store(index, Ordering::Relaxed);
+            self.has_selected.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns the report of one server. Returns `None` if the server does not respond in time or was removed.
+    async fn report_of(&self, server: &str) -> Option<NodeReport> {
+        let request = self.http.get(url(server, "/v1/node", &[]).ok()?).timeout(SURVEY_TIMEOUT);
+        let response = self.add_headers_and_body(request, None, &None).send().await.ok()?;
+        if is_from_removed_node(&response) {
+            return None;
+        }
+        json(response).await.ok()
     }
 
     /// Returns the servers in the order to try, starting with the server that responded last.

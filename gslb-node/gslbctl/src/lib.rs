@@ -35,6 +35,7 @@ mod delegation;
 mod dnssec;
 mod doctor;
 mod drill;
+mod emergency;
 pub mod error;
 mod geo;
 mod import;

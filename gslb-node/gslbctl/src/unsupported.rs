@@ -5,6 +5,7 @@ use crate::client::{Client, STATUS_TIMEOUT};
 use gslb_api::{ChangeRequest, ConfigParams, ErrorBody, ErrorCode};
 use gslb_state::AddressRange;
 use gslb_state::safety::Rule;
+use serde::de::DeserializeOwned;
 
 /// A cheap route that was added in the same release as the features in this file.
 const NEW_ROUTE: &str = "/v1/config/probing";
@@ -12,6 +13,10 @@ const NEW_ROUTE: &str = "/v1/config/probing";
 /// Returns the name of a change that older nodes reject, or `None` if they support the change.
 pub(crate) fn new_change(change: &ChangeRequest) -> Option<&'static str> {
     match change {
+        _ if change.is_emergency() => Some("`--emergency`"),
+        ChangeRequest::AcknowledgeEmergency(_) => Some("`emergency acknowledge`"),
+        ChangeRequest::Node(request) if request.witness => Some("`--witness`"),
+        ChangeRequest::Invite(request) if request.witness => Some("`--witness`"),
         ChangeRequest::Confirm(_) => Some("`confirm`"),
         ChangeRequest::DefaultRules(_) => Some("`rule add-defaults`"),
         ChangeRequest::AcceptTransfer(_) => Some("`zone accept`"),
@@ -29,6 +34,17 @@ pub(crate) fn new_change(change: &ChangeRequest) -> Option<&'static str> {
             matches!(rule, Ok(Rule::ProtectAnswers | Rule::ProbeFirst)).then_some("this rule")
         }
         _ => None,
+    }
+}
+
+/// Sends a change, and explains the error of a node that is too old for it.
+pub(crate) async fn send_change<T: DeserializeOwned>(
+    client: &Client,
+    change: &ChangeRequest,
+) -> Result<T, CtlError> {
+    match client.change(change).await {
+        Ok(reply) => Ok(reply),
+        Err(error) => Err(explain(client, new_change(change), error).await),
     }
 }
 

@@ -29,6 +29,9 @@ pub(crate) struct ChangeForm {
     /// The "override safety rules" checkbox. Browsers send the field only if the box is checked.
     #[serde(default)]
     pub(crate) override_safety: Option<String>,
+    /// The "emergency change" checkbox, which is offered while there is no quorum.
+    #[serde(default)]
+    pub(crate) emergency: Option<String>,
 }
 
 /// The actions on a region, as pairs of URL parameter value and label.
@@ -50,11 +53,21 @@ pub(crate) const RAMPS: [(&str, &str); 5] =
 pub(crate) const TIMES: [&str; 6] = ["30m", "1h", "2h", "4h", "24h", "72h"];
 
 impl ChangeForm {
+    /// Returns whether the action can be an emergency change.
+    pub(crate) fn allows_emergency(&self) -> bool {
+        !matches!(self.action.as_str(), "resume" | "drill")
+    }
+
+    pub(crate) fn is_emergency(&self) -> bool {
+        self.emergency.is_some() && self.allows_emergency()
+    }
+
     pub(crate) fn request(&self) -> Result<ChangeRequest, String> {
         let region: RegionId =
             self.region.parse().map_err(|error| format!("region {:?}: {error}", self.region))?;
         let (reason, override_safety) =
             (self.reason.trim().to_owned(), self.override_safety.is_some());
+        let emergency = self.is_emergency();
         let override_request = |kind| {
             ChangeRequest::Override(OverrideRequest {
                 target: self.region.clone(),
@@ -65,6 +78,7 @@ impl ChangeForm {
                 permanent: false,
                 expect: None,
                 override_safety,
+                emergency,
             })
         };
         Ok(match self.action.as_str() {
@@ -74,22 +88,19 @@ impl ChangeForm {
             "weight" => ChangeRequest::Weight(WeightRequest {
                 region,
                 pool: None,
-                weight: Some(self.weight.trim().parse().map_err(|_| {
-                    format!(
-                        "{:?} is not a valid weight: expected a number from 0 to 1000",
-                        self.weight
-                    )
-                })?),
+                weight: Some(self.parse_weight()?),
                 percent: None,
-                lasts: None,
+                lasts: non_blank(&self.lasts).filter(|_| emergency),
                 reason,
                 expect: None,
                 override_safety,
+                emergency,
             }),
             "clear" => ChangeRequest::Clear(ClearRequest {
                 target: self.region.clone(),
                 reason,
                 override_safety,
+                emergency,
                 ..ClearRequest::default()
             }),
             "resume" => {
@@ -108,6 +119,12 @@ impl ChangeForm {
         })
     }
 
+    fn parse_weight(&self) -> Result<u16, String> {
+        self.weight.trim().parse().map_err(|_| {
+            format!("{:?} is not a valid weight: expected a number from 0 to 1000", self.weight)
+        })
+    }
+
     /// Builds the request for a preview. Unlike `request`, fills in a placeholder if the reason is empty.
     pub(crate) fn preview(&self) -> Result<ChangeRequest, String> {
         let reason = match self.reason.trim() {
@@ -122,6 +139,9 @@ impl ChangeForm {
         let action = ACTIONS.iter().find(|(word, _)| *word == self.action);
         let (region, action) = (&self.region, action.map_or("Change", |(_, title)| title));
         match self.action.as_str() {
+            "weight" if self.is_emergency() => {
+                format!("Set the weight of {region} to {} for {}", self.weight, self.lasts)
+            }
             "weight" => format!("Set the weight of {region} to {}", self.weight),
             "clear" => format!("Clear the override of {region}"),
             "resume" => format!("Fail back to {region}"),
@@ -152,6 +172,13 @@ impl ChangeForm {
             reason => quoted(reason),
         };
         let arguments = match self.action.as_str() {
+            "weight" if self.is_emergency() => {
+                format!(
+                    "set-weight {region} {} --for {}",
+                    quoted(&self.weight),
+                    quoted(&self.lasts)
+                )
+            }
             "weight" => format!("set-weight {region} {}", quoted(&self.weight)),
             "down" | "up" => {
                 format!("force {region} {} --for {}", self.action, quoted(&self.lasts))
@@ -168,7 +195,8 @@ impl ChangeForm {
             _ => format!("drain {region} --for {}", quoted(&self.lasts)),
         };
         let safety = if self.override_safety.is_some() { " --override-safety" } else { "" };
-        format!("gslbctl {arguments} --reason {reason}{safety} --wait")
+        let emergency = if self.is_emergency() { " --emergency" } else { "" };
+        format!("gslbctl {arguments} --reason {reason}{safety}{emergency} --wait")
     }
 }
 
@@ -225,6 +253,21 @@ mod tests {
         assert!(ramp.command().starts_with(command), "{}", ramp.command());
         let overriding = ChangeForm { override_safety: Some("yes".into()), ..form("clear") };
         assert!(overriding.command().ends_with(" --override-safety --wait"));
+    }
+
+    #[test]
+    fn emergency_applies_to_overrides_and_gives_a_weight_an_expiry() {
+        let checked = |action| ChangeForm { emergency: Some("yes".into()), ..form(action) };
+        for (action, _) in ACTIONS {
+            let (form, expected) = (checked(action), !["resume", "drill"].contains(&action));
+            assert_eq!(form.request().unwrap().is_emergency(), expected, "{action}");
+            assert_eq!(form.command().contains(" --emergency "), expected, "{action}");
+        }
+        for (form, lasts) in [(checked("weight"), Some("2h")), (form("weight"), None)] {
+            let ChangeRequest::Weight(weight) = form.request().unwrap() else { panic!() };
+            assert_eq!(weight.lasts.as_deref(), lasts);
+            assert_eq!(form.command().contains(" --for 2h "), lasts.is_some());
+        }
     }
 
     #[test]

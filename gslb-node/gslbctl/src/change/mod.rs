@@ -7,13 +7,16 @@
 //! arguments --> ChangeRequest --+-- --plan: preview the effect (plan)
 //!                               +-- sent to a route that all releases accept (routes)
 //!                                     +-- --wait: until the nodes serve it (wait)
+//!                                     +-- no quorum, with --emergency: the nodes that serve it (emergency)
 //! ```
 
+mod emergency;
 mod form;
 pub(crate) mod plan;
 mod routes;
 mod wait;
 
+pub(crate) use emergency::Emergency;
 pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES, quoted};
 pub(crate) use plan::{print as print_plan, print_answers};
 pub(crate) use routes::route;
@@ -21,7 +24,7 @@ pub(crate) use wait::Wait;
 pub(crate) use wait::{check_served, print as print_wait, retry_until};
 
 use crate::print::{Output, format_timestamps};
-use crate::unsupported::{explain, new_change};
+use crate::unsupported::{explain, new_change, send_change};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{Applied, ChangeRequest, PlanReply, WaitReply};
@@ -105,10 +108,10 @@ impl Session {
     /// Applies a change. With `--wait`, also waits until the nodes serve it.
     pub(crate) async fn apply_change(&self, change: &ChangeRequest, wait: &Wait) -> Result<()> {
         let client = self.client()?;
-        let applied: Applied = match client.change(change).await {
-            Ok(applied) => applied,
-            Err(error) => return Err(explain(&client, new_change(change), error).await),
-        };
+        let applied: Applied = send_change(&client, change).await?;
+        if let Some(delivery) = applied.emergency.clone() {
+            return self.finish_emergency(&client, applied, delivery, wait).await;
+        }
         if !self.output.json {
             print_outcome(&applied, &outcome(change, &applied), self.output);
         }
@@ -197,6 +200,7 @@ mod tests {
             pool: None,
             reason: String::new(),
             expect: None,
+            emergency: false,
             override_safety: false,
         });
         assert_eq!(outcome(&clear, &applied("no changes")), "no changes (at revision 1.42)");

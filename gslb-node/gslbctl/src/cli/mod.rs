@@ -19,6 +19,7 @@ use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
 use crate::doctor::Doctor;
 use crate::drill::DrillCommand;
+use crate::emergency::EmergencyCommand;
 use crate::geo::GeoCommand;
 use crate::import::Import;
 use crate::key::KeyCommand;
@@ -91,6 +92,8 @@ commands! {
         Force(force::Force),
         Drain(drain::Drain),
         Clear(clear::Clear),
+        #[command(subcommand)]
+        Emergency(EmergencyCommand),
         #[command(subcommand)]
         Drill(DrillCommand),
         #[command(subcommand)]

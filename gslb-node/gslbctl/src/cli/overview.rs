@@ -28,7 +28,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("clear, failback", "End a drain or forced state; fail back to a region"),
             ("overrides, weights", "List drains and forced states; list runtime weights"),
             ("pause-probes, unfreeze", "Pause health checks; release the mass-failure brake"),
-            ("drill", "Rehearse the loss of a region"),
+            ("drill, emergency", "Rehearse a region's loss; list emergency changes"),
             ("anycast", "Show, drain and withdraw anycast sites"),
         ],
     ),
@@ -54,7 +54,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "Cluster and access",
         &[
-            ("cluster, node", "Create a cluster; add, replace and remove nodes"),
+            ("cluster, node", "Create or take over a cluster; add and remove nodes"),
             ("snapshot", "Save, inspect and restore backups"),
             ("user, token, whoami", "Manage users and API tokens; show your own role"),
             ("audit", "Show and verify the audit trail"),

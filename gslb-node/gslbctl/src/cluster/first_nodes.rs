@@ -1,8 +1,9 @@
 //! The initial nodes of a cluster, which `cluster init` creates in one step.
 
-use crate::node::NewNode;
+use crate::node::{NewNode, NodeKind};
 use crate::{CtlError, Result};
 use gslb_identity::{API_PORT, DNS_PORT, RAFT_PORT, is_dialable};
+use gslb_model::limits::SITE_LEN_MAX;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::Path;
@@ -11,8 +12,8 @@ use std::str::FromStr;
 /// Maximum number of initial nodes. More voters slow down every change; further nodes are added later.
 const FOUNDERS_MAX: usize = 7;
 
-const FORM: &str = "expected NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS], such as fra-1=192.0.2.53 or \
-                    fra-1=192.0.2.53:9053,raft=9054,dns=5353";
+const FORM: &str = "expected NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS][,site=SITE], such as \
+                    fra-1=192.0.2.53 or fra-1=192.0.2.53:9053,raft=9054,dns=5353";
 
 /// An initial node as given with `--node`. See [`FORM`] for the syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +25,7 @@ pub(super) struct FirstNode {
     raft: u16,
     dns: u16,
     listen: Option<IpAddr>,
+    site: Option<String>,
 }
 
 impl FromStr for FirstNode {
@@ -34,11 +36,13 @@ impl FromStr for FirstNode {
         let mut parts = rest.split(',').map(str::trim);
         let (host, api) = host_and_port(parts.next().unwrap_or_default())?;
         let (mut api, mut raft, mut dns, mut listen) = (api, None, DNS_PORT, None);
+        let mut site = None;
         for part in parts {
             match part.split_once('=').map(|(key, value)| (key.trim(), value.trim())) {
                 Some(("api", value)) => api = Some(port(value)?),
                 Some(("raft", value)) => raft = Some(port(value)?),
                 Some(("dns", value)) => dns = port(value)?,
+                Some(("site", value)) => site = Some(site_name(value)?),
                 Some(("listen", value)) => {
                     let invalid = |_| format!("listen={value}: expected an address of the machine");
                     listen = Some(value.parse().map_err(invalid)?);
@@ -56,7 +60,7 @@ impl FromStr for FirstNode {
         if name.is_empty() || !is_dialable(&format!("{host}:{raft}")) {
             return Err(FORM.to_owned());
         }
-        Ok(Self { name, host, api: api.unwrap_or(API_PORT), raft, dns, listen })
+        Ok(Self { name, host, api: api.unwrap_or(API_PORT), raft, dns, listen, site })
     }
 }
 
@@ -74,6 +78,15 @@ fn host_and_port(text: &str) -> Result<(String, Option<u16>), String> {
 fn port(text: &str) -> Result<u16, String> {
     let port = text.parse().ok().filter(|port| *port != 0);
     port.ok_or_else(|| format!("{text:?} is not a port (1 to 65535)"))
+}
+
+fn site_name(text: &str) -> Result<String, String> {
+    if (1..=SITE_LEN_MAX).contains(&text.len()) && !text.contains(char::is_control) {
+        return Ok(text.to_owned());
+    }
+    Err(format!(
+        "site={text:?}: expected a name of 1 to {SITE_LEN_MAX} bytes, without control characters"
+    ))
 }
 
 impl FirstNode {
@@ -117,7 +130,8 @@ pub(super) fn new_nodes(dir: &Path, specs: &[FirstNode]) -> Result<Vec<NewNode>>
         api: format!("{}:{}", node.host, node.api),
         dns_port: node.dns,
         listen: node.listen,
-        observer: false,
+        kind: NodeKind::Member,
+        site: node.site.clone(),
         out: dir.join(&node.name),
     };
     Ok(specs.iter().map(new).collect())
@@ -190,6 +204,18 @@ mod tests {
     }
 
     #[test]
+    fn site_is_written_as_text_up_to_the_limit() {
+        let dir = tempfile::tempdir().unwrap();
+        cluster::init(dir.path(), "lab", "ann").unwrap();
+        let site = format!("{:x<SITE_LEN_MAX$}", "a\"\\'");
+        let all = new_nodes(dir.path(), &parse_all(&[&format!("a=h,site={site}")])).unwrap();
+        add_founders(dir.path(), &all, None).unwrap();
+        let text = std::fs::read_to_string(dir.path().join("a/node.toml")).unwrap();
+        assert_eq!(text.parse::<toml::Table>().unwrap()["site"].as_str(), Some(site.as_str()));
+        assert!(format!("a=h,site={site}x").parse::<FirstNode>().is_err());
+    }
+
+    #[test]
     fn invalid_initial_nodes_write_nothing() {
         let dir = tempfile::tempdir().unwrap();
         for bad in [
@@ -200,6 +226,8 @@ mod tests {
             "a=h:0",
             "a=h:99999",
             "a=h,x=1",
+            "a=h,site=",
+            "a=h,site=x\ny",
             "a=h,listen=h",
             "a=https://h",
             "a=h:65535",

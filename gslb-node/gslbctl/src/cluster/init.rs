@@ -3,10 +3,10 @@
 use super::first_nodes::{self, FirstNode};
 use crate::context::{Context, FILE_NAME};
 use crate::node::{NewNode, add_founders};
-use crate::print::Output;
+use crate::print::{Output, Tone};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::TimerProfile;
+use gslb_api::{CriticalSite, TimerProfile};
 use gslb_identity::{Authority, ClusterKey};
 use std::path::{Path, PathBuf};
 
@@ -24,10 +24,12 @@ The parts of --node:
   dns=PORT        the DNS port [default: 53]
   listen=ADDRESS  the only local address to listen on; needed behind NAT, or if
                   a local resolver such as systemd-resolved uses port 53
+  site=SITE       the node's site, such as its data centre; the command reports
+                  a site whose loss would lose the quorum
 
 Examples:
-  gslbctl cluster init --dir prod --name prod --node fra-1=192.0.2.53 \\
-    --node iad-1=198.51.100.53 --node sin-1=203.0.113.53
+  gslbctl cluster init --dir prod --name prod --node fra-1=192.0.2.53,site=fra \\
+    --node iad-1=198.51.100.53,site=iad --node sin-1=203.0.113.53,site=sin
 
 A cloud machine behind NAT, with a public and a local address:
   gslbctl cluster init --dir prod --name prod \\
@@ -47,7 +49,10 @@ pub struct Init {
     #[arg(long, default_value = "admin")]
     admin: String,
     /// A node to create, in a subdirectory with its name; repeatable, up to 7 times.
-    #[arg(long = "node", value_name = "NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS]")]
+    #[arg(
+        long = "node",
+        value_name = "NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS][,site=SITE]"
+    )]
     nodes: Vec<FirstNode>,
     /// The Raft timers, by the highest RTT between two nodes: region (25 ms), continent (100 ms) or global (300 ms).
     /// Faster timers replace a failed leader sooner [default: global; region if all nodes have loopback addresses].
@@ -69,10 +74,18 @@ impl Init {
         // Use an absolute path, so that the printed command works from any directory.
         let context = std::path::absolute(&context).unwrap_or(context);
         let directories: Vec<&PathBuf> = nodes.iter().map(|node| &node.out).collect();
+        let critical =
+            CriticalSite::find(nodes.iter().map(|node| node.site.as_deref().unwrap_or_default()));
         let json = serde_json::json!({
             "cluster": self.name, "admin": self.admin, "dir": self.dir, "context": context, "nodes": directories,
+            "critical_sites": critical,
         });
-        session.output.show(&json, |o| self.print(&nodes, &context, o))
+        session.output.show(&json, |o| {
+            self.print(&nodes, &context, o);
+            if let Some(note) = CriticalSite::note(&critical) {
+                o.paragraph(Tone::Warn, &format!("Note: {note}"));
+            }
+        })
     }
 
     /// Writes the files of the cluster and of its first nodes, and returns these nodes.

@@ -1,4 +1,5 @@
-//! Commands for the cluster directory, which holds the CA, the cluster's keys and the operator's certificate.
+//! Commands for the cluster as a whole: its directory, which holds the CA, the cluster's keys and the operator's
+//! certificate, and its recovery from a lost quorum (`takeover`).
 
 mod add_admin;
 mod authority;
@@ -7,6 +8,7 @@ mod init;
 mod issuer;
 mod rotate_ca;
 mod rotate_key;
+mod takeover;
 
 pub use add_admin::add_admin;
 pub(crate) use add_admin::{copy_context, issue_user};
@@ -15,12 +17,15 @@ pub use init::init;
 pub(crate) use issuer::install_issuer;
 
 commands! {
-    /// Create a cluster, and manage its certificate authority (CA) and keys.
+    /// Create a cluster, manage its certificate authority (CA) and keys, and take over after a lost quorum.
     pub enum ClusterCommand {
         Init(init::Init),
         Issuer(issuer::Issuer),
         RotateKey(rotate_key::RotateKey),
         RotateCa(rotate_ca::RotateCa),
         AddAdmin(add_admin::AddAdmin),
+        TakeOver(takeover::TakeOver),
+        Choose(takeover::Choose),
+        Takeovers(takeover::Takeovers),
     }
 }

@@ -158,16 +158,17 @@ mod tests {
     use super::*;
     use gslb_model::document;
     use gslb_model::zone::type_mnemonic;
+    use gslb_test_traffic::TrafficFile;
 
     fn config() -> Config {
-        let text = r#"
-            regions = [{ id = "fra" }]
-            pools = [{ id = "web", endpoints = [{ id = "w", region = "fra", address = "192.0.2.1" }] }]
-            names = [{ name = "*.app.a.example", pool = "web" }]
-            [[zones]]
-            name = "a.example"
-            records = "@ 60 SOA ns h 1 9 9 9 9\n@ 60 NS ns\nns 60 A 192.0.2.53""#;
-        document::read(text, None, &|_| Err(String::new())).unwrap()
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records("@ 60 SOA ns h 1 9 9 9 9\n@ 60 NS ns\nns 60 A 192.0.2.53");
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("w", "fra").address("192.0.2.1");
+        file.name("*.app.a.example", "web");
+        let text = file.finish();
+        document::read(&text, None, &|_| Err(String::new())).unwrap()
     }
 
     fn question_list(names: Names, only: &str) -> String {

@@ -8,7 +8,7 @@ use crate::show::status_check::has_quorum;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
-use gslb_api::StatusReply;
+use gslb_api::{StatusReply, WarningCode};
 use serde::Deserialize;
 
 /// The data for the layout around every page: the current page, the signed-in user and the cluster status.
@@ -24,6 +24,13 @@ impl Frame<'_> {
         has_quorum(self.status)
     }
 
+    /// Returns the warnings about the other sides of a split cluster.
+    pub(super) fn split_warnings(&self) -> Vec<&str> {
+        let coded = self.status.codes.iter().zip(&self.status.warnings);
+        let split = coded.filter(|(code, _)| **code == WarningCode::ClusterSplit);
+        split.map(|(_, warning)| warning.as_str()).collect()
+    }
+
     /// Describes when the unconfirmed change is rolled back. Returns an empty string if there is no such change.
     pub(super) fn rollback_time(&self) -> String {
         self.status.rollback.as_ref().map_or_else(String::new, |rollback| {
@@ -33,7 +40,8 @@ impl Frame<'_> {
 
     /// Returns the current revision and the number of nodes that serve it, as text.
     pub(super) fn agreed(&self) -> String {
-        let StatusReply { revision, nodes, .. } = self.status;
+        let (revision, nodes) =
+            (&self.status.revision, Vec::from_iter(self.status.serving_nodes()));
         let reports = nodes.iter().filter_map(|node| Some((node, node.report.as_ref()?)));
         let serving =
             reports.filter(|(node, report)| node.heard && report.served >= *revision).count();
@@ -113,7 +121,6 @@ impl IntoResponse for Failure {
 mod tests {
     use super::*;
     use crate::client::Client;
-    use crate::console::widgets::load::LastLoads;
     use crate::context::{Context, FILE_NAME};
     use serde_json::json;
 
@@ -123,18 +130,34 @@ mod tests {
         frame: Frame<'s>,
     }
 
-    #[test]
-    fn pending_rollback_offers_confirm_and_undo_only_with_a_quorum() {
+    fn console() -> Console {
         let dir = tempfile::tempdir().unwrap();
         crate::cluster::init(dir.path(), "prod", "ann").unwrap();
         let context = Context::load(&dir.path().join(FILE_NAME)).unwrap();
         let who = json!({ "name": "ann", "proof": "", "from": "", "grant": { "role": "admin" } });
-        let console = Console {
-            client: Client::new(&context.with_only_server("https://192.0.2.1:8053")).unwrap(),
-            who: serde_json::from_value(who).unwrap(),
-            last_loads: LastLoads::default(),
-            until: None,
-        };
+        let client = Client::new(&context.with_only_server("https://192.0.2.1:8053")).unwrap();
+        Console::new(client, serde_json::from_value(who).unwrap(), None)
+    }
+
+    #[test]
+    fn split_cluster_is_shown_on_every_page() {
+        let console = console();
+        for (code, is_shown) in [("cluster_split", true), ("lost_nodes", false)] {
+            let status = json!({ "cluster": "prod", "asked": 1, "revision": "1.42", "consistency": "local",
+                "time_ms": 0, "now_ms": 0, "config": "1.40", "regions": [], "overrides": [], "nodes": [],
+                "warnings": ["<i>other side"], "codes": [code] });
+            let status: StatusReply = serde_json::from_value(status).unwrap();
+            let frame = Frame { console: &console, page: "audit", status: &status };
+            let page = EmptyPage { frame }.render().unwrap();
+            assert_eq!(page.contains(r#"id="split" data-live>"#), is_shown, "{page}");
+            assert_eq!(page.contains("other side"), is_shown, "{page}");
+            assert!(!page.contains("<i>"), "{page}");
+        }
+    }
+
+    #[test]
+    fn pending_rollback_offers_confirm_and_undo_only_with_a_quorum() {
+        let console = console();
         for leader in [Some(1), None] {
             let status = json!({ "summary": "", "cluster": "prod", "asked": 1, "revision": "1.42",
                 "consistency": "local", "age_ms": 1, "time_ms": 0, "now_ms": 0, "leader": leader, "config": "1.40",

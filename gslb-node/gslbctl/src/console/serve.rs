@@ -3,7 +3,7 @@
 use super::frame::Failure;
 use super::guard::{Guard, enter, guard as check};
 use super::live;
-use super::pages::{audit, change, drills, explain, nodes, overview, region, undo};
+use super::pages::{audit, change, drills, emergency, explain, nodes, overview, region, undo};
 use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::{CtlError, Result};
@@ -13,10 +13,10 @@ use axum::http::header::CONTENT_TYPE;
 use axum::middleware::from_fn_with_state;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
-use gslb_api::WhoReply;
+use gslb_api::{EmergencyDelivery, WhoReply};
 use gslb_state::Role;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use tokio::net::TcpListener;
 
@@ -25,11 +25,19 @@ pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
     pub(super) last_loads: LastLoads,
+    /// The result of the user's last emergency change. The overview does not request it again, because the request
+    /// waits for unreachable nodes.
+    pub(super) last_emergency: Mutex<Option<EmergencyDelivery>>,
     /// The expiry time of a team console session. `None` for the local single-user console.
     pub(super) until: Option<Instant>,
 }
 
 impl Console {
+    pub(super) fn new(client: Client, who: WhoReply, until: Option<Instant>) -> Self {
+        let (last_loads, last_emergency) = Default::default();
+        Self { client, who, last_loads, last_emergency, until }
+    }
+
     /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.
     pub(super) fn may_change(&self) -> bool {
         !self.who.grant.has_role(Role::Viewer)
@@ -53,7 +61,7 @@ impl ConsoleSite {
         };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(failed)?;
         let guard = Guard::new(listener.local_addr().map_err(failed)?.port())?;
-        let console = Console { client, who, last_loads: LastLoads::default(), until: None };
+        let console = Console::new(client, who, None);
         Ok(Self { listener, console: Arc::new(console), guard: Arc::new(guard) })
     }
 
@@ -92,6 +100,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/audit", get(audit::audit))
         .route("/undo/{revision}", get(undo::preview).post(undo::undo))
         .route("/confirm/{revision}", post(undo::confirm))
+        .route("/emergency/{id}/acknowledge", post(emergency::acknowledge))
         .route("/live", get(live::live))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is no such page"))
 }

@@ -5,7 +5,6 @@ use super::guard::{add_security_headers, cookie, secret, session_cookie};
 use super::open::Opened;
 use super::serve::{Console, assets, pages};
 use super::sessions::{SESSION_LIFETIME, Session, Sessions};
-use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::context::Context;
 use crate::print::Output;
@@ -243,7 +242,7 @@ async fn sign_in(
     let id = secret()?;
     let (now, user) = (Instant::now(), who.name.clone());
     let until = now + SESSION_LIFETIME;
-    let console = Console { client, who, last_loads: LastLoads::default(), until: Some(until) };
+    let console = Console::new(client, who, Some(until));
     let pages = pages().with_state(Arc::new(console));
     team.sessions.add(id.clone(), Session { user, user_address, pages, expires_at: until }, now);
     let cookie = cookie(team.port, &id) + "; Path=/; HttpOnly; SameSite=Strict; Secure";

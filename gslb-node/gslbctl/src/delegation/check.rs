@@ -142,7 +142,7 @@ async fn gather(zone: &Name, given_parents: &[SocketAddr], port: u16, evidence: 
 }
 
 async fn query_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
-    let each = stream::iter(status.nodes.iter().filter(|node| node.heard)).map(async |node| {
+    let each = stream::iter(status.serving_nodes().filter(|node| node.heard)).map(async |node| {
         let views = dns_addresses(node).into_iter().map(async |a| (a, query_child(a, zone).await));
         (node.node.name.clone(), BTreeMap::from_iter(join_all(views).await))
     });

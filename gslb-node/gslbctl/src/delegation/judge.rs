@@ -154,6 +154,10 @@ fn check_ds(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
         check.warn(found, format!("replace it by {}, then run gslbctl dnssec roll again", key.ds));
     } else if view.ds.contains(&tag) {
         check.ok(format!("the parent has the DS record of key {tag}"));
+    } else if let Some(kept) = key.kept_signing_tags.iter().find(|kept| view.ds.contains(*kept)) {
+        let found =
+            format!("the parent has the DS record of key {kept}, which was kept after a takeover");
+        check.warn(found, format!("replace it by {}", key.ds));
     } else if has_ds {
         let found = format!("the parent has a DS record for key {}, not {tag}", list(&view.ds));
         let advice = format!("validating resolvers reject the zone: replace it by {}", key.ds);
@@ -299,6 +303,8 @@ mod tests {
     /// Returns the KSK for which the parent should have a DS record.
     fn key() -> ZoneKeyLine {
         ZoneKeyLine {
+            kept_tags: Vec::new(),
+            kept_signing_tags: Vec::new(),
             tag: 4_711,
             algorithm: String::new(),
             since_ms: 0,

@@ -45,6 +45,11 @@ impl Status {
                 table.cells(row);
             }
             o.table(&table);
+            if reply.rollovers_paused {
+                let paused =
+                    "key rollovers are paused since a takeover: see gslbctl cluster takeovers";
+                o.styled_line(Tone::Warn, paused);
+            }
             print_staleness(o, reply.revision, &reply.read);
         })
     }
@@ -54,7 +59,7 @@ impl Status {
 fn tags(key: &ZoneKeyLine) -> String {
     let zsk_tags = key.zone_key.iter().flat_map(|zsk| [zsk.tag, zsk.next, zsk.previous]);
     let others = key.rollover.iter().map(|rollover| rollover.tag).chain(zsk_tags.flatten());
-    let others = others.map(|tag| format!(" and {tag}"));
+    let others = others.chain(key.kept_tags.iter().copied()).map(|tag| format!(" and {tag}"));
     format!("{}{}", key.tag, others.collect::<String>())
 }
 

@@ -6,9 +6,9 @@
 use super::reports::steers_by_location;
 use crate::delegation::Findings;
 use crate::print::{count, plural};
-use gslb_api::{MemberKind, NodeReport, NodeSettings, NodeStatus};
+use gslb_api::{CriticalSite, MemberKind, NodeReport, NodeSettings, NodeStatus};
 use gslb_model::Config;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The number of voters that survives the loss of one.
 const VOTERS_MIN: usize = 3;
@@ -32,7 +32,8 @@ const ITEMS: [Item; 11] = [
     Item {
         name: "checklist/sites",
         check: sites,
-        advice: "set `site` in node.toml, and spread the voters over at least three sites",
+        advice: "set `site` in node.toml, and spread the voters over at least three sites; a witness is enough for \
+                 the third (gslbctl node add --witness)",
     },
     Item {
         name: "checklist/references",
@@ -129,9 +130,9 @@ impl<'c> Cluster<'c> {
         self.select(is_member)
     }
 
-    /// Returns the members and the reachable observers.
+    /// Returns the serving members and the reachable observers.
     fn answering_nodes(&self) -> Result<Vec<Node<'c>>, Gap> {
-        self.select(|status| is_member(status) || status.heard)
+        self.select(|status| status.node.serves() && (is_member(status) || status.heard))
     }
 
     fn select(&self, is_wanted: fn(&NodeStatus) -> bool) -> Result<Vec<Node<'c>>, Gap> {
@@ -190,18 +191,17 @@ fn voters(cluster: &Cluster<'_>) -> Outcome {
 fn sites(cluster: &Cluster<'_>) -> Outcome {
     let members = cluster.members()?;
     require_all(&members, |node| !node.settings.site.is_empty(), "`site` is not set on")?;
-    let mut by_site: BTreeMap<&str, usize> = BTreeMap::new();
-    for voter in members.iter().filter(|node| node.is_voter) {
-        *by_site.entry(&voter.settings.site).or_default() += 1;
+    let voters = members.iter().filter(|node| node.is_voter);
+    let sites: Vec<&str> = voters.map(|voter| voter.settings.site.as_str()).collect();
+    if let Some(risk) = CriticalSite::describe(&CriticalSite::find(sites.iter().copied())) {
+        return Err(Gap::Missed(risk));
     }
-    let voters: usize = by_site.values().sum();
-    let critical = by_site.iter().filter(|(_, at_site)| **at_site * 2 >= voters);
-    require_none("the quorum would be lost with site", critical.map(|(site, _)| site))?;
-    Ok(format!("the quorum survives the loss of any of the {}", plural(by_site.len(), "site")))
+    let sites = BTreeSet::from_iter(sites).len();
+    Ok(format!("the quorum survives the loss of any of the {}", plural(sites, "site")))
 }
 
 fn references(cluster: &Cluster<'_>) -> Outcome {
-    let members = cluster.members()?;
+    let members = cluster.select(|status| is_member(status) && status.node.serves())?;
     require_all(&members, |node| node.settings.has_references, "`references` is not set on")?;
     Ok("every member can detect a failure of its own uplink".to_owned())
 }
@@ -288,40 +288,26 @@ mod tests {
     use crate::delegation::{Finding, Level};
     use gslb_api::{NodeLine, TimerProfile, Way};
     use gslb_model::document;
+    use gslb_test_traffic::TrafficFile;
 
-    const TRAFFIC: &str = r#"
-[[zones]]
-name = "x.example"
-records = """
-@ 60 SOA ns1.example.net. h 1 60 60 60 60
-@ 60 NS ns1.example.net.
-@ 60 NS ns2.example.net.
-"""
-[[regions]]
-id = "fra"
-location = { lat = 50.11, lon = 8.68 }
-[[regions]]
-id = "iad"
-location = { lat = 39.04, lon = -77.49 }
-[[monitors]]
-id = "ping"
-kind = "icmp"
-[[pools]]
-id = "web"
-monitor = "ping"
-endpoints = [
-  { id = "w1", region = "fra", address = "192.0.2.1" },
-  { id = "w2", region = "iad", address = "192.0.2.2" },
-]
-[[policies]]
-id = "near"
-filters = [{ kind = "proximity" }]
-[[names]]
-name = "www.x.example"
-pool = "web"
-policy = "near"
-ttl = 60
-"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("x.example").records(
+            "@ 60 SOA ns1.example.net. h 1 60 60 60 60\n\
+             @ 60 NS ns1.example.net.\n\
+             @ 60 NS ns2.example.net.\n",
+        );
+        file.region("fra").location(50.11, 8.68);
+        file.region("iad").location(39.04, -77.49);
+        file.monitor("ping", "icmp");
+        file.pool("web").monitor("ping");
+        file.endpoint("w1", "fra").address("192.0.2.1");
+        file.endpoint("w2", "iad").address("192.0.2.2");
+        file.policy("near");
+        file.filter("proximity");
+        file.name("www.x.example", "web").policy("near").ttl(60);
+        file.finish()
+    }
 
     /// A cluster that meets every item: the voters n1 to n3 and the observer n4.
     struct Bench {
@@ -347,7 +333,7 @@ ttl = 60
                 let node = NodeLine { id, name: format!("n{id}"), member, ..NodeLine::default() };
                 NodeStatus { node, heard: true, heard_ms_ago: Some(0), report: Some(report) }
             };
-            Self { traffic: TRAFFIC.to_owned(), nodes: (1..=4).map(node).collect() }
+            Self { traffic: traffic_file(), nodes: (1..=4).map(node).collect() }
         }
 
         fn report(&mut self, id: usize) -> &mut NodeReport {
@@ -384,7 +370,7 @@ ttl = 60
     const MISTAKES: [Mistake; 14] = [
         ("voters", |b| b.nodes[2].node.member = MemberKind::Learner, "stops all changes"),
         ("sites", |b| b.settings(2).site.clear(), "not set on n2"),
-        ("sites", |b| b.settings(2).site = "site-1".to_owned(), "lost with site site-1"),
+        ("sites", |b| b.settings(2).site = "site-1".to_owned(), "with site site-1 (2 of 3 voters)"),
         ("references", |b| b.settings(3).has_references = false, "not set on n3"),
         ("timers", |b| b.settings(3).timers = TimerProfile::Global, "region on n2, global on n3"),
         ("timers", |b| b.set_rtt(2, 26), "26 ms is too high for the timers \"region\""),
@@ -405,6 +391,16 @@ ttl = 60
         ("monitors", |b| b.edit("monitor = \"ping\"", ""), "for pool web"),
         ("ttl", |b| b.edit("ttl = 60", "ttl = 61"), "for www.x.example."),
     ];
+
+    #[test]
+    fn witness_needs_only_a_site_and_timers() {
+        let mut bench = Bench::new();
+        let NodeSettings { site, timers, rtt_max_ms, .. } = bench.settings(3).clone();
+        *bench.settings(3) = NodeSettings { site, timers, rtt_max_ms, ..NodeSettings::default() };
+        assert_eq!(bench.warnings().len(), 3);
+        bench.nodes[2].node.witness = true;
+        assert!(bench.warnings().is_empty());
+    }
 
     #[test]
     fn manual_lists_exactly_the_checked_items() {

@@ -29,7 +29,7 @@ struct Queries {
 /// Checks every node of the cluster, or the hosts in the context file if the cluster's state is unavailable.
 pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16) -> Vec<Finding> {
     let nodes: Vec<(String, &str, &[SocketAddr])> = match served {
-        Some(served) => (served.status.nodes.iter())
+        Some(served) => (served.status.serving_nodes())
             .map(|node| {
                 let listens = node.report.as_ref().map_or(&[][..], |report| &report.dns);
                 (format!("node {}", node.node.name), node.node.api.as_str(), listens)

@@ -4,7 +4,7 @@
 use crate::delegation::{Check, Findings, Level, Served};
 use crate::print::{now_ms, plural, utc};
 use crate::show::status_check::{CheckResult, Severity};
-use gslb_api::{Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text};
+use gslb_api::{MemberKind, Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text};
 use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
 
@@ -27,7 +27,10 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     };
     let advice = if level == Level::Ok { "" } else { "gslbctl status has the details" };
     findings.check("cluster").add(level, verdict.summary, advice);
-    let silent = status.nodes.iter().filter(|node| !node.heard).map(|node| node.node.name.as_str());
+    // Lost nodes have their own warning.
+    let silent =
+        status.nodes.iter().filter(|node| !node.heard && node.node.member != MemberKind::Lost);
+    let silent = silent.map(|node| node.node.name.as_str());
     let silent = silent.collect::<Vec<_>>().join(", ");
     if !silent.is_empty() {
         let found = format!("no report on disk, GeoIP data and certificate from {silent}");
@@ -37,7 +40,9 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     }
     check_links(status, &reports, findings.check("raft"));
     check_disks(&reports, findings.check("disk"));
-    check_geoip(&served.config, status, &reports, findings.check("place data"));
+    let serving = status.serving_nodes().filter(|node| node.heard);
+    let serving: Vec<&NodeReport> = serving.filter_map(|node| node.report.as_ref()).collect();
+    check_geoip(&served.config, status, &serving, findings.check("place data"));
     check_certificates(status, &reports, findings.check("certificate"));
     let codes = status.codes.iter().map(Some).chain(std::iter::repeat(None));
     for (warning, code) in status.warnings.iter().zip(codes) {
@@ -52,7 +57,9 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
             }
             _ => "cluster",
         };
-        let level = if released_text::reports_expiry(warning) { Level::Fault } else { Level::Warn };
+        let is_fault =
+            released_text::reports_expiry(warning) || code == Some(&WarningCode::ClusterSplit);
+        let level = if is_fault { Level::Fault } else { Level::Warn };
         findings.check(check_name).add(level, warning, "");
     }
 }

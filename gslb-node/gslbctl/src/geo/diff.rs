@@ -59,10 +59,13 @@ impl Diff {
         let lengths: Vec<String> = files.iter().map(|file| file.len().to_string()).collect();
         let params = PlaceDiffParams { lengths: lengths.join(",") };
         let NodesReply { mut nodes, .. } = client.get("/v1/nodes", &()).await?;
+        nodes.retain(NodeLine::serves);
         if let Some(name) =
             self.node.iter().find(|name| nodes.iter().all(|node| node.name != **name))
         {
-            return Err(CtlError::Usage(format!("there is no node {name}: see gslbctl node list")));
+            return Err(CtlError::Usage(format!(
+                "there is no node {name} that answers queries: see gslbctl node list"
+            )));
         }
         let (mut summary, mut failure) = (Summary::default(), None);
         if self.node.is_empty() {

@@ -43,13 +43,6 @@ pub(super) fn print(output: Output, sites: &[MappedSite], files: &[PathBuf]) {
     if sites.len() > rows {
         output.line(&format!("{} more: use --wide", count(sites.len() - rows)));
     }
-    for site in sites.iter().take(rows).filter(|site| site.regions.len() > 1) {
-        let (regions, commands) = (site.regions.len(), site.drain.join(" && "));
-        output.styled_line(
-            Tone::Warn,
-            &format!("! {} has {regions} regions. To empty it: {commands}", site.name),
-        );
-    }
     if let Some(file) = files.iter().find(|file| file.ends_with(SITE_FILE)) {
         let file = file.display();
         let hint = format!(
@@ -79,7 +72,7 @@ mod tests {
             names: 2,
             servers: (0..servers).map(server).collect(),
             evidence: vec![Evidence { kind: EvidenceKind::Label, value: name.to_owned() }],
-            drain: vec!["gslbctl drain 192.0.2.0/30 --for 1h".to_owned()],
+            drain: vec!["gslbctl drain fra --for 1h".to_owned()],
         }
     }
 
@@ -90,18 +83,11 @@ mod tests {
     }
 
     #[test]
-    fn split_site_is_printed_with_its_drain_command() {
-        let mut fra = site("fra", ITEMS_SHOWN + 1);
-        fra.regions.push("fra-part-2".to_owned());
-        let text = printed(&[fra, site("iad", ITEMS_SHOWN)]);
-        for part in [
-            "192.0.2.2 and 1 more  label fra\n",
-            "! fra has 2 regions. To empty it: gslbctl drain 192.0.2.0/30 --for 1h\n",
-            "--sites new/sites.map --force",
-        ] {
+    fn site_is_printed_with_its_first_servers() {
+        let text = printed(&[site("fra", ITEMS_SHOWN + 1), site("iad", ITEMS_SHOWN)]);
+        for part in ["192.0.2.2 and 1 more  label fra\n", "--sites new/sites.map --force"] {
             assert!(text.contains(part), "{text}");
         }
-        assert!(!text.contains("! iad"), "{text}");
     }
 
     #[test]

@@ -1,12 +1,11 @@
 //! The `gslbctl node add` command.
 
-use super::new_node::{NewNode, add, add_founder};
+use super::new_node::{NewNode, NodeKind, add, add_founder};
 use crate::change::Preview;
 use crate::context::{Context, FILE_NAME};
 use crate::values::host_port;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, NewNode as NewNodeRequest};
 use gslb_identity::DNS_PORT;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -22,10 +21,15 @@ The command needs the running cluster and its ca.key. If you do not have ca.key,
 An observer does not take part in Raft. It follows a member or another observer, and gives the same answers. It \
 downloads its GeoIP databases from the node that it follows. A cluster can have hundreds of observers.
 
+A witness only votes. It answers no queries and runs no probes, so a small machine is enough. With the same number of \
+voters at two sites and a witness at a third location, the quorum survives the loss of either site.
+
 Examples:
   gslbctl node add fra-1 --raft 10.0.0.1:8054 --api 10.0.0.1:8053 --out fra-1
   gslbctl node add edge-7 --observer --feed 10.7.0.1:8054 --api 10.7.0.1:8053 \\
-    --out edge-7")]
+    --out edge-7
+  gslbctl node add lon-w --witness --raft 10.9.0.1:8054 --api 10.9.0.1:8053 \\
+    --out lon-w")]
 pub struct Add {
     /// The node's name: lower-case letters, digits and hyphens.
     name: String,
@@ -41,6 +45,9 @@ pub struct Add {
     /// Add an observer, which answers queries but does not take part in Raft.
     #[arg(long)]
     observer: bool,
+    /// Add a witness, which votes but answers no queries.
+    #[arg(long, conflicts_with = "observer")]
+    witness: bool,
     /// Create this directory for the node.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
@@ -53,23 +60,33 @@ pub struct Add {
 
 impl Add {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { name, raft, api, listen, observer, out, dir, preview } = self;
+        let Self { name, raft, api, listen, observer, witness, out, dir, preview } = self;
+        let kind = match (observer, witness) {
+            (true, _) => NodeKind::Observer,
+            (_, true) => NodeKind::Witness,
+            _ => NodeKind::Member,
+        };
+        let new = NewNode { name, raft, api, dns_port: DNS_PORT, listen, kind, site: None, out };
+        // Without --dir, contact the servers of the given context, which may select one side of a partition.
+        let context = session.context.as_deref().filter(|_| dir.is_none());
         let dir = session.cluster_dir(dir)?;
         if preview.plan {
-            let change = ChangeRequest::Node(NewNodeRequest { name, raft, api, observer });
-            return session.in_dir(&dir).plan(&change).await;
+            let in_dir = session.in_dir(&dir);
+            let session = if context.is_some() { session } else { &in_dir };
+            return session.plan(&new.to_request()).await;
         }
         let is_founder = Context::load(&dir.join(FILE_NAME))?.servers().is_empty();
-        let new = NewNode { name, raft, api, dns_port: DNS_PORT, listen, observer, out };
-        if is_founder && observer {
-            let message = "the first node cannot be an observer: it founds the cluster";
-            return Err(CtlError::Usage(message.to_owned()));
+        if is_founder && kind != NodeKind::Member {
+            let kind = if observer { "an observer" } else { "a witness" };
+            let message = format!("the first node cannot be {kind}: it founds the cluster");
+            return Err(CtlError::Usage(message));
         }
-        let id = if is_founder { add_founder(&dir, &new)? } else { add(&dir, &new).await? };
+        let id =
+            if is_founder { add_founder(&dir, &new)? } else { add(&dir, context, &new).await? };
         let json = serde_json::json!({ "id": id, "name": new.name, "founder": is_founder, "out": new.out });
         session.output.show(&json, |o| {
             let (name, out) = (&new.name, new.out.display());
-            let message = match (is_founder, new.observer) {
+            let message = match (is_founder, observer) {
                 (true, _) => "founds the cluster",
                 (_, true) => "will follow the cluster once you start it",
                 _ => "will join once you start it",
@@ -79,15 +96,19 @@ impl Add {
             o.line(&format!(
                 "  1. copy the directory {out} to its machine; it contains the node's private key"
             ));
-            let settings = if new.observer { "site" } else { "site, references" };
-            o.line(&format!("  2. check {out}/node.toml: {settings}, DNS addresses"));
+            let settings = match kind {
+                NodeKind::Member => "site, references, DNS addresses",
+                NodeKind::Witness => "site",
+                NodeKind::Observer => "site, DNS addresses",
+            };
+            o.line(&format!("  2. check {out}/node.toml: {settings}"));
             o.line(&format!("  3. gslb-node check --config {out}/node.toml"));
             o.line(&format!("  4. gslb-node --config {out}/node.toml"));
             if is_founder {
                 o.line(
                     "Add more nodes once it runs; with three, the cluster survives the loss of one.",
                 );
-            } else if new.observer {
+            } else if observer {
                 o.line("`gslbctl status` then shows it as an observer.");
             } else {
                 o.line("`gslbctl status` shows it as a voter when it has caught up.");

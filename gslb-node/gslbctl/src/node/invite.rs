@@ -4,6 +4,7 @@ use super::new_node::refuse_taken_name;
 use crate::change::SettingArgs;
 use crate::cluster::install_issuer;
 use crate::print::utc;
+use crate::unsupported::send_change;
 use crate::values::{duration, host_port};
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -33,6 +34,9 @@ pub struct Invite {
     /// The address of the node's API, which gslbctl connects to.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_port)]
     api: String,
+    /// Invite a witness, which votes but answers no queries.
+    #[arg(long)]
+    witness: bool,
     /// The token's lifetime; at most 7d.
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = duration)]
     lasts: String,
@@ -48,12 +52,12 @@ pub struct Invite {
 
 impl Invite {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { name, raft, api, lasts, out, dir, setting } = self;
+        let Self { name, raft, api, witness, lasts, out, dir, setting } = self;
         let SettingArgs { reason, preview } = setting;
         let ((context, client), dir) = (session.connect()?, session.cluster_dir(dir)?);
         if preview.plan {
             let sha256 = hex(&token::sha256(""));
-            let request = InviteRequest { name, raft, api, sha256, lasts, reason };
+            let request = InviteRequest { name, raft, api, witness, sha256, lasts, reason };
             return session.plan(&ChangeRequest::Invite(request)).await;
         }
         if out.exists() {
@@ -71,8 +75,9 @@ impl Invite {
             || CtlError::File("the operating system returned no random bytes".to_owned());
         let secret = token::generate(&name).ok_or_else(no_randomness)?;
         let sha256 = hex(&token::sha256(&secret));
-        let request = InviteRequest { name: name.clone(), raft, api, sha256, lasts, reason };
-        let invited: Invited = client.change(&ChangeRequest::Invite(request)).await?;
+        let request =
+            InviteRequest { name: name.clone(), raft, api, witness, sha256, lasts, reason };
+        let invited: Invited = send_change(&client, &ChangeRequest::Invite(request)).await?;
         let file = TokenFile {
             cluster: invited.cluster.clone(),
             cluster_uuid: invited.cluster_uuid.clone(),

@@ -30,6 +30,7 @@ impl List {
         session.output.show(&reply, |o| {
             o.table(&table(&reply.nodes));
             let voters = reply.nodes.iter().filter(|node| node.member == MemberKind::Voter);
+            let voters = voters.filter(|node| node.serves());
             let voters: Vec<String> = voters.map(|node| format!("https://{}", node.api)).collect();
             let missing = voters.iter().filter(|server| !context.servers().contains(server));
             let missing: Vec<&str> = missing.map(String::as_str).collect();
@@ -54,12 +55,17 @@ fn table(nodes: &[NodeLine]) -> Table {
     for node in nodes {
         let role = node.seat;
         let is_special = role != SeatLine::default();
-        let words = [(node.leads, "leader"), (role.standby, "standby"), (role.drained, "drained")];
+        let words = [
+            (node.witness, "witness"),
+            (node.leads, "leader"),
+            (role.standby, "standby"),
+            (role.drained, "drained"),
+        ];
         let words = words.iter().filter(|(holds, _)| *holds).map(|(_, word)| format!(", {word}"));
         let replaced = role.replaced_by.map(|by| format!(", replaced by {by}"));
         let member = node.member.to_string() + &words.chain(replaced).collect::<String>();
-        let tone =
-            if node.member == MemberKind::Added || is_special { Tone::Warn } else { Tone::Plain };
+        let is_absent = matches!(node.member, MemberKind::Added | MemberKind::Lost);
+        let tone = if is_absent || is_special { Tone::Warn } else { Tone::Plain };
         let (member, until) = (Cell::new(tone, member), until(node.certificate_ends_s));
         let version = version_cell(node, nodes);
         table.row(&[&node.id, &node.name, &member, &node.raft, &node.api, &until, &version]);

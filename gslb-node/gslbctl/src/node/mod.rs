@@ -14,7 +14,7 @@ mod replace;
 pub(crate) mod versions;
 
 pub(crate) use new_node::add_founders;
-pub use new_node::{NewNode, add, add_founder};
+pub use new_node::{NewNode, NodeKind, add, add_founder};
 
 use crate::change::SettingArgs;
 use clap::Args;

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::cluster::load_authority;
 use crate::context::{Context, FILE_NAME};
+use crate::unsupported::send_change;
 use crate::{CtlError, Result};
 use gslb_api::{
     ChangeRequest, MemberKind, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodeReport,
@@ -17,6 +18,16 @@ use std::path::{Path, PathBuf};
 /// The ID of the node that founds a cluster.
 const FOUNDER_ID: u64 = 1;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeKind {
+    /// A member that answers queries and runs probes.
+    Member,
+    /// A member that only votes.
+    Witness,
+    /// A node that answers queries, outside Raft.
+    Observer,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewNode {
     pub name: String,
@@ -27,7 +38,9 @@ pub struct NewNode {
     pub dns_port: u16,
     /// The machine's local address, if it is behind NAT.
     pub listen: Option<IpAddr>,
-    pub observer: bool,
+    pub kind: NodeKind,
+    /// The value of `site` in the generated `node.toml`.
+    pub site: Option<String>,
     /// The directory to create for the node's identity.
     pub out: PathBuf,
 }
@@ -70,23 +83,25 @@ fn default_timers(all: &[NewNode]) -> Option<TimerProfile> {
 }
 
 /// Registers a new node with the running cluster of `dir`, creates the node's identity, and returns its ID.
-pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
+///
+/// `context` is the context file whose servers are contacted. The default is the one in `dir`.
+pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u64> {
     // Run the local steps that can fail first, because a node ID is never reused once it is assigned.
     let authority = load_authority(dir, &new.invite_hint())?;
-    let client = Client::new(&Context::load(&dir.join(FILE_NAME))?)?;
+    let client = Client::new(&Context::load(context.unwrap_or(&dir.join(FILE_NAME)))?)?;
     let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
     refuse_taken_name(&listed.nodes, &new.name)?;
     let report: NodeReport = client.get("/v1/node", &()).await?;
     let timers = report.settings.map(|settings| settings.timers);
     prepare_dir(&authority, new)?;
     let members = listed.nodes.into_iter().filter(|node| node.member != MemberKind::Observer);
+    // An observer cannot follow a witness.
+    let members = members.filter(|node| node.serves() || new.kind != NodeKind::Observer);
     let members =
         members.map(|NodeLine { id, name, raft, api, .. }| KnownNode { id, name, raft, api });
     let mut members: Vec<KnownNode> = members.collect();
-    let (name, raft, api) = (new.name.clone(), new.raft.clone(), new.api.clone());
-    let request = NewNodeRequest { name, raft, api, observer: new.observer };
-    let added: NodeAdded = client.change(&ChangeRequest::Node(request)).await?;
-    if new.observer {
+    let added: NodeAdded = send_change(&client, &new.to_request()).await?;
+    if new.kind == NodeKind::Observer {
         return issue_observer(&authority, new, added.id, &members, timers.as_ref());
     }
     members.push(new.to_known_node(added.id));
@@ -95,6 +110,17 @@ pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
 }
 
 impl NewNode {
+    /// Returns the request that registers the node with the cluster.
+    pub(super) fn to_request(&self) -> ChangeRequest {
+        ChangeRequest::Node(NewNodeRequest {
+            name: self.name.clone(),
+            raft: self.raft.clone(),
+            api: self.api.clone(),
+            observer: self.kind == NodeKind::Observer,
+            witness: self.kind == NodeKind::Witness,
+        })
+    }
+
     /// Checks that `authority` can issue a certificate with the node's name and addresses.
     pub(crate) fn check_issuable(&self, authority: &Authority) -> Result<()> {
         authority.issue_node(FOUNDER_ID, &self.name, false, &hosts_of(&self.api, &self.raft))?;
@@ -109,13 +135,15 @@ impl NewNode {
     /// Returns the hint to show if the CA key is unavailable: how to add this node with an invite instead. Returns an
     /// empty string for an observer.
     fn invite_hint(&self) -> String {
-        if self.observer {
-            return String::new();
-        }
+        let flag = match self.kind {
+            NodeKind::Member => "",
+            NodeKind::Witness => " --witness",
+            NodeKind::Observer => return String::new(),
+        };
         let Self { name, raft, api, .. } = self;
         format!(
             "Without it, use a token; the nodes then sign the certificate of {name}:\n  \
-             gslbctl node invite {name} --raft {raft} --api {api} --out {name}.token"
+             gslbctl node invite {name}{flag} --raft {raft} --api {api} --out {name}.token"
         )
     }
 }
@@ -156,13 +184,17 @@ fn issue(
 ) -> Result<u64> {
     authority
         .issue_node(id, &new.name, id == FOUNDER_ID, &hosts_of(&new.api, &new.raft))?
+        .with_witness(new.kind == NodeKind::Witness)
         .save(&new.out)?;
     // Copy the cluster key only if it exists, because cluster directories from older releases have none.
     if let Some(key) = ClusterKey::load(dir)? {
         key.save(&new.out)?;
     }
     write_config(new, timers, &[])?;
-    Context::load(&dir.join(FILE_NAME))?.add_server(&new.api)?;
+    // A witness handles no changes, so it is not added to the context file.
+    if new.kind == NodeKind::Member {
+        Context::load(&dir.join(FILE_NAME))?.add_server(&new.api)?;
+    }
     Ok(id)
 }
 
@@ -186,7 +218,18 @@ fn write_config(new: &NewNode, timers: Option<&TimerProfile>, upstreams: &[Strin
     let config = new.out.join("node.toml");
     let NewNode { name, raft, api, dns_port, listen, .. } = new;
     let (dns_port, listen, timers) = (*dns_port, *listen, timers.map(TimerProfile::as_str));
-    let text = starter_file(Starter { name, raft, api, dns_port, listen, timers, upstreams });
+    let (site, witness) = (new.site.as_deref(), new.kind == NodeKind::Witness);
+    let text = starter_file(Starter {
+        name,
+        raft,
+        api,
+        dns_port,
+        listen,
+        timers,
+        upstreams,
+        site,
+        witness,
+    });
     std::fs::write(&config, text)
         .map_err(|error| CtlError::File(format!("cannot write {}: {error}", config.display())))
 }
@@ -201,7 +244,8 @@ mod tests {
         NewNode {
             name: name.into(),
             raft: "10.0.0.1:8054".into(),
-            observer: false,
+            kind: NodeKind::Member,
+            site: None,
             api: api.into(),
             dns_port: DNS_PORT,
             listen: None,

@@ -36,16 +36,17 @@ impl Remove {
     }
 }
 
-/// Returns the API address of `node` and the API addresses of the other members. Returns `None` if the node is unknown
-/// or the request fails.
+/// Returns the API address of `node` and the API addresses of the other serving members. Returns `None` if the node is
+/// unknown or a witness, which no context file lists, or if the request fails.
 pub(super) async fn api_addresses(client: &Client, node: &str) -> Option<(String, Vec<String>)> {
     let reply: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await.ok()?;
     let is_target = |line: &NodeLine| line.name == node || line.id.to_string() == node;
     let (target, others): (Vec<NodeLine>, Vec<NodeLine>) =
         reply.nodes.into_iter().partition(is_target);
-    let members = others.into_iter().filter(|line| line.member != MemberKind::Observer);
+    let members =
+        others.into_iter().filter(|line| line.member != MemberKind::Observer && line.serves());
     let others = members.map(|line| line.api).collect();
-    Some((target.into_iter().next()?.api, others))
+    Some((target.into_iter().find(NodeLine::serves)?.api, others))
 }
 
 /// Removes a departing node from the context file.

@@ -157,16 +157,22 @@ mod tests {
     use crate::message::query;
     use crate::replay::engine::Engine;
     use geo::PlaceTable;
+    use gslb_test_traffic::TrafficFile;
 
-    const TRAFFIC: &str = r#"
-        zones = [{ name = "a.example", primaries = ["192.0.2.53"] }]
-        regions = [{ id = "fra" }]
-        pools = [{ id = "web", endpoints = [{ id = "one", region = "fra", address = "192.0.2.1" }] }]
-        names = [{ name = "www.a.example", pool = "web" }]"#;
+    fn traffic_file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("a.example").strings("primaries", ["192.0.2.53"]);
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("one", "fra").address("192.0.2.1");
+        file.name("www.a.example", "web");
+        file.finish()
+    }
 
     /// Returns the answer to an A query for each name, or `unknown` if the answer needs the zone's records.
     fn answers(copies: &Copies) -> [String; 3] {
-        let config = gslb_model::document::read(TRAFFIC, None, &|_| Err(String::new())).unwrap();
+        let config =
+            gslb_model::document::read(&traffic_file(), None, &|_| Err(String::new())).unwrap();
         let mut engine = Engine::new(config, copies, 0, &Arc::new(PlaceTable::empty())).unwrap();
         ["www.a.example", "mail.a.example", "none.a.example"].map(|name| {
             let name = name.parse().unwrap();

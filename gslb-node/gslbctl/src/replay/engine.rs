@@ -146,21 +146,24 @@ impl Response<'_> {
 mod tests {
     use super::*;
     use crate::message::query;
+    use gslb_test_traffic::TrafficFile;
 
     fn engine(records: &str) -> Engine {
-        let zone = "@ 60 SOA ns h 1 9 9 9 9\\n@ 60 NS ns\\nns 60 A 192.0.2.53";
-        let text = format!("[[zones]]\nname = \"a.example\"\nrecords = \"{zone}\\n{records}\"");
-        let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records(format!("@ 60 SOA ns h 1 9 9 9 9\n@ 60 NS ns\nns 60 A 192.0.2.53\n{records}"));
+        let config =
+            gslb_model::document::read(&file.finish(), None, &|_| Err(String::new())).unwrap();
         Engine::new(config, &Copies::default(), 0, &Arc::new(PlaceTable::empty())).unwrap()
     }
 
     #[test]
     fn answers_differ_only_by_record_data() {
         let (query, client) = (query(0, &"w.a.example".parse().unwrap(), 1, None), [0; 4].into());
-        let mut now = engine("w 60 A 192.0.2.1\\nw 60 A 192.0.2.2");
+        let mut now = engine("w 60 A 192.0.2.1\nw 60 A 192.0.2.2");
         for (records, differs) in [
-            ("w 9 A 192.0.2.2\\nw 9 A 192.0.2.1", false),
-            ("w 60 A 192.0.2.1\\nw 60 A 192.0.2.3", true),
+            ("w 9 A 192.0.2.2\nw 9 A 192.0.2.1", false),
+            ("w 60 A 192.0.2.1\nw 60 A 192.0.2.3", true),
             ("w 60 CNAME ns", true),
             ("w 60 TXT a", true),
         ] {

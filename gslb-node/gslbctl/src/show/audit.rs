@@ -121,6 +121,7 @@ mod tests {
             before: "x".repeat(41),
             after: "drain until 1000000000000 ms, by ann".into(),
             hash: String::new(),
+            emergency: None,
         };
         let (whole, cut) = ("x".repeat(41), format!("{}...", "x".repeat(29)));
         let (o, page) = Output::on_page(Some((240, 24)));

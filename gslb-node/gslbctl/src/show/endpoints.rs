@@ -120,12 +120,17 @@ impl<'r> HealthView<'r> {
 
     /// Builds the cell that explains an endpoint's state. The cell is empty if all nodes see the endpoint as up.
     fn cause_cell(&self, endpoint: &'r EndpointHealth) -> Cell {
+        let site = endpoint.site.as_deref().unwrap_or_default();
         let set = match endpoint.why {
             EndpointCause::OwnOverride => {
                 self.overrides.get(&(OverrideScope::Endpoint, endpoint.id.as_str(), None))
             }
             EndpointCause::RegionOverride => {
                 self.overrides.get(&(OverrideScope::Region, endpoint.region.as_str(), None))
+            }
+            EndpointCause::SiteOverride => self.overrides.get(&(OverrideScope::Region, site, None)),
+            EndpointCause::SitePoolOverride => {
+                self.overrides.get(&(OverrideScope::Pool, site, Some(endpoint.pool.as_str())))
             }
             EndpointCause::PoolOverride => {
                 let pool = Some(endpoint.pool.as_str());
@@ -309,6 +314,7 @@ mod tests {
             VoteLine { node, up, since_ms: 1_000, reason: "as told".into() }
         };
         EndpointHealth {
+            site: None,
             id: id.into(),
             pool: "web".into(),
             region: "fra".into(),

@@ -66,7 +66,8 @@ impl Queries {
             let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
             client.get_with_timeout("/v1/queries", &params, SEARCH_TIMEOUT).await
         };
-        let searches = nodes.nodes.iter().map(async |node| (node.name.clone(), search(node).await));
+        let serving = nodes.nodes.iter().filter(|node| node.serves());
+        let searches = serving.map(async |node| (node.name.clone(), search(node).await));
         let mut replies: Vec<_> = stream::iter(searches).buffered(CONCURRENT_NODES).collect().await;
         // An invalid or forbidden request fails at every node, so report the error once.
         let is_wrong =

@@ -10,7 +10,7 @@ use crate::read::{Read, print_staleness};
 use crate::traffic::{describe_override, target};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ClientsState, DownEndpoint, OverrideScope, StatusReply, WarningCode};
+use gslb_api::{ClientsState, CriticalSite, DownEndpoint, OverrideScope, StatusReply, WarningCode};
 use std::collections::BTreeMap;
 
 /// Show the overall health, warnings, regions and nodes.
@@ -111,6 +111,9 @@ fn print_status(reply: &StatusReply, o: Output) {
     }
     o.line("");
     o.table(&nodes(&reply.nodes));
+    if let Some(note) = CriticalSite::note(&reply.critical_sites) {
+        o.paragraph(Tone::Plain, &format!("Note: {note}"));
+    }
     print_staleness(o, reply.revision, &reply.read);
 }
 

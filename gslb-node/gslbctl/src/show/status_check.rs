@@ -13,7 +13,8 @@ use serde::Serialize;
 /// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The warning codes that are critical and should page an operator.
-const CRITICAL: [WarningCode; 7] = [
+const CRITICAL: [WarningCode; 8] = [
+    WarningCode::ClusterSplit,
     WarningCode::UnconfirmedLoss,
     WarningCode::AllDown,
     WarningCode::FenceDown,
@@ -166,6 +167,8 @@ mod tests {
             (json!({ "warnings": ["x"], "codes": ["certificate"] }), Severity::Warning),
             (silent("observer"), Severity::Warning),
             (silent("member"), Severity::Warning),
+            (silent("lost"), Severity::Warning),
+            (json!({ "warnings": ["x"], "codes": ["cluster_split"] }), Severity::Critical),
             (silent("voter"), Severity::Critical),
             (reporting("halted", json!("the disk is full")), Severity::Critical),
             (signing(SIGNATURES_LOW_S), Severity::Ok),

@@ -5,7 +5,7 @@ use crate::node::versions::version_cell;
 use crate::print::{Cell, Table, Tone, ago, plural, span};
 use crate::traffic::describe_override;
 use gslb_api::{
-    Answers, DownEndpoint, NodeLine, NodeRole, NodeStatus, RegionPool, RegionStatus,
+    Answers, DownEndpoint, MemberKind, NodeLine, NodeRole, NodeStatus, RegionPool, RegionStatus,
     RuntimeWeightLine,
 };
 
@@ -70,8 +70,10 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
             (false, Some(ms)) => Cell::new(Tone::Bad, format!("{} ago", span(ms))),
             (false, None) => Cell::new(Tone::Bad, "never"),
         };
+        let is_lost = status.node.member == MemberKind::Lost;
         let Some(report) = &status.report else {
-            table.row(&[name, &"-", &last_seen, &"-", &"-", &"-", &"-", &"-", &"-"]);
+            let role = if is_lost { MemberKind::Lost.as_str() } else { "-" };
+            table.row(&[name, &role, &last_seen, &"-", &"-", &"-", &"-", &"-", &"-"]);
             continue;
         };
         let served = if report.served < report.revision { Tone::Warn } else { Tone::Plain };
@@ -85,11 +87,17 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         // Show "was leader" if a node's last report claims leadership but the node no longer leads. An unreachable
         // node does not count as the leader, even if no other node has taken over.
         let role = match &report.role {
+            _ if is_lost => MemberKind::Lost.as_str(),
             NodeRole::Leader if !(status.node.leads && status.heard) => "was leader",
             role => role.as_str(),
         };
         let revision = &report.revision;
         let version = version_cell(line, &lines);
+        if !line.serves() {
+            let role = format!("{role}, witness");
+            table.row(&[name, &role, &last_seen, &"-", &uptime, revision, &"-", &"-", &version]);
+            continue;
+        }
         table.row(&[
             name, &role, &last_seen, &answers, &uptime, revision, &served, &places, &version,
         ]);

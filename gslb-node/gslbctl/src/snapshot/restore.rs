@@ -29,7 +29,8 @@ To restore into a new cluster:
 If the old cluster.key is lost, --without-secrets restores everything else. Queries for signed zones then get \
 SERVFAIL, and the command lists the headers that you must set again.
 
-To recover a cluster that has permanently lost the majority of its voters:
+If the quorum is lost but a member still runs, use `gslbctl cluster take-over`, which needs no backup and no restart. \
+To return such a cluster to a backup instead:
   1. If a node still runs, save the newest state with `gslbctl snapshot save`.
   2. Stop the node on which you will restore. The other surviving nodes can keep
      answering queries until step 4. A lost node must never start again with its

@@ -3,7 +3,7 @@
 use super::active_settings::{active_settings, clear_weight_command, with_hints};
 use super::set_weight::SetWeight;
 use super::target::Target;
-use crate::change::{Expect, PlanOrWait};
+use crate::change::{Emergency, Expect, PlanOrWait};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, ClearRequest};
@@ -19,6 +19,7 @@ Examples:
   gslbctl clear fra --pool web
   gslbctl clear web-fra-1 --reason \"done\"
   gslbctl clear 192.0.2.0/24
+  gslbctl clear fra --reason \"INC-45\" --emergency  # without a quorum
   gslbctl clear fra --expect 1.57  # only the drain set at revision 1.57")]
 pub struct Clear {
     #[command(flatten)]
@@ -30,6 +31,8 @@ pub struct Clear {
     #[arg(long)]
     pub(super) override_safety: bool,
     #[command(flatten)]
+    pub(super) emergency: Emergency,
+    #[command(flatten)]
     pub(super) expect: Expect,
     #[command(flatten)]
     pub(super) how: PlanOrWait,
@@ -38,13 +41,15 @@ pub struct Clear {
 impl Clear {
     /// Clears an override. If the target has no override but only a runtime weight, clears that weight instead.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { target: Target { target, pool }, reason, override_safety, expect, how } = self;
+        let Self { target, reason, override_safety, emergency, expect, how } = self;
+        let Target { target, pool } = target;
         let clear = ClearRequest {
             target: target.clone(),
             pool: pool.clone(),
             reason: reason.clone(),
             expect: expect.expect.clone(),
             override_safety,
+            emergency: emergency.emergency,
         };
         let change = ChangeRequest::Clear(clear);
         let error = match session.change(&change, &how).await {
@@ -58,8 +63,18 @@ impl Clear {
         }
         let Ok(region) = target.parse() else { return Err(error) };
         let (weight, lasts, clear) = (None, None, true);
-        let set =
-            SetWeight { region, weight, lasts, clear, pool, reason, override_safety, expect, how };
+        let set = SetWeight {
+            region,
+            weight,
+            lasts,
+            clear,
+            pool,
+            reason,
+            override_safety,
+            emergency,
+            expect,
+            how,
+        };
         set.run(session).await
     }
 }

@@ -21,6 +21,7 @@ Examples:
   gslbctl drain fra --pool web --for 2h --reason \"web only\"
   gslbctl drain web-fra-1 --for 30m --reason \"kernel update\"
   gslbctl drain 192.0.2.0/24 --for 4h --reason \"rack move\" --plan
+  gslbctl drain fra --for 4h --reason \"INC-45\" --emergency  # without a quorum
   gslbctl clear web-fra-1")]
 pub struct Drain {
     #[command(flatten)]

@@ -1,8 +1,8 @@
 //! The `gslbctl set-weight` command.
 
-use crate::change::{Expect, PlanOrWait};
+use crate::change::{Emergency, Expect, PlanOrWait};
 use crate::values::duration;
-use crate::{Result, Session};
+use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, WeightRequest};
 use gslb_model::limits::WEIGHT_MAX;
@@ -48,6 +48,8 @@ pub struct SetWeight {
     #[arg(long)]
     pub override_safety: bool,
     #[command(flatten)]
+    pub emergency: Emergency,
+    #[command(flatten)]
     pub expect: Expect,
     #[command(flatten)]
     pub how: PlanOrWait,
@@ -79,6 +81,11 @@ fn weight(text: &str) -> Result<NewWeight, String> {
 
 impl SetWeight {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let Emergency { emergency } = self.emergency;
+        if emergency && !self.clear && self.lasts.is_none() {
+            let message = "an emergency weight must expire: add --for, such as --for 4h";
+            return Err(CtlError::Usage(message.to_owned()));
+        }
         let (weight, percent) = match self.weight {
             Some(NewWeight::Absolute(weight)) => (Some(weight), None),
             Some(NewWeight::Percent(percent)) => (None, Some(percent)),
@@ -93,6 +100,7 @@ impl SetWeight {
             reason: self.reason,
             expect: self.expect.expect,
             override_safety: self.override_safety,
+            emergency,
         });
         session.change(&change, &self.how).await
     }

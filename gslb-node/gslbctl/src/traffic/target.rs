@@ -1,7 +1,7 @@
 //! The arguments that `drain` and `force` share: the target, the duration and the reason.
 
 use super::clear::Clear;
-use crate::change::{Expect, PlanOrWait};
+use crate::change::{Emergency, Expect, PlanOrWait};
 use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
@@ -38,7 +38,7 @@ pub struct OverrideArgs {
     #[arg(required_unless_present_any = ["permanent", "clear"], conflicts_with = "permanent")]
     pub lasts: Option<String>,
     /// Keep the override until it is cleared.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "emergency")]
     pub permanent: bool,
     /// Same as `gslbctl clear`.
     #[arg(long, hide = true, conflicts_with_all = ["lasts", "permanent"])]
@@ -49,6 +49,8 @@ pub struct OverrideArgs {
     /// Ignore drills, safety rules and capacity limits (admins only; needs --reason).
     #[arg(long)]
     pub override_safety: bool,
+    #[command(flatten)]
+    pub emergency: Emergency,
     #[command(flatten)]
     pub expect: Expect,
     #[command(flatten)]
@@ -63,10 +65,13 @@ impl OverrideArgs {
         target: Target,
         kind: Option<OverrideWord>,
     ) -> Result<()> {
-        let Self { lasts, permanent, clear: _, reason, override_safety, expect, how } = self;
+        let Self { lasts, permanent, clear: _, reason, override_safety, emergency, expect, how } =
+            self;
         let reason = reason.unwrap_or_default();
         let Some(kind) = kind else {
-            return Clear { target, reason, override_safety, expect, how }.run(session).await;
+            return Clear { target, reason, override_safety, emergency, expect, how }
+                .run(session)
+                .await;
         };
         let (Target { target, pool }, expect) = (target, expect.expect);
         let change = ChangeRequest::Override(OverrideRequest {
@@ -78,6 +83,7 @@ impl OverrideArgs {
             permanent,
             expect,
             override_safety,
+            emergency: emergency.emergency,
         });
         session.change(&change, &how).await
     }

@@ -7,6 +7,7 @@ use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::load::Loads;
 use crate::console::widgets::mark::Mark;
+use crate::show::status_check::has_quorum;
 use askama::Template;
 use axum::Form;
 use axum::extract::{Query, State};
@@ -14,6 +15,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect};
 use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
 use gslb_state::Role;
+use gslb_sync::IgnorePoison;
 use std::sync::Arc;
 
 /// The error codes of refusals that an admin may override.
@@ -33,6 +35,8 @@ struct ChangePage<'s> {
     refused: Option<String>,
     /// Whether the current user may override the refusal.
     can_override: bool,
+    /// Whether the page has the checkbox for an emergency change.
+    offers_emergency: bool,
     plan: PlanReply,
 }
 
@@ -49,10 +53,10 @@ pub(in crate::console) async fn plan(
     };
     let (plan, refused, is_for_safety) = match planned {
         Ok(plan) => {
-            // If a preview succeeds but reports a refusal, the cause is always region capacity. An admin may override
-            // such a refusal.
+            // If a preview succeeds but reports a refusal, the cause is a missing quorum or region capacity. An admin
+            // may override the latter.
             let refused = plan.refused.clone();
-            (Some(plan), refused, true)
+            (Some(plan), refused, has_quorum(&status) || form.is_emergency())
         }
         Err(error) => match error.body() {
             body if body.code == ErrorCode::Unreachable => return Err(error.into()),
@@ -75,6 +79,7 @@ pub(in crate::console) async fn plan(
         notes,
         refused,
         can_override: is_for_safety && console.who.grant.has_role(Role::Admin),
+        offers_emergency: form.is_emergency() || (form.allows_emergency() && !has_quorum(&status)),
         plan,
         form,
     })
@@ -144,5 +149,10 @@ pub(in crate::console) async fn submit(
     }
     let request = form.request().map_err(bad)?;
     let applied: Applied = console.client.change(&request).await?;
-    Ok(Redirect::to(&format!("/?done={}", applied.revision)).into_response())
+    let Some(delivery) = applied.emergency else {
+        return Ok(Redirect::to(&format!("/?done={}", applied.revision)).into_response());
+    };
+    let overview = format!("/?emergency={}", delivery.id);
+    *console.last_emergency.lock().ignore_poison() = Some(delivery);
+    Ok(Redirect::to(&overview).into_response())
 }

@@ -7,6 +7,7 @@ pub(super) mod audit;
 pub(super) mod change;
 pub(super) mod clients;
 pub(super) mod drills;
+pub(super) mod emergency;
 mod events;
 pub(super) mod explain;
 pub(super) mod nodes;

@@ -9,8 +9,8 @@ use crate::print::{self, span, utc};
 use askama::Template;
 use axum::extract::State;
 use gslb_api::{
-    Answers, AnycastReply, NodeReport, NodeStatus, ReadParams, RouteState, SiteLine, SiteNode,
-    SpaceLevel, StatusReply, version,
+    Answers, AnycastReply, CriticalSite, MemberKind, NodeReport, NodeStatus, ReadParams,
+    RouteState, SiteLine, SiteNode, SpaceLevel, StatusReply, version,
 };
 use std::sync::Arc;
 
@@ -21,6 +21,8 @@ struct NodesPage<'s> {
     headline: String,
     rows: Vec<Row>,
     sites: Vec<SiteLine>,
+    /// The note about the sites whose loss would lose the quorum.
+    site_risk: Option<String>,
 }
 
 /// The table row of a node. Fields that the node has not reported are empty.
@@ -47,12 +49,13 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
         tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));
     // Show no anycast sites if the request fails, because older nodes lack `/v1/anycast`.
     let (status, sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
-    let reachable = status.nodes.iter().filter(|node| node.heard).count();
+    let reachable = status.serving_nodes().filter(|node| node.heard).count();
     render(&NodesPage {
         frame: Frame { console: &console, page: "nodes", status: &status },
-        headline: format!("{reachable} of {} nodes answer", status.nodes.len()),
+        headline: format!("{reachable} of {} nodes answer", status.serving_nodes().count()),
         rows: status.nodes.iter().map(|node| row(node, &status)).collect(),
         sites,
+        site_risk: CriticalSite::note(&status.critical_sites),
     })
 }
 
@@ -88,6 +91,9 @@ fn routers(node: &SiteNode) -> String {
 fn row(node: &NodeStatus, status: &StatusReply) -> Row {
     let report = node.report.as_ref();
     let text = |field: &dyn Fn(&NodeReport) -> String| report.map(field).unwrap_or_default();
+    let if_serving = |field: &dyn Fn(&NodeReport) -> String| {
+        report.filter(|_| node.node.serves()).map(field).unwrap_or_default()
+    };
     // Only the leader's report has the clock offsets of all nodes.
     let reports =
         status.nodes.iter().filter(|other| other.heard).filter_map(|other| other.report.as_ref());
@@ -105,15 +111,20 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
         name: node.node.name.clone(),
         mark,
         seen: match (node.heard, node.heard_ms_ago) {
-            (true, _) => "answers".to_owned(),
+            (true, _) if node.node.serves() => "answers".to_owned(),
+            (true, _) => "reachable".to_owned(),
             (false, Some(ms)) => format!("silent for {}", span(ms)),
             (false, None) => "not heard yet".to_owned(),
         },
-        role: text(&|report| report.role.to_string()),
+        role: match node.node.member {
+            MemberKind::Lost => MemberKind::Lost.to_string(),
+            _ if node.node.serves() => text(&|report| report.role.to_string()),
+            _ => text(&|report| format!("{}, witness", report.role)),
+        },
         version: text(&|report| version::describe(report.release(), report.commit.as_deref())),
-        serves: text(&|report| report.served.to_string()),
+        serves: if_serving(&|report| report.served.to_string()),
         is_behind,
-        answers: text(&|report| rate(report.answers.values().map(Answers::per_second).sum())),
+        answers: if_serving(&|report| rate(report.answers.values().map(Answers::per_second).sum())),
         places: text(&|report| report.places.label.clone()),
         free: text(&|report| {
             let free = report.space.free_bytes.map(|bytes| bytes as f64 / f64::from(1 << 30));

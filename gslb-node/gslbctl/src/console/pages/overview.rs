@@ -12,9 +12,10 @@ use crate::show::events::stable_text;
 use askama::Template;
 use axum::extract::{Query, State};
 use gslb_api::{
-    ClientsNow, ClientsState, HealthState, ReadParams, RegionStatus, StatusReply, TrafficReply,
-    WarningCode, percent, released_text,
+    ClientsNow, ClientsState, EmergencyDelivery, HealthState, ReadParams, RegionStatus,
+    StatusReply, TrafficReply, WarningCode, percent, released_text,
 };
+use gslb_sync::IgnorePoison;
 use serde::Deserialize;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -32,6 +33,8 @@ struct Overview<'s> {
     headline: String,
     tone: Mark,
     notice: Option<Notice>,
+    /// The nodes that serve the emergency change that the user just made.
+    delivery: Option<EmergencyDelivery>,
     figures: Vec<Figure>,
     map: Option<Map>,
     queries: String,
@@ -79,6 +82,8 @@ struct Warning {
 pub(in crate::console) struct Params {
     /// The revision of the change that the user just made.
     done: Option<String>,
+    /// The ID of the emergency change that the user just made.
+    emergency: Option<String>,
 }
 
 pub(in crate::console) async fn overview(
@@ -102,11 +107,14 @@ pub(in crate::console) async fn overview(
             .map_or_else(|| format!("Revision {revision} is in force"), |event| event.what.clone());
         Notice { what, can_undo: event.is_some(), revision }
     });
+    let delivery = console.last_emergency.lock().ignore_poison().clone();
+    let delivery = delivery.filter(|last| params.emergency.as_ref() == Some(&last.id));
     render(&Overview {
         frame: Frame { console: &console, page: "overview", status: &status },
         headline: headline(&status),
         tone: tone(&status),
         notice,
+        delivery,
         figures: figures(&status, past.last_change),
         map: traffic.as_ref().and_then(|traffic| Map::new(&status, traffic)),
         queries: rate(queries),
