@@ -200,6 +200,7 @@ fn pool(tape: &mut Tape, number: usize, regions: &[RegionId], monitors: usize) -
                     probe: (families == ["alias"] || tape.one_in(3))
                         .then_some(ProbeAddress { address: ProbeHost::Address(address), port }),
                     monitor: gslb_model::EndpointMonitor::Inherited,
+                    site: None,
                 });
             }
         }

@@ -1,6 +1,6 @@
 //! Checks the validation and precedence of overrides, and that they expire by cluster time only.
 
-use crate::states::{Fixture, TRAFFIC};
+use crate::states::{Fixture, traffic_file};
 use gslb_state::command::{ClearOverride, PassTime, SetOverride};
 use gslb_state::{
     Command, EndpointState, Generation, OverrideKind, OverrideTarget, Reply, StateSource,
@@ -88,6 +88,6 @@ fn invalid_overrides_are_refused() {
 fn removing_an_endpoint_clears_its_override() {
     let mut fixture = Fixture::new(0);
     fixture.apply_ok(set(east_1(), OverrideKind::Drain, None));
-    fixture.put_config(&TRAFFIC.replace("east-1", "east-2"));
+    fixture.put_config(&traffic_file().replace("east-1", "east-2"));
     assert!(fixture.state.overrides.is_empty());
 }

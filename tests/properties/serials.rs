@@ -1,13 +1,13 @@
 //! Checks that an SOA serial changes only when its zone changes, and only increases (RFC 1982).
 
-use crate::states::{Fixture, TRAFFIC};
+use crate::states::{Fixture, traffic_file};
 
 fn serial(fixture: &Fixture) -> u32 {
     *fixture.state.serials.get::<gslb_model::DnsName>(&"example.org.".parse().unwrap()).unwrap()
 }
 
 fn with_serial(serial: u32, address: &str) -> String {
-    TRAFFIC.replace("host 10 ", &format!("host {serial} ")).replace("192.0.2.53", address)
+    traffic_file().replace("host 10 ", &format!("host {serial} ")).replace("192.0.2.53", address)
 }
 
 #[test]
@@ -39,10 +39,10 @@ fn serial_is_file_serial_or_incremented() {
 #[test]
 fn serial_changes_only_with_the_zone() {
     let mut fixture = Fixture::new(0);
-    fixture.put_config(TRAFFIC);
+    fixture.put_config(&traffic_file());
     assert_eq!(serial(&fixture), 10);
-    fixture.put_config(&TRAFFIC.replace("weight = 50", "weight = 51"));
+    fixture.put_config(&traffic_file().replace("weight = 50", "weight = 51"));
     assert_eq!(serial(&fixture), 10, "a weight change does not change the zone");
-    fixture.put_config(&TRAFFIC.replace("www.example.org.", "web.example.org."));
+    fixture.put_config(&traffic_file().replace("www.example.org.", "web.example.org."));
     assert_eq!(serial(&fixture), 11, "renaming a steered name changes the zone");
 }

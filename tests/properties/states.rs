@@ -3,48 +3,26 @@
 use gslb_model::{Config, document};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Envelope, NodeRecord, Proposal, Reply, State};
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-/// A traffic file with two regions of one endpoint each, one monitored pool and one steered name.
-pub(crate) const TRAFFIC: &str = r#"
-[[zones]]
-name = "example.org."
-records = """
-@ 300 SOA ns1 host 10 7200 900 86400 60
-@ 300 NS ns1
-ns1 300 A 192.0.2.53
-"""
-
-[[regions]]
-id = "east"
-weight = 100
-
-[[regions]]
-id = "west"
-weight = 50
-
-[[monitors]]
-id = "http"
-kind = "http"
-
-[[pools]]
-id = "web"
-monitor = "http"
-
-[[pools.endpoints]]
-id = "east-1"
-region = "east"
-address = "192.0.2.1"
-
-[[pools.endpoints]]
-id = "west-1"
-region = "west"
-address = "192.0.2.2"
-
-[[names]]
-name = "www.example.org."
-pool = "web"
-"#;
+/// Returns a traffic file with two regions of one endpoint each, one monitored pool and one steered name.
+pub(crate) fn traffic_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("example.org.").records(
+        "@ 300 SOA ns1 host 10 7200 900 86400 60\n\
+         @ 300 NS ns1\n\
+         ns1 300 A 192.0.2.53\n",
+    );
+    file.region("east").weight(100);
+    file.region("west").weight(50);
+    file.monitor("http", "http");
+    file.pool("web").monitor("http");
+    file.endpoint("east-1", "east").address("192.0.2.1");
+    file.endpoint("west-1", "west").address("192.0.2.2");
+    file.name("www.example.org.", "web");
+    file.finish()
+}
 
 /// Parses a traffic file that refers to no other file.
 pub(crate) fn config(text: &str) -> Config {
@@ -58,10 +36,10 @@ pub(crate) struct Fixture {
 }
 
 impl Fixture {
-    /// Creates a state with `TRAFFIC` applied and `nodes` nodes added.
+    /// Creates a state with `traffic_file` applied and `nodes` nodes added.
     pub(crate) fn new(nodes: u64) -> Self {
         let mut fixture = Self { state: State::default(), now_ms: 1_000_000, index: 0 };
-        fixture.put_config(TRAFFIC);
+        fixture.put_config(&traffic_file());
         for node in 1..=nodes {
             let record = NodeRecord {
                 name: format!("n{node}"),

@@ -1,6 +1,6 @@
 //! Checks how weights set at runtime interact with the weights in the traffic file.
 
-use crate::states::{Fixture, TRAFFIC};
+use crate::states::{Fixture, traffic_file};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, RefusalCode, Reply};
 
@@ -27,13 +27,13 @@ fn runtime_weight_lasts_until_file_changes_it() {
     assert_eq!(weights(&fixture), (100, 50));
     fixture.apply_ok(set("east", None, Some(7)));
     assert_eq!(weights(&fixture), (7, 50));
-    fixture.put_config(TRAFFIC);
+    fixture.put_config(&traffic_file());
     assert_eq!(weights(&fixture), (7, 50), "the same file again");
-    fixture.put_config(&TRAFFIC.replace("weight = 50", "weight = 60"));
+    fixture.put_config(&traffic_file().replace("weight = 50", "weight = 60"));
     assert_eq!(weights(&fixture), (7, 60), "the other region's weight changed");
-    fixture.put_config(&TRAFFIC.replace("weight = 100", "weight = 90"));
+    fixture.put_config(&traffic_file().replace("weight = 100", "weight = 90"));
     assert_eq!(weights(&fixture), (90, 50), "a changed file weight replaces the runtime weight");
-    fixture.put_config(TRAFFIC);
+    fixture.put_config(&traffic_file());
     assert_eq!(weights(&fixture), (100, 50), "a replaced runtime weight does not return");
 }
 

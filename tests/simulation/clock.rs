@@ -1,6 +1,12 @@
 //! Simulated time, which jumps ahead whenever all tasks are idle.
 
 use std::time::Duration;
+use tokio::runtime::{Builder, Runtime};
+
+/// Creates the runtime of one run, with a single thread and simulated time.
+pub(crate) fn paused_runtime() -> Runtime {
+    Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
+}
 
 /// Sleeps in simulated time, without any delay in real time.
 pub(crate) async fn sleep(time: Duration) {

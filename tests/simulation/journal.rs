@@ -68,6 +68,10 @@ impl Journal {
         }
     }
 
+    pub(crate) fn all_lines(&self) -> String {
+        self.lines.lock().unwrap().join("\n")
+    }
+
     pub(crate) fn last_lines(&self) -> String {
         let lines = self.lines.lock().unwrap();
         lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n")

@@ -1,11 +1,12 @@
 //! The simulated environment of one run: all nodes, the network, the journal and the clients' ledger.
 
 use crate::clock::sleep;
+use crate::disk::SimDisk;
 use crate::endpoints::Phase;
 use crate::journal::Journal;
 use crate::ledger::Ledger;
 use crate::network::Network;
-use crate::node::Node;
+use crate::node::{Node, NodeKind, NodeSetup};
 use crate::plan::Plan;
 use crate::plant::Plant;
 use gslb_consensus::raft::{Cluster, Origin, ProposeError, Role};
@@ -47,15 +48,16 @@ pub(crate) struct Lab {
 
 impl Lab {
     pub(crate) fn new(plan: Plan, journal: &Arc<Journal>) -> Arc<Self> {
-        // Use a RAM disk if available, because marker files and snapshots are real files that get synced.
-        let memory = std::path::Path::new("/dev/shm");
-        let dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
-        let dir = dir.unwrap();
+        let dir = temporary_directory();
         let ca = Authority::create("sim").unwrap();
         let tally = Arc::new(Tally::default());
         let corrupts_entries_for = (plan.plant == Some(Plant::AlteredEntry)).then_some(3);
         let network = Network::new(plan.seed, plan.conditions, &tally, corrupts_entries_for);
-        let node = |id: u64| Arc::new(Node::new(id, (dir.path(), &ca), &plan, (&network, journal)));
+        let node = |id: u64| {
+            let node = Node::new(node_setup(&plan, id), (dir.path(), &ca), (&network, journal));
+            node.set_enabled(id != plan.newcomer());
+            Arc::new(node)
+        };
         let nodes = plan.first_members().chain([plan.newcomer()]).map(|id| (id, node(id)));
         let (nodes, observer) = (nodes.collect(), node(plan.observer()));
         Arc::new(Self {
@@ -220,6 +222,28 @@ impl Lab {
             lines.push(format!("the observer: at {at}, {feed:?}"));
         }
         lines.join("\n")
+    }
+}
+
+/// Creates the directory for the nodes' files. Uses a RAM disk if available, because marker files and snapshots are real
+/// files that get synced.
+pub(crate) fn temporary_directory() -> TempDir {
+    let memory = std::path::Path::new("/dev/shm");
+    let dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
+    dir.unwrap()
+}
+
+fn node_setup(plan: &Plan, id: u64) -> NodeSetup {
+    let is_observer = id == plan.observer();
+    // Rotate the upstream list by the seed, so that the observer's first choice varies.
+    let upstreams = (0..plan.voters).map(|at| 1 + (plan.seed + at) % plan.voters);
+    NodeSetup {
+        id,
+        kind: if is_observer { NodeKind::Observer(upstreams.collect()) } else { NodeKind::Member },
+        disk: SimDisk::new(plan.seed << 8 | id, plan.disk_ms),
+        timers: plan.timers,
+        log_entries: plan.log_entries,
+        fault_injector: plan.plant.and_then(|plant| plant.fault_injector(id, is_observer)),
     }
 }
 

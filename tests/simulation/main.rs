@@ -12,6 +12,8 @@
 //! proposals with their encoded messages and routes, and probes with their verdicts and reports. Only the network, the
 //! log's storage, the clocks and the endpoints are simulated. Time is paused and advances when all tasks are idle.
 //!
+//! The module `two_sites` has plans and checks of its own, for emergency changes and takeovers.
+//!
 //! The module `plant` violates each invariant on purpose, to prove that its check can fail. A seed always gives the
 //! same plan, but the sequence of events can vary slightly between runs. This is because openraft's election timeouts,
 //! tokio's polling order and generated IDs are random.
@@ -43,6 +45,7 @@ mod plan;
 mod plant;
 mod probing_node;
 mod run;
+mod two_sites;
 
 use clap::Parser as _;
 use gslb_tests::tally::Tally;
@@ -117,8 +120,7 @@ fn main() -> ExitCode {
         }
     });
     println!("\nevent counts:\n{tally}");
-    let missing =
-        if options.requires_all_events() { tally.missing(&REQUIRED_EVENTS) } else { Vec::new() };
+    let missing = tally.missing(&options.required_events());
     if !missing.is_empty() {
         println!("never happened: {}", missing.join(", "));
     }
@@ -136,20 +138,22 @@ fn main() -> ExitCode {
 
 fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
     let start = Instant::now();
-    let plan =
-        case.plant.map_or_else(|| Plan::generate(case.seed), |p| Plan::planted(case.seed, p));
-    let (outcome, seen) = run::run(&plan, options);
+    let (outcome, seen) = match case {
+        Case::General(seed, None) => run::run(&Plan::generate(seed), options),
+        Case::General(seed, Some(plant)) => run::run(&Plan::planted(seed, plant), options),
+        Case::TwoSites(seed, plant) => two_sites::run(seed, plant, options),
+    };
     let took = start.elapsed().as_secs_f64();
     // Do not count the events of a run with a planted (deliberate) fault, because they prove nothing about a correct
     // cluster.
-    if case.plant.is_none() {
+    if !case.is_planted() {
         tally.merge(&seen);
     }
     match &outcome {
         Ok(summary) => println!("{case} ... ok ({took:.1} s) {summary}"),
         Err(reason) => {
-            println!("{case} ... FAILED ({took:.1} s)\n{reason}");
-            println!("to reproduce: {}", Options::command(case));
+            let command = case.command();
+            println!("{case} ... FAILED ({took:.1} s)\n{reason}\nto reproduce: {command}");
         }
     }
     outcome.is_ok()

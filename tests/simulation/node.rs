@@ -3,7 +3,6 @@
 use crate::disk::SimDisk;
 use crate::journal::Journal;
 use crate::network::Network;
-use crate::plan::Plan;
 use gslb_consensus::raft::simulation::{FaultInjector, World, crash, start};
 use gslb_consensus::raft::{
     Cluster, ClusterConfig, FeedConfig, OpenError, SpaceLimits, StartError, Timers, WallClock,
@@ -30,6 +29,24 @@ pub(crate) struct DataCopy {
     files: Vec<(PathBuf, Vec<u8>)>,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum NodeKind {
+    Member,
+    Witness,
+    /// An observer, with the IDs of its upstream nodes in order of preference.
+    Observer(Vec<u64>),
+}
+
+/// The settings that a plan gives to one node.
+pub(crate) struct NodeSetup {
+    pub(crate) id: u64,
+    pub(crate) kind: NodeKind,
+    pub(crate) disk: SimDisk,
+    pub(crate) timers: Timers,
+    pub(crate) log_entries: u64,
+    pub(crate) fault_injector: Option<Arc<dyn FaultInjector>>,
+}
+
 pub(crate) struct Node {
     pub(crate) id: u64,
     pub(crate) disk: SimDisk,
@@ -41,8 +58,8 @@ pub(crate) struct Node {
     running: watch::Sender<Running>,
     /// Whether the node should run. False before the node is added, and after it is removed.
     is_enabled: AtomicBool,
-    /// An observer's upstream nodes, in order of preference. `None` for a member.
-    upstreams: Option<Vec<String>>,
+    /// An observer's upstream nodes, in order of preference. Empty for a member.
+    upstreams: Vec<String>,
     log_entries: u64,
     fault_injector: Option<Arc<dyn FaultInjector>>,
     /// Lock that serialises starting, stopping and crashing the node.
@@ -54,35 +71,32 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Creates a node for a plan, without starting it.
+    /// Creates a node, without starting it.
     pub(crate) fn new(
-        id: u64,
+        setup: NodeSetup,
         (dir, ca): (&Path, &Authority),
-        plan: &Plan,
         (network, journal): (&Arc<Network>, &Arc<Journal>),
     ) -> Self {
-        let identity = dir.join(format!("identity-{id}"));
-        let (name, is_observer) = (format!("n{id}"), id == plan.observer());
-        let files = match is_observer {
-            true => ca.issue_observer(id, &name, &[]),
-            false => ca.issue_node(id, &name, id == 1, &[]),
+        let NodeSetup { id, kind, disk, timers, log_entries, fault_injector } = setup;
+        let (identity, name) = (dir.join(format!("identity-{id}")), format!("n{id}"));
+        let address = |id: &u64| format!("n{id}.sim.gslb.internal:8054");
+        let (files, upstreams) = match &kind {
+            NodeKind::Observer(upstreams) => {
+                (ca.issue_observer(id, &name, &[]), upstreams.iter().map(address).collect())
+            }
+            _ => (ca.issue_node(id, &name, id == 1, &[]), Vec::new()),
         };
-        files.unwrap().save(&identity).unwrap();
-        // Rotate the upstream list by the seed, so that the observer's first choice varies.
-        let first =
-            |at: u64| format!("n{}.sim.gslb.internal:8054", 1 + (plan.seed + at) % plan.voters);
-        let upstreams = is_observer.then(|| (0..plan.voters).map(first).collect());
-        let disk = SimDisk::new(plan.seed << 8 | id, plan.disk_ms);
+        files.unwrap().with_witness(kind == NodeKind::Witness).save(&identity).unwrap();
         Self {
-            is_enabled: AtomicBool::new(id != plan.newcomer()),
+            is_enabled: AtomicBool::new(true),
             upstreams,
-            log_entries: plan.log_entries,
-            fault_injector: plan.plant.and_then(|plant| plant.fault_injector(id, is_observer)),
+            log_entries,
+            fault_injector,
             id,
             disk,
             identity,
             data: dir.join(format!("data-{id}")),
-            timers: plan.timers,
+            timers,
             ahead_ms: Arc::default(),
             starts: AtomicU64::new(0),
             running: watch::Sender::new(None),
@@ -155,10 +169,7 @@ impl Node {
             space: SpaceLimits { low_bytes: 0, short_bytes: 0, stop_bytes: 0 },
             clock: self.clock(),
             gate: None,
-            feed: FeedConfig {
-                upstreams: self.upstreams.clone().unwrap_or_default(),
-                ..FeedConfig::default()
-            },
+            feed: FeedConfig { upstreams: self.upstreams.clone(), ..FeedConfig::default() },
         };
         let post = self.network.attach(self.id, number);
         let world = World {

@@ -1,26 +1,54 @@
 //! Command-line options of `cargo test -p gslb-tests --test simulation --`.
 
 use crate::plant::Plant;
-use clap::{Parser, ValueEnum as _};
+use crate::two_sites::SitePlant;
+use clap::{Parser, ValueEnum};
 use std::fmt;
 
-/// Number of seeds that are run by default.
-const SEEDS: u64 = 40;
+/// Number of seeds of the general simulation that are run by default.
+const GENERAL_SEEDS: u64 = 32;
 
-/// Number of seeds with which each planted fault is run.
-const PLANTED_SEEDS: u64 = 1;
+/// Number of seeds of the two-site simulation that are run by default.
+const TWO_SITE_SEEDS: u64 = 30;
 
+/// One run: the kind of simulation, a seed and an optional planted fault.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Case {
-    pub(crate) seed: u64,
-    pub(crate) plant: Option<Plant>,
+pub(crate) enum Case {
+    General(u64, Option<Plant>),
+    TwoSites(u64, Option<SitePlant>),
+}
+
+/// Returns a planted fault's name on the command line.
+fn name(plant: &impl ValueEnum) -> String {
+    plant.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+}
+
+impl Case {
+    pub(crate) fn is_planted(self) -> bool {
+        matches!(self, Self::General(_, Some(_)) | Self::TwoSites(_, Some(_)))
+    }
+
+    /// Returns the command that runs only this case.
+    pub(crate) fn command(self) -> String {
+        let options = match self {
+            Self::General(seed, None) => format!("--seed {seed}"),
+            Self::General(seed, Some(plant)) => format!("--planted {} --seed {seed}", name(&plant)),
+            Self::TwoSites(seed, None) => format!("--two-sites --seed {seed}"),
+            Self::TwoSites(..) => self.to_string(),
+        };
+        format!("cargo test -p gslb-tests --test simulation -- {options}")
+    }
 }
 
 impl fmt::Display for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.plant {
-            None => write!(f, "seed_{}", self.seed),
-            Some(plant) => write!(f, "planted_{}_{}", plant.name().replace('-', "_"), self.seed),
+        let (prefix, seed, plant) = match self {
+            Self::General(seed, plant) => ("", seed, plant.as_ref().map(name)),
+            Self::TwoSites(seed, plant) => ("two_sites::", seed, plant.as_ref().map(name)),
+        };
+        match plant {
+            None => write!(f, "{prefix}seed_{seed}"),
+            Some(plant) => write!(f, "{prefix}planted_{}_{seed}", plant.replace('-', "_")),
         }
     }
 }
@@ -29,10 +57,13 @@ impl fmt::Display for Case {
 #[derive(Parser)]
 #[command(name = "simulation")]
 pub(crate) struct Options {
+    /// Run only the two-site simulation, to which `--seed`, `--seeds` and `--from` then apply.
+    #[arg(long, conflicts_with = "planted")]
+    two_sites: bool,
     /// Run this seed only.
     #[arg(long)]
     pub(crate) seed: Option<u64>,
-    /// Number of consecutive seeds to run [default: 40].
+    /// Number of consecutive seeds to run.
     #[arg(long)]
     seeds: Option<u64>,
     /// The first seed to run.
@@ -67,47 +98,57 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Returns the cases to run, each with a seed and an optional planted fault.
-    ///
-    /// All planted faults are included, unless `--planted` or `--seed` is given.
+    /// Returns the cases to run.
     pub(crate) fn cases(&self) -> Vec<Case> {
-        let plants: &[Plant] = match &self.planted {
-            Some(plant) => std::slice::from_ref(plant),
-            None if self.seed.is_none() => Plant::value_variants(),
-            None => &[],
-        };
-        let planted_seeds = self.seed.map_or(0..PLANTED_SEEDS, |seed| seed..seed + 1);
-        let planted = plants
-            .iter()
-            .flat_map(|plant| planted_seeds.clone().map(|seed| Case { seed, plant: Some(*plant) }));
-        let seeds = match (self.planted, self.seed) {
-            (Some(_), _) => 0..0,
-            (None, Some(seed)) => seed..seed + 1,
-            (None, None) => self.from..self.from + self.seeds.unwrap_or(SEEDS),
-        };
-        let seeds = seeds.map(|seed| Case { seed, plant: None });
-        let wanted = |case: &Case| {
+        let mut cases = Vec::new();
+        if let Some(plant) = self.planted {
+            cases.push(Case::General(self.seed.unwrap_or(0), Some(plant)));
+        } else if !self.two_sites {
+            cases.extend(self.cases_of(Case::General, GENERAL_SEEDS));
+        }
+        if self.includes_two_sites() {
+            cases.extend(self.cases_of(Case::TwoSites, TWO_SITE_SEEDS));
+        }
+        cases.retain(|case| {
             let name = format!("simulation::{case}");
             self.filter.is_empty() || self.filter.iter().any(|part| name.contains(part.as_str()))
-        };
-        planted.chain(seeds).filter(wanted).collect()
+        });
+        cases
     }
 
-    /// Returns whether all default seeds are run. Only then does the simulation fail if one of the required events
-    /// never occurred.
-    pub(crate) fn requires_all_events(&self) -> bool {
-        let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= SEEDS);
-        all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()
+    /// Returns the selected seeds of one simulation. All its planted faults are included, unless `--seed` is given.
+    fn cases_of<P: ValueEnum>(&self, case: fn(u64, Option<P>) -> Case, seeds: u64) -> Vec<Case> {
+        if let Some(seed) = self.seed {
+            return vec![case(seed, None)];
+        }
+        let planted = P::value_variants().iter().map(|plant| case(0, Some(plant.clone())));
+        let seeds = self.from..self.from + self.seeds.unwrap_or(seeds);
+        planted.chain(seeds.map(|seed| case(seed, None))).collect()
+    }
+
+    fn includes_two_sites(&self) -> bool {
+        let selects_seeds = self.seed.is_some() || self.seeds.is_some() || self.from > 0;
+        self.two_sites || (!selects_seeds && self.planted.is_none())
+    }
+
+    /// Returns the events that must occur. A simulation has required events only if all its default seeds are run.
+    pub(crate) fn required_events(&self) -> Vec<&'static str> {
+        let runs_all = |default: u64| {
+            let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= default);
+            all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()
+        };
+        let mut events = Vec::new();
+        if !self.two_sites && runs_all(GENERAL_SEEDS) {
+            events.extend(crate::REQUIRED_EVENTS);
+        }
+        if self.includes_two_sites() && runs_all(TWO_SITE_SEEDS) {
+            events.extend(crate::two_sites::REQUIRED_EVENTS);
+        }
+        events
     }
 
     pub(crate) fn threads(&self) -> usize {
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         self.threads.unwrap_or_else(cores).max(1)
-    }
-
-    pub(crate) fn command(case: Case) -> String {
-        let planted = case.plant.map(|plant| format!("--planted {} ", plant.name()));
-        let planted = planted.unwrap_or_default();
-        format!("cargo test -p gslb-tests --test simulation -- {planted}--seed {}", case.seed)
     }
 }

@@ -57,11 +57,6 @@ pub(crate) enum Plant {
 }
 
 impl Plant {
-    /// Returns the fault's name on the command line.
-    pub(crate) fn name(self) -> String {
-        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
-    }
-
     /// Returns the name of the invariant that must detect this fault.
     pub(crate) const fn caught_by(self) -> &'static str {
         match self {

@@ -2,6 +2,7 @@
 
 use crate::checker::Checker;
 use crate::client::Client;
+use crate::clock::paused_runtime;
 use crate::converge::{check_endpoint_health, converge, has_converged};
 use crate::endpoints::Phase;
 use crate::journal::Journal;
@@ -16,7 +17,6 @@ use gslb_tests::tally::Tally;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
 const CLIENTS: usize = 4;
@@ -27,7 +27,7 @@ const ACKNOWLEDGED_MIN: usize = 10;
 /// Runs a plan on its own runtime with a paused clock. Returns a summary or the failure, and the event counts.
 pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Arc<Tally>) {
     drop(panics::take());
-    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let runtime = paused_runtime();
     let _runtime_guard = runtime.enter();
     let journal = Arc::new(Journal::new(options.trace, plan.plant.map(Plant::caught_by)));
     if options.trace {
@@ -47,7 +47,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Ar
     let mut outcome = outcome.and_then(|summary| journal.violation().map_or(Ok(summary), Err));
     let panics = panics::take();
     match plan.plant {
-        Some(plant) => outcome = check_detected(plant, &journal, outcome),
+        Some(plant) => outcome = check_detected(plant.caught_by(), &journal, outcome),
         None if !panics.is_empty() => {
             outcome = outcome.and(Err("the product panicked".to_owned()));
         }
@@ -61,8 +61,8 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Ar
 }
 
 /// Checks that the expected invariant has detected the planted fault.
-fn check_detected(
-    plant: Plant,
+pub(crate) fn check_detected(
+    invariant: &str,
     journal: &Journal,
     outcome: Result<String, String>,
 ) -> Result<String, String> {
@@ -71,8 +71,7 @@ fn check_detected(
         Err(reason) => reason,
     };
     journal.violation().ok_or_else(|| {
-        let (name, wanted) = (plant.name(), plant.caught_by());
-        format!("{name} was planted, but the invariant \"{wanted}\" did not detect it: {}", ended())
+        format!("the invariant \"{invariant}\" did not detect the planted fault: {}", ended())
     })
 }
 

@@ -1,6 +1,7 @@
 //! Tests `gslbctl compare` against a mock of the old DNS server that has the quirks of real servers.
 
 use crate::traffic;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{CommandOutput, list};
 use gslb_tests::{loopback, tree};
@@ -15,20 +16,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
-const ZONE: &str = r#"
-[[zones]]
-name = "shop.example."
-records = """
-@ 300 SOA ns1 host 1 7200 900 86400 60
-@ 300 NS ns1
-ns1 300 A 192.0.2.53
-all 300 A 192.0.2.1
-all 300 A 192.0.2.2
-flat 300 A 192.0.2.53
-long 300 TXT "Text"
-xml 300 CNAME ns1
-"""
-"#;
+fn zone_declaration() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("shop.example.").records(
+        "@ 300 SOA ns1 host 1 7200 900 86400 60\n\
+         @ 300 NS ns1\n\
+         ns1 300 A 192.0.2.53\n\
+         all 300 A 192.0.2.1\n\
+         all 300 A 192.0.2.2\n\
+         flat 300 A 192.0.2.53\n\
+         long 300 TXT \"Text\"\n\
+         xml 300 CNAME ns1\n",
+    );
+    file.finish()
+}
 
 #[derive(Clone, Copy, PartialEq)]
 enum Behaviour {
@@ -188,7 +189,7 @@ fn findings(report: &Value) -> Vec<String> {
 #[test]
 fn compare_reports_every_difference() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    cluster.apply(&traffic::with_zone(ZONE, &[]));
+    cluster.apply(&traffic::with_zone(&zone_declaration(), &[]));
     harmless_quirks_are_not_differences(&cluster);
     differences_include_location_and_shares(&cluster);
     failed_comparison_is_never_reported_as_same(&cluster);

@@ -57,14 +57,14 @@ impl Visitor {
         (status.parse().unwrap(), page.to_owned())
     }
 
-    fn open(&self, path: &str) -> String {
+    pub(crate) fn open(&self, path: &str) -> String {
         let (status, page) = self.request(&format!("{}{path}", self.site), &[]);
         assert_eq!(status, 200, "{path}: {page}");
         page
     }
 
     /// Submits a form with the console's URL in the Origin header, as a browser on the console's pages does.
-    fn send(&self, path: &str, fields: &[&str]) -> (u16, String) {
+    pub(crate) fn send(&self, path: &str, fields: &[&str]) -> (u16, String) {
         let origin = format!("Origin: {}", self.site);
         let mut more = vec!["--header", &*origin];
         fields.iter().for_each(|field| more.extend(["--data-urlencode", field]));

@@ -328,6 +328,7 @@ fn cluster_starts_in_one_step_and_renews_certificates() {
         cluster_uuid: identity.cluster_uuid.clone(),
         node_id: 4,
         name: "n4".to_owned(),
+        witness: false,
         ca_pem: authority.certificate_pem().to_owned(),
         cert_pem: old,
     };

@@ -13,3 +13,4 @@ mod moves;
 mod name_servers;
 mod observers;
 mod rolling_upgrades;
+mod witness;

@@ -1,6 +1,7 @@
 //! Tests that a file that removes names or answers in use needs confirmation, and can be undone completely.
 
 use crate::traffic;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::CommandOutput;
@@ -11,15 +12,15 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Command, Stdio};
 
-const OTHER: &str = r#"
-[[zones]]
-name = "mail.example."
-records = """
-@ 300 SOA ns1 host 1 7200 900 86400 60
-@ 300 NS ns1
-ns1 300 A 192.0.2.53
-"""
-"#;
+fn other_file() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("mail.example.").records(
+        "@ 300 SOA ns1 host 1 7200 900 86400 60\n\
+         @ 300 NS ns1\n\
+         ns1 300 A 192.0.2.53\n",
+    );
+    file.finish()
+}
 
 /// Runs `gslbctl` in a pseudo-terminal, and responds to its confirmation prompt with `answer`.
 fn at_terminal(cluster: &Cluster, arguments: &[&str], answer: &str) -> CommandOutput {
@@ -51,7 +52,7 @@ fn at_terminal(cluster: &Cluster, arguments: &[&str], answer: &str) -> CommandOu
 fn query_until_counted(cluster: &Cluster, query: &Query) -> Value {
     let query_and_preview = || {
         cluster.nodes.iter().for_each(|node| drop(query.ask(node.dns())));
-        cluster.apply_dry(OTHER)["removal"].clone()
+        cluster.apply_dry(&other_file())["removal"].clone()
     };
     wait::until_matches("the nodes to count the queries", query_and_preview, |removal| {
         removal["queries"].as_f64() > Some(0.0)
@@ -67,7 +68,7 @@ fn mistaken_apply_needs_confirmation_and_can_be_undone() {
     let www = Query::new("www.shop.example.", "A");
     let removal = query_until_counted(&cluster, &www);
     assert_eq!((&removal["names"], &removal["of"]), (&6.into(), &6.into()), "{removal}");
-    let file = cluster.write("other.toml", OTHER);
+    let file = cluster.write("other.toml", other_file());
 
     let lost = [
         "this removes 6 of 6 names, which receive",
@@ -153,17 +154,19 @@ fn history_records_mistake_and_undo(cluster: &Cluster, first: &str, ours: &str) 
 fn lost_answers_are_refused_confirmed_or_reported() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let (operator, node) = (&cluster.operator, &cluster.nodes[0]);
-    let with_mail = OTHER.replace("ns1 300", "@ 300 MX 10 ns1\nns1 300");
+    let with_mail = other_file().replace("ns1 300", "@ 300 MX 10 ns1\nns1 300");
     cluster.apply(&with_mail);
     let query_and_preview = || {
         drop(Query::new("mail.example.", "MX").ask(node.dns()));
-        let output = operator.attempt("apply --dry-run -f", &[&cluster.write("lost.toml", OTHER)]);
+        let output =
+            operator.attempt("apply --dry-run -f", &[&cluster.write("lost.toml", other_file())]);
         (output.code, output.out)
     };
     wait::until_matches("the preview to fail", query_and_preview, |(code, out)| {
         *code == 1 && out.contains("--confirm-losses")
     });
-    let (file, loss) = (cluster.write("lost.toml", OTHER), "MX of mail.example becomes empty");
+    let (file, loss) =
+        (cluster.write("lost.toml", other_file()), "MX of mail.example becomes empty");
     for line in ["apply --yes -f", "apply --confirm-removal 1 -f", "apply --zone mail.example -f"] {
         let refused = operator.attempt(line, &[&file]);
         assert!(refused.code == 1 && refused.err.contains(loss), "{line}: {refused:?}");

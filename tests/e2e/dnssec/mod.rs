@@ -6,4 +6,5 @@
 mod key_rollovers;
 mod signed_zone;
 mod signing;
+mod takeover;
 mod validators;

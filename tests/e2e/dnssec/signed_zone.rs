@@ -1,6 +1,7 @@
 //! A signed test zone that covers every kind of name, and a resolver that validates its answers.
 
 use crate::dns::resolver::unbound;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, wait};
@@ -42,40 +43,24 @@ ns.sub 300 A 192.0.2.99
 """
 "#;
 
-/// Steered wildcards, and names that have no records while all endpoints are down.
-pub(crate) const NAMES: &str = r#"
-[[names]]
-name = "*.tenants.shop.example."
-pool = "web"
-policy = "first-fra"
+/// Returns steered wildcards, and names that have no records while all endpoints are down.
+pub(crate) fn steered_names() -> String {
+    let mut file = TrafficFile::default();
+    file.policy("quiet").string("all_down", "nodata");
+    file.filter("weighted");
+    file.name("*.tenants.shop.example.", "web").policy("first-fra");
+    file.name("quiet.shop.example.", "web").policy("quiet");
+    file.name("*.quiet.shop.example.", "web").policy("quiet");
+    file.finish()
+}
 
-[[policies]]
-id = "quiet"
-all_down = "nodata"
-
-[[policies.filters]]
-kind = "weighted"
-
-[[names]]
-name = "quiet.shop.example."
-pool = "web"
-policy = "quiet"
-
-[[names]]
-name = "*.quiet.shop.example."
-pool = "web"
-policy = "quiet"
-"#;
-
-/// A second zone, which stays unsigned.
-pub(crate) const UNSIGNED: &str = r#"
-[[zones]]
-name = "other.example."
-records = """
-@ 300 SOA ns1 host 1 7200 900 86400 60
-@ 300 NS ns1.shop.example.
-"""
-"#;
+/// Returns a second zone, which stays unsigned.
+pub(crate) fn unsigned_zone() -> String {
+    let mut file = TrafficFile::default();
+    file.zone("other.example.")
+        .records("@ 300 SOA ns1 host 1 7200 900 86400 60\n@ 300 NS ns1.shop.example.\n");
+    file.finish()
+}
 
 /// The test queries: name, type and expected RCODE.
 pub(crate) const QUERIES: [(&str, &str, &str); 48] = [

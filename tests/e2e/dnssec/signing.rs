@@ -2,7 +2,8 @@
 //! becomes SERVFAIL.
 
 use crate::dnssec::signed_zone::{
-    NAMES, QUERIES, UNSIGNED, ZONE, all_validate, assert_validates, resolver, wrong_answers,
+    QUERIES, ZONE, all_validate, assert_validates, resolver, steered_names, unsigned_zone,
+    wrong_answers,
 };
 use crate::traffic::{self, REGIONS};
 use gslb_test_traffic::TrafficFile;
@@ -17,7 +18,7 @@ use std::time::Duration;
 fn answers_validate_through_region_and_node_failures() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let mut cluster = Cluster::form(&Setup::default());
-    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     let output = cluster.operator.attempt("dnssec ds shop.example", &[]);
     assert!(output.code != 0 && output.err.contains("is not signed"), "{output:?}");
     let node = cluster.nodes[0].dns();
@@ -91,7 +92,7 @@ fn replacement_node_signs_zone() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
-    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
     cluster.add("n4", &setup);
@@ -208,7 +209,7 @@ fn observer_serves_signatures_without_key() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
-    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES + UNSIGNED));
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names() + &unsigned_zone()));
     let from = [cluster.nodes[0].raft()];
     let mut edge = cluster.add_observer("o1", &setup, &from, &[]);
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
@@ -256,7 +257,7 @@ fn signature(node: &Node) -> Result<String, String> {
 fn isolated_node_with_fast_clock_signs_validly() {
     let Some(()) = programs::need(&["unbound"]).and(programs::need_libfaketime()) else { return };
     let mut cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
-    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
     let clock = cluster.write("clock", "+40d");
@@ -325,7 +326,7 @@ fn key_is_imported_from_bind() {
     // The zone has a second signer (multi-signer DNSSEC). Publish that signer's ZSK in the node's zone too, because
     // caches may combine data from both signers.
     let zone = ZONE.replace("@ 300 NS ns1\n", &format!("@ 300 NS ns1\n{zone_signing}\n"));
-    cluster.apply(&(traffic::with_zone(&zone, &[]) + NAMES));
+    cluster.apply(&(traffic::with_zone(&zone, &[]) + &steered_names()));
     let line = "dnssec enable shop.example --wait --reason CHG-1 --import";
     let refused = cluster.operator.attempt(line, &[&other]);
     assert!(refused.code != 0 && refused.err.contains("import the key-signing key"), "{refused:?}");
@@ -340,7 +341,7 @@ fn key_is_imported_from_bind() {
 fn keys_are_imported_from_knot_pem_files() {
     let Some(()) = programs::need(&["keymgr"]) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    cluster.apply(&traffic::with_zone(&format!("{ZONE}{UNSIGNED}"), &[]));
+    cluster.apply(&traffic::with_zone(&format!("{ZONE}{}", unsigned_zone()), &[]));
     let keymgr = |zone: &str, line: &str| {
         let mut command = Command::new(programs::find("keymgr").unwrap());
         command.arg("-D").arg(cluster.directory()).arg(zone).args(line.split(' '));

@@ -1,7 +1,7 @@
 //! Tests signed zones with third-party validators: BIND's delv, Knot Resolver, and ldns on the whole zone as a client
 //! sees it.
 
-use crate::dnssec::signed_zone::{NAMES, QUERIES, ZONE, all_validate, assert_validates};
+use crate::dnssec::signed_zone::{QUERIES, ZONE, all_validate, assert_validates, steered_names};
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -80,7 +80,7 @@ fn all_validators_accept_nsec_and_nsec3_answers() {
     let needed = ["unbound", "delv", "kresd", "ldns-verify-zone", "dig"];
     let Some(()) = programs::need(&needed) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     let anchor = operator.run("dnssec ds shop.example --dnskey", &[]).out.trim().to_owned();

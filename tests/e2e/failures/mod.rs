@@ -4,7 +4,9 @@
 
 pub(crate) mod crashes;
 pub(crate) mod disk;
+mod emergency;
 mod frozen;
 mod large_changes;
 mod linearizability;
 mod partitions;
+pub(crate) mod takeover;

@@ -39,6 +39,9 @@ fn isolated_node_answers_and_reports_staleness(cluster: &Cluster, hosts: &Hosts)
         status.to_string().contains("changes are refused")
     });
     assert_eq!(status["consistency"], "local");
+    // An emergency change goes to the majority, although the context lists the isolated node first.
+    let applied = alone.json("drain sin --for 1h --reason test --emergency");
+    assert!(applied["emergency"].is_null(), "{applied}");
     // Use a context with only this node, because `gslbctl` would otherwise try the other nodes next.
     let only = only(cluster, cut);
     for line in ["weights --consistency linearizable --json", "set-weight fra 3 --json"] {

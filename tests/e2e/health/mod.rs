@@ -6,6 +6,7 @@ mod addresses;
 mod balancers;
 pub(crate) mod checks;
 mod endpoint_monitors;
+mod endpoint_sites;
 mod endpoints;
 mod failback;
 mod haproxy;

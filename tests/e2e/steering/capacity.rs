@@ -186,4 +186,20 @@ fn observer_queries_count_against_capacities() {
     far.kill();
     let preview = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;
     assert!(preview.contains("n1, n2, n3 and 2 observers"), "{preview}");
+    emergency_change_respects_capacities(&mut cluster);
+}
+
+/// Leaves one member without a quorum, and checks that it refuses an emergency drain that overloads Ashburn.
+fn emergency_change_respects_capacities(cluster: &mut Cluster) {
+    cluster.nodes[1].kill();
+    cluster.nodes[2].kill();
+    let (operator, load) = (&cluster.operator, Load::start(&[cluster.nodes[0].dns()]));
+    let drain = "drain fra --for 10m --reason test --emergency";
+    let plan = || operator.attempt(&format!("{drain} --plan"), &[]);
+    wait::until_matches("a refusal", plan, |plan| plan.out.contains("iad would get"));
+    let refused = operator.attempt(drain, &[]);
+    assert!(refused.code == 1 && refused.err.contains("iad would get"), "{refused:?}");
+    let applied = operator.json(&format!("{drain} --override-safety --wait"));
+    assert_eq!(applied["emergency"]["serving"][0], "n1", "{applied}");
+    load.assert_all_answered(0);
 }

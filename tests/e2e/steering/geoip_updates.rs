@@ -3,6 +3,7 @@
 use crate::deploy::samples::verify_by_systemd;
 use crate::traffic;
 use gslb_test_geoip::Database;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{CommandOutput, Operator, find, list};
@@ -29,18 +30,16 @@ pub(crate) fn write_geoipupdate(script: &Path, from: &Path) {
 fn new_geoip_files_are_previewed_and_rolled_out_once() {
     let setup = Setup { nodes: 2, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
-    let more = r#"
-        [[places]]
-        prefix = "10.1.7.0/24"
-        country = "DE"
-        [[policies]]
-        id = "by-country"
-        filters = [{ kind = "geo", rules = [{ country = "DE", regions = ["fra"] }, { anywhere = true, regions = ["iad"] }] }]
-        [[names]]
-        name = "geo.shop.example"
-        pool = "web"
-        policy = "by-country""#;
-    cluster.apply(&(traffic::file(&[]) + more));
+    let mut file = TrafficFile::default();
+    file.policy("by-country");
+    file.filter("geo").value(
+        "rules",
+        r#"[{ country = "DE", regions = ["fra"] }, { anywhere = true, regions = ["iad"] }]"#,
+    );
+    file.name("geo.shop.example", "web").policy("by-country");
+    file.place("10.1.7.0/24").string("country", "DE");
+    let more = file.finish();
+    cluster.apply(&(traffic::file(&[]) + &more));
     // This database has no record for the test networks.
     let other = Database::City.write_to(cluster.directory());
     lookup_works_on_node_and_in_file(&cluster.operator, &other);

@@ -1,6 +1,7 @@
 //! Tests that load balancers report the RTTs of their clients, and that clients are steered by these RTTs.
 
 use crate::traffic::{self, steers_to};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{CommandOutput, Operator};
@@ -11,24 +12,21 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
-/// A latency policy that never sends clients to slower regions to measure them (`explore = 0`), so that every answer is
-/// predictable.
-const FAST: &str = r#"
-[[policies]]
-id = "fast"
-filters = [{ kind = "latency", explore = 0 }]
-
-[[names]]
-name = "fast.shop.example"
-pool = "web"
-policy = "fast"
-"#;
+/// Returns a latency policy that never sends clients to slower regions to measure them (`explore = 0`), so that every
+/// answer is predictable.
+fn fast_name() -> String {
+    let mut file = TrafficFile::default();
+    file.policy("fast");
+    file.filter("latency").value("explore", 0);
+    file.name("fast.shop.example", "web").policy("fast");
+    file.finish()
+}
 
 #[test]
 fn clients_are_steered_by_measured_rtts() {
     let Some(()) = programs::need(&["haproxy", "nginx", "curl"]) else { return };
     let cluster = Cluster::form(&Setup::default());
-    cluster.apply(&(traffic::file(&[]) + FAST));
+    cluster.apply(&(traffic::file(&[]) + &fast_name()));
     let london = Query::new("fast.shop.example.", "A").subnet("10.2.7.0/24");
     cluster.wait_for_answer(&[0, 1, 2], &london, steers_to(0));
 

@@ -25,25 +25,21 @@ const ALL: [usize; 3] = [0, 1, 2];
 /// Returns a one-node cluster that concurrent tests share. Each test uses its own keys and names. `quiet.example` is
 /// reserved for the test that checks serials.
 pub(crate) fn shared() -> Arc<Cluster> {
-    const MORE: &str = r#"
-[[zones]]
-name = "quiet.example"
-records = """
-@ 60 SOA ns1 host 7 2 3 4 5
-@ 60 NS ns1.shop.example.
-@ 60 NS ns2.example.net.
-"""
-
-[[names]]
-name = "*.tenants.shop.example"
-pool = "web"
-policy = "first-fra"
-"#;
+    fn more_tables() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("quiet.example").records(
+            "@ 60 SOA ns1 host 7 2 3 4 5\n\
+             @ 60 NS ns1.shop.example.\n\
+             @ 60 NS ns2.example.net.\n",
+        );
+        file.name("*.tenants.shop.example", "web").policy("first-fra");
+        file.finish()
+    }
     static SHARED: Mutex<Weak<Cluster>> = Mutex::new(Weak::new());
     let mut shared = SHARED.lock().ignore_poison();
     shared.upgrade().unwrap_or_else(|| {
         let cluster = Arc::new(Cluster::form(&Setup { nodes: 1, ..Setup::default() }));
-        cluster.apply(&(traffic::file(&[]) + MORE));
+        cluster.apply(&(traffic::file(&[]) + &more_tables()));
         *shared = Arc::downgrade(&cluster);
         cluster
     })

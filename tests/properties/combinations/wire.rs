@@ -48,6 +48,7 @@ pub(super) fn zone_key() -> ZoneKey {
         second: None,
         zsk: None,
         published_zsk: None,
+        kept: Vec::new(),
     }
 }
 

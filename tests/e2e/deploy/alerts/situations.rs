@@ -4,6 +4,7 @@ use super::recording::{Recording, Scrape, Situation};
 use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::failures::crashes::Load;
 use crate::failures::disk::{DISK_MIB, leave_free};
+use crate::failures::takeover::{return_with_changes, take_over_with_last_node};
 use crate::traffic::{self, www};
 use gslb_slowdown::scaled_count;
 use gslb_test_traffic::TrafficFile;
@@ -17,8 +18,8 @@ use gslb_tests::{loopback, wait};
 use std::fs;
 use std::net::UdpSocket;
 
-pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 5] =
-    [members, endpoints, load, one_node, mistakes];
+pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 6] =
+    [members, takeover, endpoints, load, one_node, mistakes];
 
 /// A query for `shop.example. SOA`.
 const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\0\x04shop\x07example\0\0\x06\0\x01";
@@ -67,6 +68,40 @@ fn members() -> Vec<Situation> {
     assert!(status.starts_with("No quorum"), "{status}");
     let names = cluster.operator.retry("names", &[]).out;
     assert!(names.contains("www.shop.example."), "{names}");
+    cluster.nodes[skewed].clock = None;
+    drop_emergency_change(&mut cluster, survivor, &mut recording);
+    recording.situations
+}
+
+/// Makes an emergency change on the only running node, and then a conflicting change on the other two nodes.
+fn drop_emergency_change(cluster: &mut Cluster, survivor: usize, recording: &mut Recording) {
+    let is_listed = |scrape: &Scrape| scrape.is_set("gslb_emergency_changes");
+    cluster.operator.run("drain sin --for 1h --reason test --emergency", &[]);
+    recording.record("emergency change", &["GslbEmergencyChange"], &cluster.nodes, is_listed);
+
+    cluster.nodes[survivor].kill();
+    (1..3).for_each(|offset| cluster.nodes[(survivor + offset) % 3].start());
+    cluster.operator.retry("drain sin --for 2h --reason test", &[]);
+    cluster.nodes[survivor].start();
+    cluster.operator.wait_for("emergency list", "dropped");
+    recording.lasting.clear();
+    let alerts = ["GslbEmergencyChangeDropped"];
+    recording.record("dropped emergency change", &alerts, &cluster.nodes, |scrape| {
+        scrape.values("gslb_emergency_changes").iter().sum::<f64>() == 3.0
+    });
+}
+
+/// Records a cluster that one node has taken over, and the split that follows a change on the other side.
+fn takeover() -> Vec<Situation> {
+    let (mut cluster, mut recording) = (traffic::cluster(3), Recording::default());
+    take_over_with_last_node(&mut cluster);
+    recording.record("lost nodes", &["GslbNodesLost", "GslbNodeDown"], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_nodes_lost")
+    });
+    return_with_changes(&mut cluster, &["set-weight iad 7"]);
+    recording.record("split", &["GslbNodesLost", "GslbClusterSplit"], &cluster.nodes, |scrape| {
+        scrape.values("gslb_cluster_split") == [1.0; 3]
+    });
     recording.situations
 }
 

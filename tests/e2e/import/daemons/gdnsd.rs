@@ -1,6 +1,9 @@
 use super::{CITIES, FRANKFURT, Pair};
 use gslb_tests::programs;
 
+/// The index of Paris in the test GeoIP database.
+const PARIS: u8 = 3;
+
 const CONFIG: &str = r#"
 options => {
   listen => <listen>:5300, udp_threads => 1, tcp_threads => 1
@@ -116,7 +119,6 @@ fn imported_config_answers_like_gdnsd() {
     pair.start("gdnsd", &files, "gdnsd -c <folder> start");
     let cities: Vec<String> = CITIES.map(|n| format!("198.18.{n}.0/24")).collect();
     let same = |pair: &Pair| {
-        pair.same_everywhere(&["kept"], &["A"]);
         pair.same_for(&cities, &["near", "last"], &["A"]);
         pair.same_for(&cities[..1], &["pair", "half", "any", "www-fra"], &["A"]);
     };
@@ -124,7 +126,7 @@ fn imported_config_answers_like_gdnsd() {
     pair.expect("www", FRANKFURT, &["<fra>", "<fra2>"]);
     same(&pair);
     pair.same_everywhere(&["@", "a.eu.shop"], &["A", "AAAA"]);
-    pair.same_everywhere(&["www", "second"], &["A"]);
+    pair.same_everywhere(&["www", "kept", "second"], &["A"]);
     pair.same_for(&["10.200.1.0/24"], &["www"], &["A"]);
     let others = ["@", "slow", "fixed", "other", "zero", "long.shop", "mixed", "missing"];
     pair.same_for(&cities[..1], &others, &["A", "AAAA", "MX", "TXT"]);
@@ -135,16 +137,18 @@ fn imported_config_answers_like_gdnsd() {
     pair.set_down(&["iad", "fra2", "h2", "h3"]);
     pair.expect("any", FRANKFURT, &["<fra>"]);
     same(&pair);
-    pair.same_everywhere(&["www"], &["A"]);
+    pair.same_everywhere(&["www", "kept"], &["A"]);
     pair.same_shares("drawn", "A", 2);
 
     pair.set_down(&["fra", "fra2", "iad", "sin"]);
     pair.expect("last", FRANKFURT, &["192.0.2.80"]);
     same(&pair);
-    pair.same_everywhere(&["www"], &["A"]);
+    pair.same_everywhere(&["www", "kept"], &["A"]);
 
     pair.set_down(&["fra", "h1"]);
     pair.expect("kept", FRANKFURT, &["<sin>"]);
+    // The import reports this difference: clients leave the regions of their rule when all of those are down.
+    pair.expect_each("kept", PARIS, &["<fra>"], &["<sin>"]);
     same(&pair);
     pair.same_everywhere(&["www"], &["A"]);
 }

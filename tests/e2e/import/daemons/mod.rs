@@ -106,12 +106,19 @@ impl Pair {
     /// health state.
     #[track_caller]
     fn expect(&self, name: &str, location: u8, data: &[&str]) {
-        let mut data: Vec<String> = data.iter().map(|one| self.fill_placeholders(one)).collect();
-        data.sort();
+        self.expect_each(name, location, data, data);
+    }
+
+    /// Waits until the daemon returns `old` and the node returns `new` to a client at `location`.
+    #[track_caller]
+    fn expect_each(&self, name: &str, location: u8, old: &[&str], new: &[&str]) {
         let query = query(name, "A").subnet(&format!("198.18.{location}.0/24"));
-        self.servers()
-            .iter()
-            .for_each(|server| drop(query.until(*server, |answer| answer.data() == data)));
+        for (server, data) in self.servers().into_iter().zip([old, new]) {
+            let mut data: Vec<String> =
+                data.iter().map(|one| self.fill_placeholders(one)).collect();
+            data.sort();
+            query.until(server, |answer| answer.data() == data);
+        }
     }
 
     /// Asserts that both servers return the same records and TTLs to clients at every location.

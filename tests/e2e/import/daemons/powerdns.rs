@@ -120,13 +120,14 @@ fn imported_config_answers_like_powerdns() {
     let comparable = CITIES.filter(|n| ![9, 30, 32, 33, 34, 36].contains(n));
     let comparable: Vec<String> = comparable.map(|n| format!("198.18.{n}.0/24")).collect();
     let same = |pair: &Pair| {
-        pair.same_everywhere(&["www", "kept"], &["A"]);
+        pair.same_everywhere(&["www"], &["A"]);
         pair.same_for(&comparable, &["near"], &["A"]);
         pair.same_for(&cities[..1], &["open", "indexed"], &["A"]);
     };
 
     pair.expect("www", FRANKFURT, &["<fra>", "<fra2>"]);
     same(&pair);
+    pair.same_everywhere(&["kept"], &["A"]);
     pair.same_everywhere(&["first", "www.geo"], &["A", "AAAA"]);
     pair.same_everywhere(&["cdn", "office", "mapped.geo", "cdn.geo", "unknown", "family"], &["A"]);
     pair.same_for(&cities, &["www.geo", "fixed"], &["TXT"]);
@@ -141,11 +142,14 @@ fn imported_config_answers_like_powerdns() {
     pair.set_down(&["fra", "fra2", "paris"]);
     pair.expect("www", FRANKFURT, &["<iad>"]);
     pair.expect("near", FRANKFURT, &["<chicago>"]);
+    // The import reports this difference: clients leave the regions of their rule when all of those are down.
+    pair.expect_each("kept", FRANKFURT, &["<fra>", "<fra2>"], &["<iad>"]);
     same(&pair);
 
     pair.set_down(&["fra2", "tokyo"]);
     pair.expect("open", FRANKFURT, &["<fra>", "<iad>"]);
     pair.expect("near", FRANKFURT, &["<paris>"]);
     same(&pair);
+    pair.same_everywhere(&["kept"], &["A"]);
     pair.same_shares("one", "A", 2);
 }
