@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::file::ChangeFile;
-use super::held::{Changes, HeldChanges};
+use super::held::{Changes, HeldChanges, SKEW_MS_MAX};
 use super::{EmergencyError, EmergencyPlan};
 use crate::background::in_place;
 use gslb_model::limits::EMERGENCY_HELD_MAX;
@@ -20,10 +20,6 @@ use gslb_sync::IgnorePoison;
 /// How long a node keeps a change that it no longer needs. After a crash, the stored state can lag behind the state that
 /// settled the change.
 const RETENTION: Duration = Duration::from_secs(60);
-
-/// Difference between two clocks above which the time of a change is corrected, in ms. A smaller difference cannot be
-/// told apart from the delay of a message.
-const SKEW_MS_MAX: u64 = 5_000;
 
 pub(crate) struct EmergencyStore {
     file: ChangeFile,
@@ -79,7 +75,7 @@ impl EmergencyStore {
         in_place(|| {
             let _updating = self.needed_at.lock().ignore_poison();
             let plan = plan()?;
-            let mut changes = self.held().changes.clone();
+            let mut changes = self.held().changes_at(now_ms);
             changes.insert(plan.change.id, Arc::clone(&plan.change));
             self.file.save(&changes).map_err(|error| {
                 EmergencyError::Storage(format!("{}: {error}", self.file.path().display()))
@@ -102,7 +98,7 @@ impl EmergencyStore {
             let mut needed_at = self.needed_at.lock().ignore_poison();
             let is_unsettled = |id: &EmergencyId| committed.emergencies.outcome(*id).is_none();
             let held = self.held();
-            let mut changes = held.changes.clone();
+            let mut changes = held.changes_at(now_ms);
             let mut unsettled = changes.keys().filter(|id| is_unsettled(id)).count();
             for mut change in received.into_iter().filter(|change| is_unsettled(&change.id)) {
                 needed_at.remove(&change.id);
@@ -134,7 +130,7 @@ impl EmergencyStore {
         in_place(|| {
             let mut needed_at = self.needed_at.lock().ignore_poison();
             let (held, now) = (self.held(), Instant::now());
-            let mut changes = held.changes.clone();
+            let mut changes = held.changes_at(now_ms);
             changes.retain(|id, _| {
                 let at = needed_at.entry(*id).or_insert(now);
                 if is_needed(*id) {
@@ -143,15 +139,9 @@ impl EmergencyStore {
                 now.saturating_duration_since(*at) < RETENTION
             });
             needed_at.retain(|id, _| changes.contains_key(id));
-            // If the clock was set back, a change would otherwise last longer than its duration.
-            let latest_ms = now_ms.saturating_add(SKEW_MS_MAX);
-            for change in changes.values_mut().filter(|change| change.made_ms > latest_ms) {
-                Arc::make_mut(change).made_ms = now_ms;
-            }
-            let next_update_ms = held.view(committed).next_update_ms(held.now_ms);
             if changes != held.changes {
                 self.replace(changes, now_ms);
-            } else if next_update_ms.is_some_and(|at_ms| at_ms <= now_ms) {
+            } else if held.is_outdated(committed, now_ms) {
                 self.publish(changes, now_ms);
             } else if self.write_error.lock().ignore_poison().is_some() {
                 self.save(&changes);

@@ -117,6 +117,44 @@ fn clock_that_is_set_back_does_not_extend_a_change() {
 }
 
 #[test]
+fn clock_that_is_set_back_does_not_revive_a_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, state) = (open(dir.path()), committed());
+    receive(&store, drain(1, NOW_MS));
+    for now_ms in [NOW_MS + HOUR_MS, NOW_MS - 48 * HOUR_MS] {
+        store.maintain(&state, now_ms, |_| true);
+        assert_eq!(store.held().view(&state).changes[0].outcome, Outcome::Expired);
+    }
+}
+
+/// Returns a state in which `change` was committed at [`NOW_MS`].
+fn with_commit(change: &EmergencyChange) -> Arc<State> {
+    let commit = CommitEmergency { change: Box::new(change.clone()) };
+    Arc::new(committed().dry_run(Command::CommitEmergency(commit)).unwrap())
+}
+
+#[test]
+fn commit_leaves_no_gap_on_a_node_whose_clock_is_ahead() {
+    let (dir, ahead_ms) = (tempfile::tempdir().unwrap(), NOW_MS + 48 * HOUR_MS);
+    let (store, change) = (open(dir.path()), drain(1, ahead_ms));
+    let state = with_commit(&change);
+    store.add_received(vec![change], &committed(), ahead_ms, ahead_ms);
+    for (elapsed_ms, overrides) in [(0, 1), (HOUR_MS - 1, 1), (HOUR_MS, 0)] {
+        store.maintain(&state, ahead_ms + elapsed_ms, |_| true);
+        assert_eq!(store.held().view(&state).state.overrides.len(), overrides, "{elapsed_ms} ms");
+    }
+}
+
+#[test]
+fn committed_change_is_served_once_the_clock_is_corrected() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = EmergencyStore::open(dir.path(), "cluster", NOW_MS + 48 * HOUR_MS);
+    let state = with_commit(&drain(1, NOW_MS));
+    store.maintain(&state, NOW_MS, |_| false);
+    assert_eq!(store.held().view(&state).state.overrides.len(), 1);
+}
+
+#[test]
 fn number_of_held_changes_is_limited() {
     let dir = tempfile::tempdir().unwrap();
     let (store, first) = (open(dir.path()), drain(0, NOW_MS));
@@ -161,7 +199,6 @@ fn node_serves_a_change_only_while_it_answers_with_it() {
         assert_eq!(is_serving(), Some(false));
         set(&reporter, false);
     }
-    let commit = CommitEmergency { change: Box::new(EmergencyChange::clone(&change)) };
-    serve(&Arc::new(state.dry_run(Command::CommitEmergency(commit)).unwrap()), NOW_MS);
+    serve(&with_commit(&change), NOW_MS);
     assert_eq!(is_serving(), Some(true));
 }

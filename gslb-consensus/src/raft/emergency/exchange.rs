@@ -45,7 +45,8 @@ pub(super) struct OfferReply {
 impl Core {
     /// Builds an offer. An observer cannot check rights, so it receives no change whose author lacks them.
     pub(super) fn build_offer(&self, to_observer: bool, report_on: Option<EmergencyId>) -> Offer {
-        let view = self.emergency_view();
+        let held = self.emergency.store.held();
+        let view = held.view(&self.view.state());
         let offered = |PendingChange { change, .. }: &PendingChange| {
             if !to_observer {
                 return Some(Arc::clone(change));
@@ -54,7 +55,8 @@ impl Core {
             is_allowed.then(|| Arc::new(change.for_observers()))
         };
         let changes = view.changes.iter().filter_map(offered).collect();
-        Offer { now_ms: self.emergency_time_ms(), changes, report_on }
+        // If the clock has just been set back, the held changes still have times on the previous clock.
+        Offer { now_ms: self.emergency_time_ms().max(held.now_ms), changes, report_on }
     }
 
     /// Stores the changes of an offer. On an observer, `source` is the sender's address if the sender serves them.

@@ -3,10 +3,11 @@
 //! Only a leader expires a committed setting. A committed emergency change must also end on time during a second loss of
 //! the quorum, so the history of its target records the expiry, and the overlay ends the setting.
 
-use super::EmergencyTarget;
+use super::{EmergencyId, EmergencyTarget};
 use crate::traffic::PreviousWeight;
 use crate::{Revision, RuntimeWeight, State, WeightKey};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The end of a setting that an emergency change has made. Observers receive it, unlike the expiry of a weight.
@@ -40,16 +41,27 @@ impl State {
         self.emergency_expiries().map(|(_, at_ms)| at_ms).min()
     }
 
-    fn emergency_expiries(&self) -> impl Iterator<Item = (&EmergencyTarget, u64)> {
+    pub(super) fn emergency_expiries(&self) -> impl Iterator<Item = (&EmergencyTarget, u64)> {
         self.emergencies.targets.iter().filter_map(|(target, history)| {
             let expiry = history.expiry.filter(|it| target.set_at(self) == Some(it.set_at))?;
             Some((target, expiry.at_ms))
         })
     }
 
-    /// Ends the settings of emergency changes that have expired at `now_ms`, in the order of their expiries.
-    pub(super) fn expire_emergency_settings(&mut self, now_ms: u64) {
-        let due = self.emergency_expiries().filter(|(_, at_ms)| *at_ms <= now_ms);
+    /// Ends the settings of emergency changes that have expired at `now_ms`, in the order of their expiries. The
+    /// settings of the changes in `running` stay.
+    pub(super) fn expire_emergency_settings(
+        &mut self,
+        now_ms: u64,
+        running: &BTreeSet<EmergencyId>,
+    ) {
+        let is_running = |target: &EmergencyTarget| {
+            let id = self.emergencies.targets.get(target).and_then(|history| history.emergency);
+            id.is_some_and(|id| running.contains(&id))
+        };
+        let due = self
+            .emergency_expiries()
+            .filter(|(target, at_ms)| *at_ms <= now_ms && !is_running(target));
         let mut due: Vec<(u64, EmergencyTarget)> =
             due.map(|(target, at_ms)| (at_ms, target.clone())).collect();
         due.sort();

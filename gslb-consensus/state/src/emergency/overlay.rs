@@ -36,6 +36,10 @@ impl EmergencyView {
         now_ms: u64,
     ) -> Self {
         let mut changes: Vec<&Arc<EmergencyChange>> = changes.into_iter().collect();
+        // A committed expiry is in cluster time, which a returning node's clock may not match yet. The expiry of the
+        // node's own copy of the change is on the same clock as `now_ms`.
+        let running = changes.iter().filter(|change| change.expires_ms() > Some(now_ms));
+        let running = running.map(|change| change.id).collect();
         changes.retain(|change| committed.emergencies.outcome(change.id).is_none());
         changes.sort_by_key(|change| change.id);
         changes.dedup_by_key(|change| change.id);
@@ -43,7 +47,7 @@ impl EmergencyView {
             return Self { state: Arc::clone(committed), changes: Vec::new(), is_overlaid: false };
         }
         let mut state = State::clone(committed);
-        state.expire_emergency_settings(now_ms);
+        state.expire_emergency_settings(now_ms, &running);
         let verdicts: Vec<Verdict> = changes
             .iter()
             .map(|change| {
@@ -68,7 +72,7 @@ impl EmergencyView {
     /// Returns the first time after `now_ms` at which a change expires or a slow start advances, in ms since 1970.
     pub fn next_update_ms(&self, now_ms: u64) -> Option<u64> {
         let expiries = self.changes.iter().filter_map(|pending| pending.change.expires_ms());
-        let expiries = expiries.chain(self.state.next_emergency_expiry());
+        let expiries = expiries.chain(self.state.emergency_expiries().map(|(_, at_ms)| at_ms));
         let steps = self.state.slow_starts.values().filter(|_| self.is_overlaid);
         let steps = steps.flat_map(|start| &start.ahead).map(|step| step.at_ms);
         expiries.chain(steps).filter(|at_ms| *at_ms > now_ms).min()
