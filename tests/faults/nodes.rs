@@ -26,7 +26,10 @@ pub(crate) fn quorum_lost(scene: &mut Scene<'_>) {
     scene.kill(leader);
     scene.kill(other);
     let needed = format!("2 of 3 voters; {} reaches 1", scene.name(survivor));
-    scene.expect_warning(survivor, &["changes are refused", &needed, "gslbctl snapshot restore"]);
+    scene.expect_warning(
+        survivor,
+        &["changes are refused", &needed, "--emergency", "gslbctl cluster take-over"],
+    );
     scene.start(other);
     scene.mark_majority();
     scene.wait_for_changes();
