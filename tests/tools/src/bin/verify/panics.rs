@@ -2,7 +2,7 @@
 
 /// Number of lines kept of each panic, enough for the location and the start of the message. The rest is only in the
 /// log.
-const LINES_EACH: usize = 5;
+const LINES_EACH: usize = 8;
 const LINES_MAX: usize = 40;
 const CHARACTERS_MAX: usize = 600;
 
@@ -21,7 +21,7 @@ impl Panics {
         } else if ["stack backtrace:", "note: ", "-----"].iter().any(|end| line.starts_with(end)) {
             self.remaining = 0;
         }
-        if self.remaining > 0 && self.lines.len() < LINES_MAX {
+        if self.remaining > 0 && !line.is_empty() && self.lines.len() < LINES_MAX {
             self.remaining -= 1;
             self.lines.push(line.chars().take(CHARACTERS_MAX).collect());
         }
@@ -36,7 +36,8 @@ mod tests {
     fn panic_is_truncated_and_backtrace_dropped() {
         let (head, long) = ("thread 'a::b' (7) panicked at a.rs:1:5:", "é".repeat(700));
         let mut panics = Panics::default();
-        let output = ["test a::b ... FAILED\n", head, &long, "stack backtrace:\n", "0: main\n"];
+        let output =
+            ["test a::b ... FAILED\n", head, "\n", &long, "stack backtrace:\n", "0: main\n"];
         output.iter().for_each(|line| panics.read(line));
         assert_eq!(panics.lines, [head, &"é".repeat(CHARACTERS_MAX)]);
         (0..100).for_each(|_| panics.read(head));
