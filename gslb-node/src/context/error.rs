@@ -149,7 +149,7 @@ impl ApiError {
             ProposeError::Unknown { reason } => {
                 let message = format!(
                     "the cluster did not answer in time ({reason}): the change may or may not have been \
-                     made. Check gslbctl audit before you try again\n{EMERGENCY_HINT}"
+                     made. Check gslbctl audit before you try again, and gslbctl status if there is no quorum\n{EMERGENCY_HINT}"
                 );
                 return Self::new(StatusCode::GATEWAY_TIMEOUT, ErrorCode::UnknownOutcome, message);
             }

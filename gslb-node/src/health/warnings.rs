@@ -60,7 +60,9 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
 
 /// Returns warnings for nodes that are reachable but whose probe verdicts are ignored.
 pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
-    if state.config.pools.values().all(|pool| pool.monitor.is_none()) {
+    // In a split cluster, the nodes of the other side send their verdicts to their own leader.
+    let is_split = !state.takeovers.conflicts.is_empty();
+    if is_split || state.config.pools.values().all(|pool| pool.monitor.is_none()) {
         return Vec::new();
     }
     let is_ignored = |node: &&NodeStatus| {

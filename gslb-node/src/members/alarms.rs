@@ -295,6 +295,27 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn leader_behind_a_broken_link_is_not_reported_as_an_election() {
+        let mut cluster = TestCluster::new(3).with_failed_link(1, 2, Miss::Silence);
+        cluster.raft.quorum_age_ms = Some(45_000);
+        cluster.report(3).leader = Some(2);
+        for (age_ms, advice) in [(100, "Make changes through n2"), (45_000, "an election")] {
+            cluster.report(3).quorum_age_ms = Some(age_ms);
+            assert!(cluster.alarms()[0].contains(advice), "{:#?}", cluster.alarms());
+        }
+    }
+
+    #[test]
+    fn upgrade_that_waits_for_observer_reports_has_a_warning() {
+        use crate::members::upgrade::finishing_warnings;
+        let mut nodes = TestCluster::new(3).nodes;
+        assert_eq!(finishing_warnings(&nodes, Generation::FOURTEENTH).len(), 0);
+        nodes[2].node.member = MemberKind::Observer;
+        assert_eq!(finishing_warnings(&nodes, Generation::FOURTEENTH).len(), 1);
+        assert_eq!(finishing_warnings(&nodes, Generation::NEWEST).len(), 0);
+    }
+
+    #[test]
     fn broken_link_is_not_reported_as_dead_node() {
         // Node 1, which handles the request, cannot reach node 2, but node 3 can.
         let cluster = TestCluster::new(3).with_failed_link(1, 2, Miss::Silence);

@@ -12,7 +12,7 @@ pub(crate) mod observers;
 pub(crate) mod quorum;
 mod self_checks;
 mod unreachable;
-mod upgrade;
+pub(crate) mod upgrade;
 
 use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;

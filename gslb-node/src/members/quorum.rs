@@ -66,12 +66,28 @@ impl Members<'_> {
             && own_report.is_none_or(|report| report.served > Revision::default())
     }
 
+    /// Returns a leader that this node cannot reach, but that another node still reaches and follows.
+    fn leader_behind_broken_link(&self) -> Option<u64> {
+        self.reports().find_map(|report| {
+            let leader = report.leader.filter(|id| !self.is_reachable(*id))?;
+            let has_quorum = report.quorum_age_ms? <= QUORUM_AGE_MS_MAX;
+            (has_quorum && report.ways.get(&leader)?.heard).then_some(leader)
+        })
+    }
+
     fn recovery_advice(&self, lost: &[u64], voters: usize) -> String {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
         if voters == 0 {
             return "This node has not joined: it waits until the other nodes reach it. Check that they run, and \
                     that its address in [raft] is the one that `gslbctl node add` was given"
                 .to_owned();
+        }
+        if let Some(leader) = self.leader_behind_broken_link() {
+            let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
+            return format!(
+                "{leader} still leads a quorum, but {own_name} cannot reach it. Make changes through {leader}, and \
+                 check the network between the two nodes"
+            );
         }
         if reachable >= needed {
             return format!(

@@ -31,7 +31,7 @@ impl Members<'_> {
             };
             format!(
                 "{node} still runs although it was removed, or dates from before the cluster was restored. It \
-                 contacts {} and gives outdated answers. Stop it and empty its directories",
+                 contacts {} and may give outdated answers. Stop it and empty its directories",
                 members.join(", ")
             )
         };

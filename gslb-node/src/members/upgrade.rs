@@ -36,3 +36,16 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<S
     });
     too_old.collect()
 }
+
+/// Returns a warning while all members and observers are upgraded, but the leader still waits for the reports of the
+/// observers. Without observers, the leader raises the format generation at once.
+pub(crate) fn finishing_warnings(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
+    let is_upgraded = |status: &NodeStatus| {
+        status.heard
+            && status.report.as_ref().is_some_and(|report| report.reads_generation > current)
+    };
+    let has_observers = nodes.iter().any(|status| status.node.member == MemberKind::Observer);
+    let warning = "the upgrade is not finished: new features are refused until the members have collected the \
+                   reports of all observers, about 30 s after the last restart";
+    Vec::from_iter((has_observers && nodes.iter().all(is_upgraded)).then(|| warning.to_owned()))
+}

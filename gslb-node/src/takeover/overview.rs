@@ -32,6 +32,21 @@ impl Overview {
     }
 }
 
+/// Returns the note for a change that is committed while the cluster is split.
+pub(crate) fn split_note(context: &Context) -> Option<String> {
+    let conflicts = context.cluster.takeover_status().conflicts;
+    let others: Vec<String> =
+        conflicts.into_iter().flat_map(|side| side.nodes.into_values()).collect();
+    (!others.is_empty()).then(|| {
+        format!(
+            "the cluster is split: only the side of {} has this change. The other side ({}) does not serve it, and \
+             choosing that side discards it",
+            context.identity.name,
+            others.join(", ")
+        )
+    })
+}
+
 pub(crate) fn write_metrics(context: &Context, out: &mut Exposition<'_>) -> fmt::Result {
     let (state, local) = (context.cluster.state(), context.cluster.takeover_status());
     let help = "Members that have neither rejoined nor been removed since a takeover";

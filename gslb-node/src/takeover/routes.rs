@@ -67,6 +67,7 @@ pub(crate) async fn take_over(
         revision: plan.revision,
         survivors: plan.survivors.iter().map(line).collect(),
         lost: plan.lost.values().cloned().collect(),
+        unconfirmed: plan.unconfirmed,
     }))
 }
 

@@ -178,6 +178,7 @@ fn split_cluster_is_critical_until_an_admin_chooses_a_side() {
     let load = Load::start(&Vec::from_iter(cluster.nodes.iter().map(Node::dns)));
     // The higher revision of `n3` must not pass for a change that only the larger site has.
     let unserved = larger.attempt("set-weight sin 5 --wait --timeout 1s", &[]);
+    assert!(unserved.out.contains("the cluster is split: only the side of n1"), "{unserved:?}");
     assert!(unserved.code == 1 && (unserved.out + &unserved.err).contains("n3"));
     // `node add` contacts the server of its context file. Only the side of `n3` assigns IDs from a new block.
     let (host, out) = (loopback::fresh(), cluster.directory().join("late"));

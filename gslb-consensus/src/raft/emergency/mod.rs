@@ -13,6 +13,7 @@ mod exchange;
 mod routes;
 mod submit;
 mod tasks;
+mod unconfirmed;
 
 #[cfg(test)]
 mod tests;

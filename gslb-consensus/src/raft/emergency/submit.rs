@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Deliveries;
 use super::exchange::{CALL_TIMEOUT, SERVING_TIMEOUT};
+use super::unconfirmed::with_settings_of;
 use crate::emergency::{
     Delivery, EmergencyError, EmergencyPlan, EmergencyReceipt, HeldChanges, NodeDelivery,
     ServingReporter,
@@ -18,7 +19,7 @@ use crate::raft::changes::propose::Origin;
 use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
 use gslb_state::emergency::{EmergencyId, EmergencyView, RequestTag, Submission};
-use gslb_state::{Envelope, Proposal, State, Subject};
+use gslb_state::{Envelope, Proposal, RefusalCode, Reply, State, Subject};
 use gslb_sync::IgnorePoison;
 
 /// How long a node waits for the leader to confirm a quorum.
@@ -130,7 +131,10 @@ impl Core {
         {
             return Ok(EmergencyPlan { change: Arc::clone(change), after: view.state, before });
         }
-        let recent = Vec::from(self.emergency.recent_requests.lock().ignore_poison().clone());
+        let unconfirmed = self.unconfirmed_changes();
+        let mut recent = Vec::from(self.emergency.recent_requests.lock().ignore_poison().clone());
+        let newest = unconfirmed.iter().rev().take(RECENT_REQUESTS_MAX);
+        recent.extend(newest.map(|change| RequestTag::new(change.client, change.seq)));
         let envelope = Envelope { stamp_ms: now_ms, ..origin.clone().envelope(&request.proposal) };
         let submission = Submission {
             envelope: &envelope,
@@ -139,7 +143,15 @@ impl Core {
             own_verdicts: &request.own_verdicts,
             recent_requests: &recent,
         };
-        let change = Arc::new(view.accept(submission).map_err(EmergencyError::Refused)?);
+        let accepted = match view.accept(submission) {
+            // A clear must also be able to reverse an unconfirmed change.
+            Err(Reply::Refused { code: RefusalCode::NotFound, .. }) => {
+                let assumed = with_settings_of(&committed, &unconfirmed);
+                EmergencyView::new(&assumed, held.iter(), now_ms).accept(submission)
+            }
+            other => other,
+        };
+        let change = Arc::new(accepted.map_err(EmergencyError::Refused)?);
         let after = EmergencyView::new(&committed, held.iter().chain([&change]), now_ms).state;
         Ok(EmergencyPlan { change, before, after })
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -14,7 +15,7 @@ use crate::raft::test_cluster::{
 };
 use crate::raft::{Cluster, EmergencyRequest, Origin};
 use gslb_slowdown::scaled;
-use gslb_state::command::{AddWitness, PutConfig, SetOverride};
+use gslb_state::command::{AddWitness, ClearOverride, PutConfig, SetOverride};
 use gslb_state::emergency::{DropCause, EmergencyView, Outcome};
 use gslb_state::{Caller, Command, OverrideKind, OverrideTarget, Proof, Reply, State};
 use gslb_test_traffic::TrafficFile;
@@ -33,6 +34,11 @@ fn set(id: &str, kind: OverrideKind, for_ms: u64) -> Command {
 fn drain_request(id: &str, for_ms: u64) -> EmergencyRequest {
     let proposal = set(id, OverrideKind::Drain, for_ms).into();
     EmergencyRequest { proposal, origin: Origin::new("eve"), own_verdicts: BTreeMap::new() }
+}
+
+fn admin() -> Origin {
+    let caller = Caller { proof: Proof::AdminCertificate, ..Caller::default() };
+    Origin { caller, ..Origin::new("ann") }
 }
 
 fn is_drained(state: &State, id: &str) -> bool {
@@ -204,13 +210,11 @@ async fn takeover_commits_the_change_without_a_gap() {
     shutdown([one, two]).await;
     let history = three.state().history;
     let id = three.submit_emergency(drain_request("fra", HOUR_MS)).await.unwrap().plan.change.id;
-    let caller = Caller { proof: Proof::AdminCertificate, ..Caller::default() };
-    let admin = Origin { caller, ..Origin::new("ann") };
     let has_no_gap = |view: &EmergencyView| {
         assert!(is_drained(&view.state, "fra"));
         view.changes.is_empty()
     };
-    let take_over = async { three.take_over(admin, "site lost".to_owned()).await.unwrap() };
+    let take_over = async { three.take_over(admin(), "site lost".to_owned()).await.unwrap() };
     tokio::join!(take_over, until_view(&three, "the change is committed", has_no_gap));
     let state = three.state();
     assert!(state.history > history && state.emergencies.outcome(id) == Some(Outcome::Applied));
@@ -253,4 +257,48 @@ async fn witness_relays_a_change_that_expires_in_a_second_outage() {
     until_view(&two, "the drain expires", |view| !is_drained(&view.state, "fra")).await;
     assert!(is_drained(&two.state(), "fra"));
     shutdown([two]).await;
+}
+
+/// Returns a stopped cluster whose node 1 has an unconfirmed drain of `iad` in its log.
+async fn stopped_with_unconfirmed_drain() -> TestCluster {
+    // On a slow machine, node 1 can lose its leadership before the request arrives.
+    for _ in 0..5 {
+        let lab = TestCluster::new();
+        let [one, two, three] = start_configured(&lab).await;
+        tokio::join!(two.close(), three.close());
+        let drain = set("iad", OverrideKind::Drain, HOUR_MS);
+        one.propose_within(drain, admin(), scaled(Duration::from_secs(1))).await.unwrap_err();
+        let is_logged = !one.unconfirmed_changes().is_empty();
+        one.shutdown().await;
+        if is_logged {
+            return lab;
+        }
+    }
+    panic!("node 1 never reported the unconfirmed drain");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unconfirmed_drain_is_listed_and_can_be_cleared_before_a_takeover() {
+    let lab = stopped_with_unconfirmed_drain().await;
+    let one = lab.start(1);
+    assert!(
+        is_drained(&one.state_with_unconfirmed(), "iad")
+            && !is_drained(&one.effective_state(), "iad")
+    );
+    let clear = |id| {
+        let clear = ClearOverride { target: region(id), reason: "typo".to_owned() };
+        EmergencyRequest { proposal: Command::ClearOverride(clear).into(), ..drain_request(id, 0) }
+    };
+    assert!(matches!(one.plan_emergency(&clear("fra")), Err(EmergencyError::Refused(_))));
+    let id = one.submit_emergency(clear("iad")).await.unwrap().plan.change.id;
+
+    let stays_in_service = |view: &EmergencyView| {
+        assert!(!is_drained(&view.state, "iad"));
+        view.changes.is_empty()
+    };
+    let take_over = async { one.take_over(admin(), "site lost".to_owned()).await.unwrap() };
+    let (plan, ()) = tokio::join!(take_over, until_view(&one, "the commit", stays_in_service));
+    assert_eq!(plan.unconfirmed, ["drain region iad (by ann)"]);
+    assert_eq!(one.state().emergencies.outcome(id), Some(Outcome::Applied));
+    shutdown([one]).await;
 }

@@ -23,8 +23,8 @@ use crate::background::in_background;
 use crate::raft::core::Core;
 use crate::raft::leader::membership_steps::{has_caught_up, has_majority};
 use crate::raft::types::{Dial, LeaderId, LogId, Membership, SnapshotMeta, StoredMembership};
-use gslb_state::State;
 use gslb_state::takeover::{Author, TakeoverRequest};
+use gslb_state::{Revision, State};
 
 /// How long the reply waits for the survivors to join the new branch.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -77,6 +77,7 @@ pub(super) struct Start {
     pub(super) log_index: u64,
     pub(super) survivors: Vec<Survivor>,
     source: u64,
+    unconfirmed: Vec<String>,
 }
 
 /// A change to the first state of a new branch, after the takeover itself.
@@ -94,10 +95,17 @@ impl Core {
             Mode::Plan => BTreeSet::new(),
             Mode::Execute => self.wait_for_survivors(&start).await,
         };
-        let Start { state, survivors, source, .. } = start;
+        let Start { state, survivors, source, unconfirmed, .. } = start;
         let lost = state.nodes.iter().filter(|(id, _)| state.is_lost(**id));
         let lost = lost.map(|(id, record)| (*id, record.name.clone())).collect();
-        Ok(TakeoverPlan { survivors, source, lost, revision: state.revision(), pending })
+        Ok(TakeoverPlan {
+            survivors,
+            source,
+            lost,
+            revision: state.revision(),
+            pending,
+            unconfirmed,
+        })
     }
 
     /// Polls every known member. Fails if this node cannot coordinate.
@@ -262,9 +270,10 @@ impl Core {
             committed_index: survey.logs.values().map(|log| log.applied_index).max().unwrap_or(0),
         };
         let log_index = LogEnd::of(&meta).index;
+        let unconfirmed = describe_changes_after(&base, request.committed_index);
         let build = move || -> Result<Start, TakeoverError> {
             let state = base.taken_over(request).map_err(TakeoverError::from_refusal)?;
-            let mut start = Start { state, log_index, survivors, source };
+            let mut start = Start { state, log_index, survivors, source, unconfirmed };
             amend(&mut start)?;
             Ok(start)
         };
@@ -315,4 +324,12 @@ impl Core {
         }
         pending
     }
+}
+
+/// Describes the operators' changes in `state` that follow the log index `index`, oldest first.
+fn describe_changes_after(state: &State, index: u64) -> Vec<String> {
+    let committed = Revision { history: state.history, index };
+    let later = state.audit.entries.iter().filter(|entry| entry.revision() > committed);
+    let by_operators = later.filter(|entry| entry.caller.is_operator());
+    by_operators.map(|entry| format!("{} (by {})", entry.change, entry.actor)).collect()
 }

@@ -118,7 +118,7 @@ impl Core {
 
     fn record_removal(&self, discarded: Option<DiscardedChanges>) {
         let reason = "this node was removed from the cluster during a takeover";
-        tracing::error!("{reason}; it keeps answering from its last state until it is stopped");
+        tracing::error!("{reason}");
         let _ = self.takeover.removal.set(Removal { discarded });
         self.view.set_halted(Some(reason.to_owned()));
         self.refresh_status();

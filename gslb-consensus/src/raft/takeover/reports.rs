@@ -28,6 +28,8 @@ pub struct TakeoverPlan {
     pub revision: Revision,
     /// The survivors that had not joined the new history when the reply was sent. They keep trying. Empty in a plan.
     pub pending: BTreeSet<u64>,
+    /// Descriptions of the changes that no survivor has seen committed, and that take effect with the takeover.
+    pub unconfirmed: Vec<String>,
 }
 
 /// The effect of an admin's choice between the sides of a conflict, planned or carried out.

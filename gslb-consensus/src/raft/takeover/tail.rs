@@ -98,6 +98,16 @@ impl Core {
         Ok(Tail { applied, applied_index, entries, meta })
     }
 
+    /// Returns the commands in the tail of this node's log. The list is empty while the log cannot be read.
+    pub(in crate::raft) fn unapplied_commands(&self) -> Vec<Envelope> {
+        let entries = self.tail().map(|tail| tail.entries).unwrap_or_default();
+        let decode = |entry: &Entry| match &entry.payload {
+            EntryPayload::Normal(command) => Envelope::decode(&command.0).ok(),
+            _ => None,
+        };
+        entries.iter().filter_map(decode).collect()
+    }
+
     /// Returns the state at the end of the log.
     pub(super) async fn replay(&self, tail: Tail) -> Result<Arc<State>, TakeoverError> {
         let cache = &self.takeover.replayed.0;

@@ -33,6 +33,8 @@ pub struct TakeOverReply {
     pub survivors: Vec<SurvivorLine>,
     /// The names of the other members.
     pub lost: Vec<String>,
+    /// Descriptions of the changes that no survivor has seen committed, and that take effect with the takeover.
+    pub unconfirmed: Vec<String>,
 }
 
 /// A member that takes part in a takeover.

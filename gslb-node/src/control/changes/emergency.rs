@@ -5,6 +5,7 @@ use super::already_removed::{AlreadyRemoved, already_cleared};
 use super::effect::Summary;
 use super::{Changes, make, plan};
 use crate::context::{Operator, Principal, Result};
+use crate::emergency::caveats;
 use crate::emergency::submit::{api_error, delivery};
 use gslb_api::{Applied, ErrorCode, PlanReply, StayingNames};
 use gslb_consensus::raft::{EmergencyRequest, Origin};
@@ -25,7 +26,9 @@ pub(super) async fn make(
     let cluster = &changes.context.cluster;
     let state = cluster.effective_state();
     state.authorize(&principal.name, &principal.grant, &proposal)?;
-    if let Some(cleared) = nothing_to_clear(&state, &proposal) {
+    if let Some(cleared) = nothing_to_clear(&state, &proposal)
+        && already_cleared(&cluster.state_with_unconfirmed(), &proposal).is_some()
+    {
         return Ok(cleared.into_applied());
     }
     changes.capacity.refuse_overload(&proposal).await?;
@@ -40,6 +43,7 @@ pub(super) async fn make(
     let mut notes = make::notes(&before, &proposal.command);
     let Summary { effect, stays, .. } = changes.summary_on(before, proposal).await;
     notes.extend(StayingNames::describe(&stays));
+    notes.extend(caveats::notes(&changes.context));
     Ok(Applied { effect, notes, stays, ..applied })
 }
 
@@ -51,7 +55,8 @@ pub(super) async fn preview(
 ) -> Result<PlanReply> {
     let cluster = &changes.context.cluster;
     let cleared = nothing_to_clear(&cluster.effective_state(), &proposal);
-    if let Some(plan) = cleared.map(AlreadyRemoved::into_plan) {
+    if let Some(mut plan) = cleared.map(AlreadyRemoved::into_plan) {
+        plan.notes.extend(caveats::notes(&changes.context));
         return Ok(plan);
     }
     let origin = Origin { caller: principal.caller.clone(), ..Origin::new(&principal.name) };
@@ -62,6 +67,7 @@ pub(super) async fn preview(
     }
     let mut plan = plan::forecast_with(changes, proposal, None).await?;
     plan.notes.push(PREVIEW_NOTE.to_owned());
+    plan.notes.extend(caveats::notes(&changes.context));
     Ok(plan)
 }
 

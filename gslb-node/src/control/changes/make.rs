@@ -18,8 +18,10 @@ use crate::context::{Body, Operator, Result};
 use crate::control::cluster::access::grant_notes;
 use crate::dnssec::disable::disable_notes;
 use crate::dnssec::key_generation::KeyGenerator;
+use crate::emergency::caveats::unreachable_members;
 use crate::emergency::submit::{has_quorum, is_quorum_failure};
 use crate::geoip::routes::repaired_rollout;
+use crate::takeover::overview::split_note;
 use crate::trial::admission::Purpose;
 use axum::Json;
 use gslb_api::{Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
@@ -51,7 +53,11 @@ pub(crate) async fn change(
         match ordinary_change(changes, operator.clone(), request).await {
             // Both attempts have the same change ID, so the change applies once even if the first is committed later.
             Err(error) if is_quorum_failure(&error) => {}
-            done => return done,
+            done => {
+                let Json(mut applied) = done?;
+                applied.notes.extend(unreachable_members(&changes.context));
+                return Ok(Json(applied));
+            }
         }
     }
     emergency::make(changes, operator, proposal).await.map(Json)
@@ -98,6 +104,7 @@ async fn commit_change(
     }
     let (revision, id) = propose(changes, proposal.clone(), operator).await?;
     let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
+    notes.extend(split_note(&changes.context));
     let endpoints = covered_endpoints(&before, &proposal.command);
     let Summary { effect, stays, is_incomplete } =
         changes.summary(before, proposal, revision).await;

@@ -82,6 +82,10 @@ impl ClusterView<'_> {
             (WarningCode::EmergencyDropped, emergency::warnings::dropped(self.emergency)),
             (WarningCode::ClusterSplit, takeovers.split_warnings()),
             (WarningCode::Node, first),
+            (
+                WarningCode::Emergency,
+                emergency::caveats::warnings(&features.context, self.emergency),
+            ),
             (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
@@ -175,7 +179,9 @@ impl ClusterView<'_> {
         nodes.retain(|status| status.node.member != MemberKind::Lost);
         let (former_names, generation) = (&former_names, self.state.generation);
         let members = Members { nodes: &nodes, former_names, raft, timers, when_stale, generation };
-        (members.alarms(self.revision), has_lost_quorum(raft))
+        let mut alarms = members.alarms(self.revision);
+        alarms.extend(members::upgrade::finishing_warnings(self.nodes, generation));
+        (alarms, has_lost_quorum(raft))
     }
 }
 

@@ -93,6 +93,15 @@ fn print(output: Output, reply: &TakeOverReply) {
         table.row(&[name, &"lost", &"-"]);
     }
     output.table(&table);
+    for change in &reply.unconfirmed {
+        output.styled_line(
+            Tone::Warn,
+            &format!("the takeover commits an unconfirmed change: {change}"),
+        );
+    }
+    if !reply.unconfirmed.is_empty() {
+        output.line("A later emergency change to the same target takes precedence.");
+    }
     if reply.done {
         output.line(&format!("took over: cluster {cluster} continues at revision {revision}"));
         let next = "Lost nodes rejoin by themselves when they return. Remove a node that will not \
