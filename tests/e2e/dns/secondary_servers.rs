@@ -1,11 +1,13 @@
 //! Tests that secondary servers follow the cluster after a restore, and that `status` reports those that do not.
 
 use super::secondary_zones::with_key;
+use crate::failures::takeover::take_over_with_last_node;
 use crate::traffic::{self, REGIONS, www};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::name_server::{NameServer, Vendor, dig, key_file};
 use gslb_tests::node::Node;
+use gslb_tests::registers::only;
 use gslb_tests::{programs, wait};
 use std::net::{SocketAddr, UdpSocket};
 
@@ -86,6 +88,38 @@ fn bind_follows_after_restores_and_its_old_key_is_reported() {
     wait::until_true("the warning to end", || {
         !cluster.operator.run("status", &[]).out.contains("secondary ns2")
     });
+}
+
+#[test]
+fn bind_follows_a_takeover_and_is_not_pulled_back_by_the_lost_side() {
+    let Some(()) = programs::need(&["named", "dig"]) else { return };
+    let mut cluster = with_key(3);
+    cluster.apply(&traffic::file(&[]));
+    let mut bind = NameServer::new(Vendor::Bind, &[APEX]);
+    bind.primaries = cluster.nodes.iter().rev().map(Node::dns).collect();
+    cluster.operator.run(&format!("secondary add ns2 --key xfr --notify {}", bind.address), &[]);
+    only(&cluster, 2).wait_for("secondary list", "ns2");
+    bind.start();
+    wait_for_region(&bind, 0);
+
+    cluster.nodes[..2].iter_mut().for_each(Node::kill);
+    let caveat =
+        "secondary servers keep their old answers until emergency changes are committed: ns2";
+    for command in ["drain fra --for 1h --reason test --emergency", "status"] {
+        let reply = only(&cluster, 2).json(command).to_string();
+        assert!(reply.contains(caveat), "{reply}");
+    }
+    take_over_with_last_node(&mut cluster);
+    wait_for_region(&bind, 1);
+
+    cluster.nodes[2].kill();
+    cluster.nodes[..2].iter_mut().for_each(Node::start);
+    let unreachable = "unreachable, may give other answers: n3";
+    only(&cluster, 0).wait_for("drain sin --for 1h --reason test --emergency", unreachable);
+    wait::until_true("the lost side to report the newer serial", || {
+        cluster.nodes[0].get("/metrics").1.contains("gslb_secondaries_failing{problem=\"ahead\"} 1")
+    });
+    assert!(serial(cluster.nodes[0].dns()) < serial(bind.address));
 }
 
 #[test]

@@ -123,6 +123,18 @@ impl Checker<'_> {
             && self.zones.context.cluster.status().role == Role::Leader
     }
 
+    /// Returns whether a newer serial at the secondary may come from members that have taken over. Passing that serial
+    /// would pull the secondary back to the answers of this side.
+    fn may_have_rival(&self, state: &State) -> bool {
+        let context = &self.zones.context;
+        let is_absent = |id: u64| {
+            id != context.node_id()
+                && (context.heartbeats.last(id).is_none() || context.heartbeats.is_silent(id))
+        };
+        state.serving_members().any(|(id, _)| is_absent(id))
+            || !context.cluster.takeover_status().conflicts.is_empty()
+    }
+
     /// Returns whether the secondary has the current serial in its first answer. Unless a member has sent that serial,
     /// the secondary has it from a previous primary, possibly with other records.
     fn starts_equal(&self, state: &State, apex: &DnsName, seen: &Observation) -> bool {
@@ -151,8 +163,11 @@ impl Checker<'_> {
         if !self.may_advance(state) {
             return;
         }
-        let mut past = BTreeMap::new();
+        let (mut past, may_have_rival) = (BTreeMap::new(), self.may_have_rival(state));
         for (apex, seen) in round {
+            if may_have_rival && !self.progress.is_first_contact(apex) {
+                continue;
+            }
             let Some(theirs) = seen.answered_serial() else { continue };
             let is_foreign = is_newer(theirs, serial_of(state, apex))
                 || (self.starts_equal(state, apex, seen) && seen.transferred.is_none());

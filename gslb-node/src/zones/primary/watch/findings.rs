@@ -119,7 +119,8 @@ fn describe(
     };
     let advice = match (problem.kind, refused) {
         (ProblemKind::Ahead, _) => {
-            "Check that it has no other primary, and force a full transfer there, such as with rndc retransfer"
+            "Check that it has no other primary, and that no unreachable member has taken over. Then force a full \
+             transfer there, such as with rndc retransfer"
                 .to_owned()
         }
         (ProblemKind::Behind, Some(request)) if problem.notify != Some(Response::NotAuth) => own_refusal(request),
