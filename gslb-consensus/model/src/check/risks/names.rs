@@ -3,6 +3,7 @@
 use super::pools::{has_failover, lost_protection};
 use crate::config::Config;
 use crate::differing::differing;
+use crate::dns::name::DnsName;
 use crate::document::units::format_ms;
 use crate::error::Fault;
 use crate::filter::Filter;
@@ -30,6 +31,9 @@ pub(super) fn risks(old: &Config, new: &Config, checks_all_ttls: bool) -> Vec<Fa
         }
         risks.extend(lost_policy((old, was), (new, name)));
     }
+    let zones = differing(&old.zones, &new.zones);
+    let owners = if zones.is_empty() { changed.clone() } else { new.names.keys().collect() };
+    risks.extend(owners.into_iter().filter_map(|name| hidden_address(old, new, name)));
     let candidates = if checks_all_ttls { new.names.keys().collect() } else { changed };
     let candidates = candidates.into_iter().filter_map(|name| new.names.get(name));
     risks.extend(candidates.filter_map(|name| long_ttl(old, new, name)));
@@ -79,6 +83,22 @@ fn weaker_pools(old: &Config, new: &Config, moves: &Moves<'_>) -> Vec<Fault> {
         }
     }
     risks
+}
+
+/// Reports a static address at a steered name. The pool answers both A and AAAA queries, even if it has one family.
+fn hidden_address(old: &Config, new: &Config, name: &DnsName) -> Option<Fault> {
+    let first = |config: &Config| config.zone_of(name)?.addresses_of(name).into_iter().next();
+    let (address, steered) = (first(new)?, new.names.get(name)?);
+    let is_known = old.names.contains_key(name) && first(old) == Some(address);
+    (!is_known).then(|| {
+        let pool = &steered.pool;
+        risk(
+            steered,
+            format!(
+                "the steered name hides the static address {address}: move it into pool {pool}"
+            ),
+        )
+    })
 }
 
 /// Reports a name that loses a policy which prefers some regions to others.

@@ -154,3 +154,9 @@ fn ordinary_changes_are_not_reported() {
         assert_warns(&[edit], &[]);
     }
 }
+
+#[test]
+fn static_address_of_the_other_family_is_reported() {
+    let expected = "names[www.x.example.]: the steered name hides the static address 2001:db8::8";
+    assert_warns(&[("ns1 60 A", "www 60 AAAA 2001:db8::8\nns1 60 A")], &[expected]);
+}
