@@ -1,11 +1,17 @@
 //! Notes for the caller that drains, forces or clears an address or prefix.
 
-use gslb_model::{Endpoint, EndpointId, Pool, PoolId, Target};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId, Target};
 use gslb_state::command::{AddressAction, OverrideAddresses};
 use gslb_state::{
-    AddressMatch, Command, EndpointState, Override, OverrideKind, OverrideTarget, State,
+    AddressMatch, AddressRange, Command, EndpointState, Override, OverrideKind, OverrideTarget,
+    State,
 };
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Maximum number of covered endpoints that share one note.
+const IN_ONE_NOTE_MAX: usize = 2;
+/// Maximum number of covered endpoints that get a note each.
+const LISTED_MAX: usize = 20;
 
 /// Returns the endpoints that a change by address covers. The list is empty for any other command.
 pub(crate) fn covered_endpoints(state: &State, command: &Command) -> Vec<String> {
@@ -20,7 +26,7 @@ pub(crate) fn address_notes(state: &State, command: &Command) -> Vec<String> {
     let (covered, shared): (Vec<_>, Vec<_>) =
         change.matches(state).into_iter().partition(AddressMatch::is_covered);
     let endpoints = change.endpoints(state);
-    let mut notes = Vec::from_iter(endpoint_list(state, &endpoints));
+    let mut notes = endpoint_list(state, &endpoints);
     let own = endpoints.iter().filter_map(|id| Some((id, own_override(state, id)?)));
     let is_clear = change.action == AddressAction::Clear;
     let verb = if is_clear { "ends" } else { "replaces" };
@@ -48,7 +54,7 @@ pub(crate) fn address_notes(state: &State, command: &Command) -> Vec<String> {
             notes.extend(wider_overrides(state, &covered));
             notes.extend(rest_of_change(state, &endpoints));
         }
-        AddressAction::Restore(_) => return Vec::from_iter(endpoint_list(state, &endpoints)),
+        AddressAction::Restore(_) => return endpoint_list(state, &endpoints),
     }
     notes
 }
@@ -65,16 +71,58 @@ fn own_override<'s>(state: &'s State, id: &EndpointId) -> Option<&'s Override> {
     state.overrides.get(&OverrideTarget::Endpoint(id.clone()))
 }
 
-fn endpoint_list(state: &State, endpoints: &[EndpointId]) -> Option<String> {
+fn endpoint_list(state: &State, endpoints: &[EndpointId]) -> Vec<String> {
     let describe = |id: &EndpointId| {
         let (pool, endpoint) = state.config.endpoint(id)?;
         Some(format!("{id} ({}, pool {} in {})", endpoint.target, pool.id, endpoint.region))
     };
     let described: Vec<String> = endpoints.iter().filter_map(describe).collect();
     let noun = if described.len() == 1 { "endpoint" } else { "endpoints" };
-    (!described.is_empty()).then(|| {
-        format!("this covers {} {noun}: {}", described.len(), OverrideAddresses::list(&described))
-    })
+    let heading = format!("this covers {} {noun}:", described.len());
+    match described.len() {
+        0 => Vec::new(),
+        1..=IN_ONE_NOTE_MAX => vec![format!("{heading} {}", described.join(", "))],
+        count => {
+            let listed = described.iter().take(LISTED_MAX).map(|text| format!("- {text}"));
+            let rest = (count > LISTED_MAX).then(|| format!("- and {} more", count - LISTED_MAX));
+            [heading].into_iter().chain(listed).chain(rest).collect()
+        }
+    }
+}
+
+/// Describes the overrides of the endpoints in a region or site: one text for each change that set some, with the
+/// command that ends them.
+pub(super) fn endpoint_overrides_in(state: &State, region: &RegionId) -> Vec<String> {
+    let mut changes: BTreeMap<_, Vec<&EndpointId>> = BTreeMap::new();
+    for (_, endpoint) in state.config.endpoints().filter(|(_, own)| own.is_in(region)) {
+        if let Some(set) = own_override(state, &endpoint.id) {
+            changes
+                .entry((set.changed, set.kind.to_string(), &set.reason))
+                .or_default()
+                .push(&endpoint.id);
+        }
+    }
+    let describe = |ids: Vec<&EndpointId>| {
+        let set = own_override(state, ids.first()?)?;
+        let (subject, argument) = match ids.as_slice() {
+            [id] => (format!("endpoint {id}"), Some(id.to_string())),
+            _ => (format!("{} endpoints", ids.len()), range_argument(state, set)),
+        };
+        let command =
+            argument.map_or("overrides".to_owned(), |argument| format!("clear {argument}"));
+        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
+        Some(format!("the {kind} on {subject} remains (by {owner}: {reason}): gslbctl {command}"))
+    };
+    changes.into_values().filter_map(describe).collect()
+}
+
+/// Returns the range and the pool for which an override was set, as arguments of `gslbctl clear`. Only the audit record
+/// of the change has them.
+fn range_argument(state: &State, set: &Override) -> Option<String> {
+    let record = state.audit.entries.iter().rfind(|entry| entry.revision() == set.changed)?;
+    let range = record.change.split(' ').find(|word| word.parse::<AddressRange>().is_ok())?;
+    let pool = record.change.split_once(" in pool ").and_then(|(_, rest)| rest.split(' ').next());
+    Some(pool.map_or(range.to_owned(), |pool| format!("{range} --pool {pool}")))
 }
 
 /// Describes each distinct override together with its endpoints, such as `the drain on a, b (by ann: CHG-1)`.
@@ -201,6 +249,34 @@ mod tests {
     fn assert_notes(reply: &Value, expected: &[&str]) {
         let notes = reply["notes"].to_string();
         assert!(expected.iter().all(|text| notes.contains(text)), "{notes}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn prefix_covers_aliases_of_steered_names_that_cannot_leave_it() {
+        let node = TestNode::start().await;
+        let mut file = TrafficFile::extending(traffic_file());
+        file.pool("inner");
+        file.endpoint("blue", "fra").address("203.0.113.1");
+        file.endpoint("green", "fra").address("203.0.113.2");
+        file.name("inner.g.example", "inner");
+        file.pool("outer");
+        file.endpoint("outer-fra", "fra").alias("inner.g.example");
+        file.endpoint("outer-iad", "iad").alias("lb.example.net");
+        file.name("outer.g.example", "outer");
+        node.request_ok("PUT", "/v1/config", &file.finish()).await;
+        let reply =
+            node.request_ok("POST", "/v1/overrides", &drain("203.0.113.1").to_string()).await;
+        assert_eq!(reply["endpoints"], json!(["blue"]));
+        let reply =
+            node.request_ok("POST", "/v1/overrides", &drain("203.0.113.0/24").to_string()).await;
+        assert_eq!(reply["endpoints"], json!(["blue", "green", "outer-fra"]));
+        assert_notes(&reply, &["\"- green (203.0.113.2, pool inner in fra)\""]);
+        let clear = json!({ "clear": { "target": "fra" } }).to_string();
+        let error = node.request("POST", "/v1/changes", &clear).await.1.to_string();
+        assert!(
+            error.contains("on 3 endpoints") && error.contains("gslbctl clear 203.0.113.0/24"),
+            "{error}"
+        );
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -4,13 +4,13 @@
 //! including the records that older software versions wrote.
 
 use super::Changes;
-use super::address_overrides::already_cleared_note;
+use super::address_overrides::{already_cleared_note, endpoint_overrides_in};
 use super::make::{notes, proposal};
 use crate::context::{ApiError, Result};
 use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
-use gslb_state::command::RemoveNode;
+use gslb_state::command::{OverrideAddresses, RemoveNode};
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// Number of recent audit records that are searched for an earlier removal.
@@ -54,7 +54,7 @@ pub(crate) fn already_cleared(state: &State, proposal: &Proposal) -> Option<Alre
 pub(crate) async fn already_removed(
     changes: &Changes,
     request: &ChangeRequest,
-    refusal: ApiError,
+    mut refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
     let has_code = |code: ErrorCode| refusal.body.code == code;
     // For a `Clear` request, treat a conflict like "not found". If the request sets `expect`, an override that has
@@ -72,6 +72,11 @@ pub(crate) async fn already_removed(
             find_node_removal(changes, &state, &remove.node).await
         }
         (_, Ok(proposal)) => {
+            if refusal.body.code == ErrorCode::NotFound
+                && let Some(message) = clear_refusal(&state, &proposal.command)
+            {
+                refusal = ApiError::not_found(message);
+            }
             already_removed_note(changes, &state, &proposal).await.map(|note| (proposal, note))
         }
         (_, Err(_)) => None,
@@ -79,6 +84,18 @@ pub(crate) async fn already_removed(
     let (proposal, note) = found.ok_or(refusal)?;
     let notes = [vec![note], notes(&state, &proposal.command)].concat();
     Ok(AlreadyRemoved { proposal, revision: state.revision(), notes })
+}
+
+/// Explains the refusal to clear a region in which endpoints have overrides. The reply of the state machine
+/// names only the first, and must be the same in all versions.
+fn clear_refusal(state: &State, command: &Command) -> Option<String> {
+    let Command::ClearOverride(clear) = command else { return None };
+    let target @ OverrideTarget::Region(region) = &clear.target else { return None };
+    let is_drilled = state.drills.running.values().any(|drill| drill.region == *region);
+    let remaining = endpoint_overrides_in(state, region);
+    (!is_drilled && !remaining.is_empty()).then(|| {
+        format!("there is no override on {target}; {}", OverrideAddresses::list(&remaining))
+    })
 }
 
 /// Finds the earlier removal of a node in the audit trail, by node name or ID. Returns a removal proposal with the node

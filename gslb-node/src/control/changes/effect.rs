@@ -208,7 +208,10 @@ pub(crate) fn failing_after(states: [&State; 2], cells: &Cells) -> (f64, Option<
     let [before, after] = clients
         .each_ref()
         .map(|shares| (shares.failing + shares.fallback + shares.unanswered) / 100.0);
-    (after, (after > before + NEGLIGIBLE_SHARE).then(|| clients[1].describe_unhealthy()))
+    // Endpoints without a health check are no harm that the change causes.
+    let [_, mut harmed] = clients;
+    harmed.unchecked = 0.0;
+    (after, (after > before + NEGLIGIBLE_SHARE).then(|| harmed.describe_unhealthy()))
 }
 
 fn describe_expiry(state: &State, command: &Command) -> Option<String> {

@@ -11,6 +11,7 @@ use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::already_removed;
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
+use super::site_notes::site_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
 use super::{Changes, emergency};
@@ -139,8 +140,15 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
 }
 
 pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
-    let notes =
-        [weight_notes, override_notes, address_notes, shared_notes, disable_notes, grant_notes];
+    let notes = [
+        weight_notes,
+        override_notes,
+        address_notes,
+        site_notes,
+        shared_notes,
+        disable_notes,
+        grant_notes,
+    ];
     notes.into_iter().flat_map(|notes| notes(state, command)).collect()
 }
 

@@ -20,6 +20,7 @@ pub(crate) mod routes;
 pub(crate) mod safety_rule;
 mod shared_addresses;
 mod site_change;
+mod site_notes;
 pub(crate) mod staying;
 pub(crate) mod summaries;
 mod weights_and_overrides;

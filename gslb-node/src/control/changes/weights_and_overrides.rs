@@ -1,5 +1,6 @@
 //! Notes for the caller that sets a weight or an override.
 
+use super::address_overrides::endpoint_overrides_in;
 use crate::context::now_ms;
 use crate::context::text::format_span;
 use gslb_model::document::units::format_ms;
@@ -145,18 +146,12 @@ fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
 
 fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
     let OverrideTarget::Region(region) = target else { return Vec::new() };
-    let is_in_region = |candidate: &OverrideTarget| match candidate {
-        OverrideTarget::Region(_) => false,
-        OverrideTarget::Pool(_, pool_region) => pool_region == region,
-        OverrideTarget::Endpoint(id) => {
-            state.config.endpoint(id).is_some_and(|(_, endpoint)| endpoint.is_in(region))
-        }
-    };
+    let is_in_region = |candidate: &OverrideTarget| matches!(candidate, OverrideTarget::Pool(_, own) if own == region);
     let remaining = state.overrides.iter().filter(|(target, _)| is_in_region(target));
     let notes = remaining.map(|(target, set)| {
         format!("the {} on {target} remains (by {}: {})", set.kind, set.owner, set.reason)
     });
-    notes.collect()
+    notes.chain(endpoint_overrides_in(state, region)).collect()
 }
 
 /// Returns a note for each runtime weight that remains on a region after its override ends.

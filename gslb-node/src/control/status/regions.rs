@@ -22,6 +22,8 @@ struct RegionTotals {
     override_kind: Option<Option<OverrideKind>>,
     /// Whether a drill has removed any endpoint of the region. The drill may be one of the endpoint's site.
     is_drilled: bool,
+    /// Whether a drill in all pools has removed an endpoint of the region through its site.
+    is_site_drilled: bool,
 }
 
 pub(crate) fn regions(
@@ -40,12 +42,13 @@ pub(crate) fn regions(
     let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
     let mut gathered = gather(current);
     let status = |region: &Region| {
-        let RegionTotals { pools, override_kind, is_drilled } =
+        let RegionTotals { pools, override_kind, is_drilled, is_site_drilled } =
             gathered.remove(&region.id).unwrap_or_else(|| site_totals(current, &region.id));
         let target = OverrideTarget::Region(region.id.clone());
         let own = state.overrides.get(&target);
         let override_kind = own.map(|set| set.kind).or(override_kind.flatten());
         let answers = sum_for(&rates, &region.id);
+        let is_sound = pools.iter().all(|pool| pool.sound >= usize::from(pool.min_healthy));
         RegionStatus {
             id: region.id.to_string(),
             state: match (health_state(&pools, override_kind), full_drill(state, &region.id)) {
@@ -54,6 +57,7 @@ pub(crate) fn regions(
                 // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
                 // region keeps serving the pools that have no other region.
                 (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
+                (HealthState::Partial, None) if is_site_drilled && is_sound => HealthState::Drill,
                 (state, _) => state,
             },
             weight: state.region_weight(&region.id),
@@ -96,6 +100,9 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
             let kind = by_weight.or_else(|| Some(state.override_for(pool, endpoint)?.0.kind));
             let totals = regions.entry(&endpoint.region).or_default();
             totals.is_drilled |= source == StateSource::Drill;
+            let site_drill = endpoint.site.as_ref().and_then(|site| full_drill(state, site));
+            totals.is_site_drilled |= source == StateSource::Drill
+                && site_drill.is_some_and(|drill| drill.pool.is_none());
             let override_kind = &mut totals.override_kind;
             *override_kind =
                 Some(override_kind.map_or(kind, |before| before.filter(|_| before == kind)));

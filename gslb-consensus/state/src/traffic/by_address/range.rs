@@ -4,8 +4,10 @@ use crate::State;
 use geo::Prefix;
 use gslb_model::document::input::Address;
 use gslb_model::filter::as_ipv4;
-use gslb_model::{AllDown, Endpoint, Fallback, PolicyId, Pool, PoolId, Target};
+use gslb_model::record::rtype;
+use gslb_model::{AllDown, DnsName, Endpoint, Fallback, PolicyId, Pool, PoolId, Target};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -80,20 +82,28 @@ impl State {
     }
 
     /// Returns the endpoints that have an address within `range`, in one pool or in all pools. A host name has the
-    /// addresses that are committed for it.
+    /// addresses that are committed for it. An alias of a steered name matches if that name cannot leave the range.
     pub fn endpoints_at(
         &self,
         range: AddressRange,
         pool: Option<&PoolId>,
     ) -> Vec<AddressMatch<'_>> {
         let pools = self.config.pools.values().filter(|it| pool.is_none_or(|only| *only == it.id));
-        let mut found = Vec::new();
+        let (mut found, mut confined) = (Vec::new(), BTreeMap::new());
         for pool in pools {
             for endpoint in &pool.endpoints {
                 let mut addresses = match &self.followed(endpoint).target {
                     Target::Address(address) if !range.contains(*address) => continue,
                     Target::Address(address) => vec![*address],
-                    Target::Alias(host) => self.addresses_of(host).unwrap_or_default(),
+                    Target::Alias(host) => match self.addresses_of(host) {
+                        Some(own) if own.is_empty() => {
+                            let entry = confined.entry(host.clone());
+                            Vec::from_iter(
+                                *entry.or_insert_with(|| self.confined_address(host, range)),
+                            )
+                        }
+                        own => own.unwrap_or_default(),
+                    },
                 };
                 if addresses.iter().any(|address| range.contains(*address)) {
                     addresses
@@ -103,5 +113,48 @@ impl State {
             }
         }
         found
+    }
+
+    /// Follows a host name through steered names, their fallbacks and CNAME records. Returns one of the addresses at the
+    /// end if all of them are known, and those of the range's family all lie within the range.
+    fn confined_address(&self, host: &DnsName, range: AddressRange) -> Option<IpAddr> {
+        let (mut pending, mut seen) = (vec![Target::Alias(host.clone())], BTreeSet::new());
+        let mut inside = None;
+        while let Some(target) = pending.pop() {
+            match target {
+                Target::Address(address) if range.contains(address) => inside = Some(address),
+                Target::Address(address) if range.has_family_of(address) => return None,
+                Target::Alias(host) if seen.insert(host.clone()) => {
+                    pending.extend(self.targets_of(&host)?)
+                }
+                Target::Address(_) | Target::Alias(_) => {}
+            }
+        }
+        inside
+    }
+
+    /// Returns everything that an answer for `host` can contain, or `None` if that is unknown.
+    fn targets_of(&self, host: &DnsName) -> Option<Vec<Target>> {
+        let config = &self.config;
+        let Some(name) = config.names.get(host) else {
+            let cname = config.zone_of(host).and_then(|zone| zone.rrset(host, rtype::CNAME).next());
+            return Some(match cname {
+                Some(record) => vec![Target::Alias(DnsName::from_wire(record.rdata).ok()?)],
+                None => self.addresses_of(host)?.into_iter().map(Target::Address).collect(),
+            });
+        };
+        let (mut pools, mut targets) = (vec![&name.pool], Vec::new());
+        match name.policy.as_ref().and_then(|id| Some(&config.policies.get(id)?.all_down)) {
+            Some(AllDown::Fallback(Fallback::Pool(pool))) => pools.push(pool),
+            Some(AllDown::Fallback(Fallback::Addresses(all))) => {
+                targets.extend(all.iter().copied().map(Target::Address))
+            }
+            _ => {}
+        }
+        for pool in pools {
+            let endpoints = config.pools.get(pool)?.endpoints.iter();
+            targets.extend(endpoints.map(|own| self.followed(own).target.clone()));
+        }
+        Some(targets)
     }
 }
