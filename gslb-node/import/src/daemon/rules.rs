@@ -34,7 +34,9 @@ pub(crate) fn add_filters(steered: &mut Steered, rules: &Rules, draft: &mut Draf
     let count = steered.regions().len();
     let is_checked = steered.endpoints.iter().any(|endpoint| endpoint.monitor.is_some());
     let mut filters = Vec::new();
-    if is_checked && rules.values().any(|tiers| omits_regions(tiers, count)) {
+    // Without health checks only a drain moves clients, but the view for a network is rarely meant for other clients.
+    let has_views = rules.keys().any(|clients| matches!(clients, Clients::Network(_)));
+    if (is_checked || has_views) && rules.values().any(|tiers| omits_regions(tiers, count)) {
         draft.guess(&steered.origin, OTHER_REGIONS_NOTE);
     }
     let is_truncated = |(clients, tiers): (&Clients, &Tiers)| {

@@ -93,6 +93,8 @@ pub struct Steered {
     pub ttl: u32,
     pub ttl_min: Option<u32>,
     pub endpoints: Vec<Endpoint>,
+    /// The static addresses of the family that is not steered. They join `endpoints` once the regions are sites.
+    pub plain: Vec<Endpoint>,
     /// Weight of each region, in any scale. Empty if all regions have the same weight.
     pub weights: BTreeMap<String, u64>,
     /// Minimum healthy endpoints of a region, in traffic file syntax: `2` or `50%`.
@@ -118,6 +120,7 @@ impl Steered {
             ttl: TTL_DEFAULT,
             ttl_min: None,
             endpoints: Vec::new(),
+            plain: Vec::new(),
             weights: BTreeMap::new(),
             min_healthy: None,
             partial_weight: false,

@@ -1,11 +1,11 @@
 //! Zones and their static records.
 
-use super::Draft;
+use super::{Draft, Endpoint};
 use crate::{NameServer, Origin};
 use gslb_model::record::rtype;
 use gslb_model::zone::read::{ReadZone, ZoneText, read_all};
 use gslb_model::zone::{parse_rdata, type_mnemonic, type_number};
-use gslb_model::{DnsName, Fault, Record};
+use gslb_model::{DnsName, Fault, Record, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -98,6 +98,37 @@ impl Draft {
         records
             .map(|all| all.extract_if(.., |record| record.rtype == rtype).collect())
             .unwrap_or_default()
+    }
+
+    /// Moves static addresses into the steered name that steers only the other family, and would hide them.
+    pub(crate) fn take_plain_addresses(&mut self) {
+        let mut names = std::mem::take(&mut self.names);
+        for steered in names.values_mut() {
+            let types = steered.types();
+            let missing = [rtype::A, rtype::AAAA].into_iter().find(|own| !types.contains(own));
+            let Some(family) = missing.filter(|_| !types.contains(&rtype::CNAME)) else {
+                // An alias has supplied the other family since the last call.
+                if !std::mem::take(&mut steered.plain).is_empty() {
+                    self.left_out(
+                        &steered.origin,
+                        "its static addresses: its alias answers instead",
+                    );
+                }
+                continue;
+            };
+            let records = self.take_records(&steered.name, family);
+            let Some(ttl) = records.iter().map(|record| record.ttl).min() else { continue };
+            if ttl != steered.ttl {
+                self.harmless_guess(
+                    &steered.origin,
+                    "its A and AAAA records now both have the lower of their TTLs",
+                );
+            }
+            steered.ttl = steered.ttl.min(ttl);
+            let addresses = records.iter().filter_map(|record| record.as_ref().address());
+            steered.plain = addresses.map(|own| Endpoint::new("", Target::Address(own))).collect();
+        }
+        self.names = names;
     }
 
     /// Ensures that every steered name has a zone, and removes the static records that the steered name replaces.

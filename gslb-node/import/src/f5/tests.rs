@@ -105,9 +105,14 @@ fn ratios_of_pools_and_members_multiply() {
          gtm wideip a www.example.com { pool-lb-mode ratio pools { both { ratio 3 } nrt { order 1 } } }
          gtm wideip a equal.example.com { pools { both { ratio 3 } nrt { order 1 } } }",
     );
-    assert_eq!(imported.answer(WWW, "DE", &[]), format!("{FRA} 50%, {IAD} 25%, {NRT} 25%"));
+    assert_eq!(imported.answer(WWW, "DE", &[]), format!("{FRA} {IAD} 75%, {NRT} 25%"));
+    let endpoints = &imported.config.pools[WWW].endpoints;
+    let weight = |address: &str| {
+        endpoints.iter().find(|own| own.target.to_string() == address).unwrap().weight
+    };
+    assert_eq!(weight(FRA), 2 * weight(IAD));
     let equal = imported.answer("equal.example.com", "DE", &[]);
-    assert_eq!(equal, format!("{FRA} 33%, {IAD} 17%, {NRT} 50%"));
+    assert_eq!(equal, format!("{FRA} {IAD} 50%, {NRT} 50%"));
 }
 
 #[test]

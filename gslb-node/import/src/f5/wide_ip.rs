@@ -109,10 +109,14 @@ impl<'r> Reader<'r> {
                  are down");
         }
         let mut steered = Steered::new(DnsName::root(), self.origin.clone());
-        let endpoints = weighted(&choices, mode);
+        let keeps_pools = !has_member_order
+            && max_answers(first.body) == 1
+            && have_fixed_shares(&choices, &pools);
+        let endpoints = weighted(&choices, mode, keeps_pools);
         for guess in self.rankings.layout(&ranking, &endpoints).apply(&mut steered, endpoints) {
             self.guess(guess);
         }
+        steered.partial_weight &= !keeps_pools;
         let ttls = choices
             .iter()
             .map(|choice| choice.pool.declared.body.number("ttl").unwrap_or(TTL_DEFAULT));
@@ -264,9 +268,17 @@ impl<'r> Reader<'r> {
     }
 }
 
+/// Returns whether several pools share the clients, and one of them can lose a member. That pool keeps its share.
+fn have_fixed_shares(choices: &[Choice<'_>], pools: &Ranking) -> bool {
+    let ranks = pools.ranks.for_clients(&Clients::ALL);
+    let best = ranks.iter().min();
+    let tied = || choices.iter().zip(ranks).filter(|(_, rank)| Some(*rank) == best);
+    tied().count() > 1 && tied().any(|(choice, _)| choice.pool.endpoints.len() > 1)
+}
+
 /// Returns the members of all pools as weighted endpoints. A pool's ratio is divided among its members, separately for
-/// each group of members with equal rank.
-fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
+/// each group of members with equal rank. With `keeps_pools`, the endpoints are grouped by pool instead of data centre.
+fn weighted(choices: &[Choice<'_>], mode: &str, keeps_pools: bool) -> Vec<Endpoint> {
     let mut all = Vec::new();
     for Choice { pool, ratio, .. } in choices {
         let ratio = if mode == "ratio" { (*ratio).clamp(1, 65_535) } else { 1 };
@@ -277,7 +289,12 @@ fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
         for (endpoint, rank) in members() {
             let sum = sums.get(rank).copied().filter(|_| choices.len() > 1).unwrap_or(1);
             let share = (SHARE_DENOMINATOR * ratio * weight(endpoint) / sum).max(1);
-            all.push(Endpoint { weight: Some(share), ..endpoint.clone() });
+            let region = if keeps_pools { pool.declared.name } else { &endpoint.region };
+            all.push(Endpoint {
+                region: region.to_owned(),
+                weight: Some(share),
+                ..endpoint.clone()
+            });
         }
     }
     let divisor = all.iter().filter_map(|member| member.weight).fold(0, common_divisor).max(1);

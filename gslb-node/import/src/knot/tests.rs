@@ -126,7 +126,7 @@ fn zone_file_answers_for_types_that_a_view_lacks() {
     assert_eq!(imported.answer("www.example.com", "FR", &[]), "192.0.2.1");
     let own = |client| imported.answer("own.cdn.example.com", client, &[]);
     assert_eq!(["DE", "203.0.113.1"].map(own), ["192.0.2.4", "192.0.2.8"]);
-    assert_eq!(imported.records("own.cdn.example.com"), ["3600 AAAA 2001:db8::8"]);
+    assert_eq!(imported.answer_v6("own.cdn.example.com", "DE", &[]), "2001:db8::8");
     imported.assert_harmless(&["mod-stats", "only in upper case"]);
     imported.assert_changes_answers(&["mod-whoami"]);
 }

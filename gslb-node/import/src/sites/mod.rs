@@ -6,6 +6,7 @@
 //!                                          +--> site map --> report, sites.map
 //! ```
 
+mod additions;
 mod apply;
 mod file;
 mod infer;
@@ -17,22 +18,24 @@ pub(crate) use file::format as format_file;
 pub use file::{SITE_FILE, SiteFile};
 pub use map::{Evidence, EvidenceKind, Location, MappedServer, MappedSite, SiteMap};
 
-use crate::draft::{Endpoint, Filter, Steered};
+use crate::draft::{AllDown, Endpoint, Filter, Steered};
 use crate::write::Ids;
 use crate::{Draft, Origin};
+use additions::Additions;
 use file::Lookup;
 use gslb_model::{DnsName, Target};
 use infer::Inferred;
-use parts::{Conflicts, Parts};
+use parts::Parts;
 use regroup::{Home, Plan, Planner, Shape};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+/// Maximum number of steered names in the note about a site with several regions.
+const CAUSES_MAX: usize = 5;
+
 /// The sites of a draft whose regions are sites.
 pub(crate) struct Sites {
     inferred: Inferred,
-    /// For each site, the first name that needs a further region.
-    causes: BTreeMap<usize, DnsName>,
 }
 
 impl Sites {
@@ -50,43 +53,38 @@ impl Sites {
         for (origin, text) in std::mem::take(&mut inferred.notes) {
             draft.harmless_guess(&origin, text);
         }
+        for (origin, text) in std::mem::take(&mut inferred.doubts) {
+            draft.guess(&origin, text);
+        }
         let mut names = std::mem::take(&mut draft.names);
-        let mut regrouper =
-            Regrouper { inferred: &inferred, planner: Planner::default(), parts: BTreeMap::new() };
-        let mut conflicts = Conflicts::default();
-        names.values().for_each(|name| conflicts.add(name, &regrouper.plan(name, draft)));
-        let causes = std::mem::take(&mut conflicts.causes);
-        let server_parts = conflicts.parts();
+        let mut regrouper = Regrouper { inferred: &inferred, planner: Planner::default() };
         let mut parts = Parts::new(&inferred.sites, ids);
-        regrouper.parts = server_parts;
         for steered in names.values_mut() {
-            let plan = regrouper.final_plan(steered, draft, &mut parts);
-            let regions =
-                parts.regions_of(&plan, plan.shape.filters.iter().any(Filter::needs_locations));
-            let mut region_of = |target: &Target| {
-                let home = regrouper.home_of(target);
-                parts.id_of(home.site, home.part)
-            };
-            for note in apply::apply(steered, &plan, &regions, &mut region_of) {
+            for note in regrouper.regroup(steered, draft, &mut parts) {
                 draft.guess(&steered.origin, note);
-            }
-            for endpoint in steered.all_endpoints_mut() {
-                endpoint.site = Some(parts.id_of(regrouper.home_of(&endpoint.target).site, 0));
             }
         }
         draft.names = names;
         draft.sites = parts.into_regions().collect();
-        Self { inferred, causes }
+        Self { inferred }
     }
 
     /// Returns the site map, and adds a note for each site that has several regions, or no region with its name. `draft`
     /// must have its final regions.
     pub(crate) fn into_map(self, draft: &mut Draft) -> SiteMap {
-        let Self { inferred: Inferred { sites, site_of, .. }, causes } = self;
+        let Self { inferred: Inferred { sites, site_of, .. } } = self;
         let mut regions: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
         let mut drained_as: BTreeMap<usize, String> = BTreeMap::new();
-        for endpoint in draft.names.values().flat_map(Steered::all_endpoints) {
+        let mut causes: BTreeMap<usize, BTreeSet<DnsName>> = BTreeMap::new();
+        let endpoints = draft
+            .names
+            .iter()
+            .flat_map(|(name, own)| own.all_endpoints().map(move |endpoint| (name, endpoint)));
+        for (name, endpoint) in endpoints {
             let Some(number) = site_of.get(&endpoint.target).copied() else { continue };
+            if endpoint.site.as_ref() != Some(&endpoint.region) {
+                causes.entry(number).or_default().insert(name.clone());
+            }
             let own = regions.entry(number).or_default();
             own.extend(endpoint.site.iter().chain([&endpoint.region]).cloned());
             drained_as.extend(endpoint.site.clone().map(|site| (number, site)));
@@ -97,7 +95,7 @@ impl Sites {
             site.regions = regions.remove(&number).into_iter().flatten().collect();
             let drain = drained_as.get(&number).map(|id| format!("gslbctl drain {id} --for 1h"));
             site.drain = drain.into_iter().collect();
-            if let Some(text) = regions_note(&site, causes.get(&number)) {
+            if let Some(text) = regions_note(&site, &causes.remove(&number).unwrap_or_default()) {
                 draft.harmless_guess(&Origin::without_file(format!("site {}", site.name)), text);
             }
             map.push(site);
@@ -107,14 +105,17 @@ impl Sites {
     }
 }
 
-/// Returns a note unless the site is exactly one region. `cause` is the first name that needs a further region.
-fn regions_note(site: &MappedSite, cause: Option<&DnsName>) -> Option<String> {
+/// Returns a note unless the site is exactly one region. `causes` are the names that need a further region.
+fn regions_note(site: &MappedSite, causes: &BTreeSet<DnsName>) -> Option<String> {
     if site.drain.is_empty() && !site.regions.is_empty() {
         let text = "no region is left for this site: drain its servers by address, or join sites with --sites";
         return Some(text.to_owned());
     }
-    let cause = cause.map(ToString::to_string);
-    let cause = cause.as_deref().map_or("some names", |name| name.trim_end_matches('.'));
+    let shown = |name: &DnsName| name.to_string().trim_end_matches('.').to_owned();
+    let mut cause = causes.iter().take(CAUSES_MAX).map(shown).collect::<Vec<_>>().join(", ");
+    if causes.len() > CAUSES_MAX {
+        cause = format!("{cause} and {} more", causes.len() - CAUSES_MAX);
+    }
     (site.regions.len() > 1).then(|| {
         format!(
             "to keep the answers of {cause}, its servers are in the regions {}. A drain of {} covers them all",
@@ -127,8 +128,6 @@ fn regions_note(site: &MappedSite, cause: Option<&DnsName>) -> Option<String> {
 struct Regrouper<'s> {
     inferred: &'s Inferred,
     planner: Planner,
-    /// The part of its site that a server is in. The default is the first part.
-    parts: BTreeMap<Target, usize>,
 }
 
 impl Regrouper<'_> {
@@ -137,26 +136,41 @@ impl Regrouper<'_> {
         let found = self.inferred.sites.get(site);
         let (place, is_moved) =
             found.map(|found| (found.place, found.is_moved)).unwrap_or_default();
-        Home { site, part: self.parts.get(target).copied().unwrap_or(0), place, is_moved }
+        Home { site, place, is_moved }
     }
 
-    /// Returns the plan of a name. The name ignores the parts that other names need only if they change its answers.
-    fn plan(&mut self, steered: &Steered, draft: &Draft) -> Rc<Plan> {
+    /// Replaces the groups of a name with regions, and returns notes about the answers that change.
+    fn regroup(
+        &mut self,
+        steered: &mut Steered,
+        draft: &Draft,
+        parts: &mut Parts,
+    ) -> Vec<&'static str> {
+        let plan = self.plan(steered, draft, parts);
+        let regions =
+            parts.regions_of(&plan, plan.shape.filters.iter().any(Filter::needs_locations));
+        let mut additions = Additions { site_of: &self.inferred.site_of, parts };
+        let last_tier =
+            additions.needs_last_tier(steered).then(|| std::mem::take(&mut steered.all_down));
+        let mut region_of = |target: &Target| additions.parts.id_of(self.home_of(target).site, 0);
+        let mut notes = apply::apply(steered, &plan, &regions, &mut region_of);
+        notes.extend(apply::private_addresses_note(steered));
+        if let Some(AllDown::Fallback(spares)) = last_tier {
+            notes.extend(additions.add_last_tier(steered, spares));
+        }
+        notes.extend(additions.add_plain(steered));
+        for endpoint in steered.all_endpoints_mut() {
+            endpoint.site = Some(parts.id_of(self.home_of(&endpoint.target).site, 0));
+        }
+        notes
+    }
+
+    /// Returns the plan of a name. Keeps the groups that span several sites together if the answers need that.
+    fn plan(&mut self, steered: &Steered, draft: &Draft, parts: &mut Parts) -> Rc<Plan> {
         let place_of = |group: &str| draft.registered_site(group);
         let shape = Shape::new(steered, &|own| self.home_of(&own.target), &place_of);
         let plan = self.planner.plan(shape);
-        if plan.cost() == 0 {
-            return plan;
-        }
-        let shape =
-            Shape::new(steered, &|own| Home { part: 0, ..self.home_of(&own.target) }, &place_of);
-        std::cmp::min_by_key(plan, self.planner.plan(shape), |plan| plan.cost())
-    }
-
-    /// Like `plan`, but keeps the groups that span several sites together if the answers need that.
-    fn final_plan(&mut self, steered: &Steered, draft: &Draft, parts: &mut Parts) -> Rc<Plan> {
-        let plan = self.plan(steered, draft);
-        if !plan.differs_when_up() {
+        if !plan.may_need_joint_regions() {
             return plan;
         }
         let groups = spanning_groups(steered, &self.inferred.site_of).into_iter();
@@ -165,7 +179,7 @@ impl Regrouper<'_> {
         let home_of = |own: &Endpoint| {
             homes.get(own.region.as_str()).copied().unwrap_or_else(|| self.home_of(&own.target))
         };
-        let shape = Shape::new(steered, &home_of, &|group| draft.registered_site(group));
+        let shape = Shape::new(steered, &home_of, &place_of);
         std::cmp::min_by_key(plan, self.planner.plan(shape), |plan| plan.cost())
     }
 }

@@ -2,71 +2,10 @@
 
 use super::infer::{FoundSite, NAME_LEN_MAX};
 use super::regroup::{Home, Plan};
-use crate::draft::{Site, Steered};
+use crate::draft::{Filter, Site, Steered};
 use crate::write::Ids;
-use gslb_model::{DnsName, Target};
+use geo::Point;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The pairs of servers that must be in different parts of their site.
-#[derive(Default)]
-pub(super) struct Conflicts {
-    /// For each server: the splits that it occurs in, each with the position of the server's region in that split.
-    servers: BTreeMap<Target, Vec<(usize, usize)>>,
-    splits: usize,
-    /// The first name that splits each site.
-    pub(super) causes: BTreeMap<usize, DnsName>,
-}
-
-impl Conflicts {
-    /// Records the sites that `plan` splits.
-    pub(super) fn add(&mut self, steered: &Steered, plan: &Plan) {
-        let mut sites: BTreeMap<usize, BTreeSet<_>> = BTreeMap::new();
-        for slot in plan.slots.values() {
-            sites.entry(slot.home.site).or_default().insert(slot);
-        }
-        let mut positions = BTreeMap::new();
-        for (site, slots) in sites.into_iter().filter(|(_, slots)| slots.len() > 1) {
-            self.causes.entry(site).or_insert_with(|| steered.name.clone());
-            positions
-                .extend(slots.into_iter().enumerate().map(|(at, slot)| (slot, (self.splits, at))));
-            self.splits += 1;
-        }
-        let mut best: BTreeMap<&Target, (usize, usize)> = BTreeMap::new();
-        for member in &plan.shape.members {
-            let position = plan.slots.get(&member.group).and_then(|slot| positions.get(slot));
-            if let (Some(position), Some(endpoint)) =
-                (position, steered.endpoints.get(member.endpoint))
-            {
-                let known = best.entry(&endpoint.target).or_insert(*position);
-                *known = (*known).min(*position);
-            }
-        }
-        for (target, position) in best {
-            self.servers.entry(target.clone()).or_default().push(position);
-        }
-    }
-
-    /// Gives each server the lowest part that no conflicting server has. Preferred servers are assigned first.
-    pub(super) fn parts(self) -> BTreeMap<Target, usize> {
-        let mut servers: Vec<_> = self.servers.into_iter().collect();
-        servers
-            .sort_by_cached_key(|(_, splits)| splits.iter().map(|(_, position)| *position).min());
-        // The position of the servers that have a part in a split.
-        let mut taken: BTreeMap<(usize, usize), usize> = BTreeMap::new();
-        let mut parts = BTreeMap::new();
-        for (target, splits) in servers {
-            let is_free = |part: &usize| {
-                splits.iter().all(|(split, own)| {
-                    taken.get(&(*split, *part)).is_none_or(|other| other == own)
-                })
-            };
-            let part = (0..=taken.len()).find(is_free).unwrap_or(0);
-            taken.extend(splits.iter().map(|(split, own)| ((*split, part), *own)));
-            parts.insert(target, part);
-        }
-        parts
-    }
-}
 
 struct Part {
     id: String,
@@ -100,7 +39,7 @@ impl Parts {
             self.sites.len() - 1
         });
         let place = self.sites.get(site).map(|(_, place)| *place).unwrap_or_default();
-        Home { site, part: 0, place, is_moved: false }
+        Home { site, place, is_moved: false }
     }
 
     /// Returns the identifier of a region, and registers the region.
@@ -115,6 +54,31 @@ impl Parts {
         part.id.clone()
     }
 
+    /// Returns one region for further servers of a name, which are in `sites`. Unless `may_share` is set, the name does
+    /// not use that region yet.
+    pub(super) fn further_region(
+        &mut self,
+        sites: &BTreeSet<usize>,
+        steered: &Steered,
+        may_share: bool,
+    ) -> String {
+        let only = sites.first().copied().filter(|_| sites.len() == 1);
+        let site = only.unwrap_or_else(|| self.joint_home(sites).site);
+        let lacks_location = steered.filters.iter().any(Filter::needs_locations)
+            && self.sites.get(site).is_none_or(|(_, place)| place.location.is_none());
+        let used = steered.regions();
+        let is_free = |part: &usize| {
+            may_share || self.parts.get(&(site, *part)).is_none_or(|own| !used.contains(&*own.id))
+        };
+        let part = (usize::from(lacks_location)..=used.len() + 1).find(is_free).unwrap_or(0);
+        let id = self.id_of(site, part);
+        if let Some(part) = self.parts.get_mut(&(site, part)).filter(|_| lacks_location) {
+            // A distance filter needs a location, although this one changes no answer.
+            part.place.get_or_insert(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
+        }
+        id
+    }
+
     /// Returns the region for each slot of a plan. A slot gets another region than its home if a second slot has the
     /// same home, or if the home has another location.
     pub(super) fn regions_of(
@@ -124,20 +88,17 @@ impl Parts {
     ) -> BTreeMap<String, String> {
         let mut slots: Vec<_> = plan.slots.iter().collect();
         slots.sort_by_key(|(_, slot)| **slot);
-        let homes: BTreeSet<_> =
-            slots.iter().map(|(_, slot)| (slot.home.site, slot.home.part)).collect();
         let (mut taken, mut regions) = (BTreeSet::new(), BTreeMap::new());
         for (group, slot) in slots {
-            let Home { site, part: own, .. } = slot.home;
+            let site = slot.home.site;
             let own_place = self.sites.get(site).map(|(_, place)| *place);
             let fits = |part: &usize| {
                 let known = self.parts.get(&(site, *part)).and_then(|known| known.place);
                 let place = if *part == 0 { own_place } else { known };
                 !taken.contains(&(site, *part))
-                    && (*part == own || !homes.contains(&(site, *part)))
                     && (!is_by_distance || place.is_none_or(|place| place == slot.place))
             };
-            let part = [own].into_iter().chain(0..).find(fits).unwrap_or(own);
+            let part = (0..=self.parts.len() + 1).find(fits).unwrap_or(0);
             taken.insert((site, part));
             regions.insert(group.clone(), self.id_of(site, part));
             if let Some(part) = self.parts.get_mut(&(site, part)).filter(|_| is_by_distance) {

@@ -62,7 +62,10 @@ impl Draft {
 
     /// Like `finish`, but first replaces the regions of the draft with sites. The site file is the last output file.
     pub(crate) fn finish_with_sites(mut self, heading: &str) -> Result<Imported, Faults> {
+        // An alias copies the plain addresses of its target, and can have its own.
+        self.take_plain_addresses();
         self.complete();
+        self.take_plain_addresses();
         let sites = Sites::assign(&mut self);
         regions::assign_ids(&mut self);
         let sites = sites.into_map(&mut self);

@@ -2,7 +2,7 @@
 
 use super::survey::{Contest, Server};
 use super::words::Token;
-use crate::sites::map::Evidence;
+use crate::sites::map::{Evidence, EvidenceKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of steered names that are searched for a conflict between two clusters, and of group sets that are
@@ -35,6 +35,10 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
+    pub(super) fn has(&self, kind: EvidenceKind) -> bool {
+        self.evidence.iter().any(|evidence| evidence.kind == kind)
+    }
+
     fn accepts(&self, other: &Self, link: Link) -> bool {
         if self.is_shared || other.is_shared {
             return false;

@@ -32,6 +32,26 @@ fn followed<'s>(servers: &[&Server<'_>], listed: &Listed<'s>) -> Option<&'s str>
     most_common(complete.filter_map(|own| Some((*listed.get(own)?, 1))))
 }
 
+/// Returns the pairs of an IPv4 and an IPv6 address that form a group, and have no other twin.
+fn exclusive_twins<'s>(survey: &'s Survey<'s>) -> Vec<Vec<&'s Server<'s>>> {
+    let family = |number: usize| kind(&survey.servers.get(number)?.target);
+    let mut partners: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    for group in &survey.groups {
+        if let [a, b] = *group.as_slice()
+            && family(a).zip(family(b)).is_some_and(|(a, b)| a != b)
+        {
+            partners.entry(a).or_default().insert(b);
+            partners.entry(b).or_default().insert(a);
+        }
+    }
+    partners.retain(|_, others| others.len() == 1);
+    let pair = |(own, others): (&usize, &BTreeSet<usize>)| {
+        let other = others.first().filter(|other| partners.contains_key(other))?;
+        Some(vec![survey.servers.get(*own)?, survey.servers.get(*other)?])
+    };
+    partners.iter().filter_map(pair).collect()
+}
+
 pub(super) fn correct<'s>(
     sites: Vec<Candidate<'s>>,
     survey: &'s Survey<'s>,
@@ -53,7 +73,9 @@ pub(super) fn correct<'s>(
     let whole =
         sites.iter().filter(|site| !site.cluster.is_shared).map(|site| site.servers.clone());
     let mut listed = in_file.clone();
-    for set in twins.chain(whole) {
+    let is_unplaced = |own: &&Server<'_>| !positions.contains_key(&own.target);
+    let unplaced = exclusive_twins(survey).into_iter().filter(|pair| pair.iter().any(is_unplaced));
+    for set in twins.chain(whole).chain(unplaced) {
         let Some(site) = followed(&set, &in_file) else { continue };
         for server in set {
             listed.entry(&server.target).or_insert(site);

@@ -32,6 +32,7 @@ impl Linker<'_> {
         self.join_companions();
         // The weaker links may have reduced the addresses of a group to one cluster for each family.
         self.join_twins();
+        self.join_remaining_twins();
         self.rejoin_hosts();
     }
 
@@ -161,6 +162,34 @@ impl Linker<'_> {
             let link = if is_single { Link::Likely } else { Link::Weak };
             self.clusters.link(v4, v6, link, &evidence);
         }
+    }
+
+    /// In a group whose other sites have both families, joins the only site without IPv6 and the only one without IPv4.
+    fn join_remaining_twins(&mut self) {
+        let all: Vec<usize> = (0..self.survey.servers.len()).collect();
+        let [v4, v6] = self.roots_by_family(&all);
+        let mut single = &v4 ^ &v6;
+        let evidence = Evidence::new(EvidenceKind::Twins, "");
+        for group in &self.survey.groups {
+            let [v4, v6] = self.roots_by_family(group);
+            if let [a, b] = *Vec::from_iter(&v4 ^ &v6).as_slice()
+                && v4.len() == v6.len()
+                && single.contains(&a)
+                && single.contains(&b)
+                && self.clusters.link(a, b, Link::Weak, &evidence)
+            {
+                single.remove(&a);
+                single.remove(&b);
+            }
+        }
+    }
+
+    /// Returns the clusters of the IPv4 addresses and those of the IPv6 addresses among `servers`.
+    fn roots_by_family(&self, servers: &[usize]) -> [BTreeSet<usize>; 2] {
+        [false, true].map(|is_ipv6| {
+            let family = servers.iter().filter(|own| self.is_ipv6(**own) == Some(is_ipv6));
+            family.map(|own| self.clusters.root(*own)).collect()
+        })
     }
 
     /// Joins the clusters of a city, such as `fra` and `eu-central-1`, unless the city has several declared sites.

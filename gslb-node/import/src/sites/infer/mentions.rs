@@ -3,7 +3,8 @@
 use super::survey::{Groups, Source, Survey, is_one_network};
 use super::words::{Token, TokenKind, distinctive_part, find_token, host_words, words};
 use crate::Draft;
-use crate::draft::{Filter, Label, Steered};
+use crate::draft::{Filter, GeoRule, Label, Steered};
+use geo::Selector;
 use gslb_model::Target;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +14,21 @@ const VOTES_IN_ONE_NETWORK: usize = 4;
 
 fn votes<'t>(targets: impl Iterator<Item = &'t Target>) -> usize {
     if is_one_network(targets) { VOTES_IN_ONE_NETWORK } else { 1 }
+}
+
+/// Returns a test for whether a group serves selected clients, in contrast to the default group of its name.
+fn client_groups(steered: &Steered) -> impl Fn(&str) -> bool {
+    let has_rules =
+        steered.filters.iter().any(|own| own.depends_on_client() && !own.needs_locations());
+    let rules = steered.filters.iter().flat_map(|filter| match filter {
+        Filter::Geo(rules) => rules.as_slice(),
+        _ => &[],
+    });
+    let defaults =
+        rules.filter(|rule| rule.location == Selector::Anywhere).flat_map(GeoRule::positions);
+    let defaults: BTreeSet<&str> =
+        defaults.filter(|(_, at)| *at == 0).map(|(group, _)| group).collect();
+    move |group| has_rules && !defaults.contains(group)
 }
 
 impl Survey<'_> {
@@ -48,12 +64,16 @@ impl Survey<'_> {
     /// Records the sites that the free labels and the host names of a name mention.
     pub(super) fn add_mentions(&mut self, steered: &Steered, groups: &Groups<'_>) {
         let mut texts = Vec::new();
+        let is_for_some_clients = client_groups(steered);
         for endpoints in groups.values() {
             let votes = votes(endpoints.iter().map(|endpoint| &endpoint.target));
             for endpoint in endpoints {
                 let number = self.number_of(&endpoint.target);
                 if let Label::Free(text) = &endpoint.label {
-                    texts.push((number, Source::FreeLabel, words(text), votes));
+                    let is_loose =
+                        votes < VOTES_IN_ONE_NETWORK || is_for_some_clients(&endpoint.region);
+                    let source = if is_loose { Source::LooseLabel } else { Source::FreeLabel };
+                    texts.push((number, source, words(text), votes));
                 }
                 if let Target::Alias(host) = &endpoint.target {
                     texts.push((number, Source::HostName, host_words(host), 1));
@@ -76,7 +96,7 @@ impl Survey<'_> {
                 self.vote(number, source, token, votes);
             } else {
                 words.retain(|word| !own_words.contains(word));
-                unknown.push((number, source, words));
+                unknown.push((number, source.max(Source::FreeLabel), words));
             }
         }
         self.add_words(steered, &unknown);
@@ -107,6 +127,9 @@ impl Survey<'_> {
 
     pub(super) fn vote(&mut self, number: usize, source: Source, token: Token, votes: usize) {
         if let Some(server) = self.servers.get_mut(number) {
+            // The survey reads one steered name at a time, so the vote is that of the server's last name.
+            let name = server.names.last().copied().filter(|_| source != Source::StaticName);
+            server.labelled_by.entry(token.key.clone()).or_default().extend(name);
             server.votes.entry((source, token.key.clone())).or_insert((token, 0)).1 += votes;
         }
     }

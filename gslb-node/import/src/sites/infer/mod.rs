@@ -1,15 +1,17 @@
 //! Infers the site of every server in a draft.
 //!
 //! ```text
-//! draft -> survey: evidence by server -> labels: one cluster per label -> links: joined clusters -> corrections
+//! draft -> survey: evidence by server -> labels, rivals: one cluster per label -> links -> corrections -> doubts
 //! ```
 
 mod cdn;
 mod clusters;
 mod corrections;
+mod doubts;
 mod labels;
 mod links;
 mod mentions;
+mod rivals;
 mod survey;
 mod twins;
 mod words;
@@ -26,19 +28,22 @@ use links::Linker;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use survey::{Server, Survey, network};
-use words::{Token, TokenKind};
+use words::Token;
 
 /// The site of the host names that have no alternative in any steered name, and no known location.
 const ALIAS_SITE: &str = "aliases";
 /// Maximum length of a site's name. The identifiers of its regions and endpoints are longer.
 pub(super) const NAME_LEN_MAX: usize = 40;
 
+#[derive(Default)]
 pub(super) struct Inferred {
     pub(super) sites: Vec<FoundSite>,
     /// The position in `sites` of each server's site.
     pub(super) site_of: BTreeMap<Target, usize>,
     /// Harmless notes about single servers and sites.
     pub(super) notes: Vec<(Origin, String)>,
+    /// Notes about the sites that are guesses, which change the answers during a drain.
+    pub(super) doubts: Vec<(Origin, String)>,
 }
 
 pub(super) struct FoundSite {
@@ -59,7 +64,7 @@ struct Candidate<'s> {
 pub(super) fn infer(draft: &Draft, file: &mut Lookup<'_>, ids: &mut Ids) -> Inferred {
     let survey = Survey::new(draft);
     let mut clusters = Clusters::new(&survey.servers);
-    labels::join_by_label(&survey, &mut clusters);
+    let mut overruled = labels::join_by_label(&survey, &mut clusters);
     Linker { survey: &survey, clusters: &mut clusters }.run();
     collect_leftovers(&survey, &mut clusters);
     let mut members: BTreeMap<usize, Vec<&Server<'_>>> = BTreeMap::new();
@@ -76,31 +81,34 @@ pub(super) fn infer(draft: &Draft, file: &mut Lookup<'_>, ids: &mut Ids) -> Infe
     // A declared site keeps its name if an inferred site has the same name.
     named.sort_by_key(|site| !site.cluster.token.as_ref().is_some_and(Token::is_strong));
     let named = corrections::correct(named, &survey, file);
-    let mut inferred = Inferred { sites: Vec::new(), site_of: BTreeMap::new(), notes: Vec::new() };
-    let mut cities: BTreeMap<&str, &str> = BTreeMap::new();
+    let mut inferred = Inferred::default();
     for Candidate { name, cluster, servers } in &named {
         let id = ids.new_id(&slug(name).chars().take(NAME_LEN_MAX).collect::<String>(), "region");
         if slug(name).is_empty() {
             let origin = Origin::without_file(format!("region {name}"));
             inferred.notes.push((origin, format!("it is renamed to {id}")));
         }
-        let token = cluster.token.as_ref().filter(|token| token.kind == TokenKind::Declared);
-        let city = token
-            .filter(|_| !name.contains(|c: char| c.is_ascii_digit()))
-            .and_then(|token| token.known);
-        if let Some(other) = city.and_then(|known| cities.insert(known.city, name)) {
-            let text = format!(
-                "{other} is in the same city: if both are one site, join them with --sites"
-            );
-            inferred.notes.push((Origin::without_file(format!("site {id}")), text));
-        }
         for server in servers {
             inferred.site_of.insert(server.target.clone(), inferred.sites.len());
             let origin = || Origin::without_file(shown(&server.target));
-            inferred.notes.extend(server_note(server, cluster, &id).map(|text| (origin(), text)));
+            let is_guess = server.is_disputed()
+                && !server.has_several_companies
+                && !server.is_called_shared
+                && !cluster.has(EvidenceKind::Cdn);
+            let notes = if is_guess { &mut inferred.doubts } else { &mut inferred.notes };
+            notes.extend(server_note(server, cluster, &id).map(|text| (origin(), text)));
+            let doubt = survey.numbers.get(&server.target).and_then(|own| overruled.remove(own));
+            let doubt = doubt.filter(|_| !cluster.has(EvidenceKind::File));
+            inferred.doubts.extend(doubt.map(|text| (origin(), text)));
         }
         inferred.sites.push(found_site(id, cluster, servers, file));
     }
+    let ids: Vec<&str> = inferred.sites.iter().map(|site| site.mapped.name.as_str()).collect();
+    inferred.doubts.extend(doubts::find(&named, &ids));
+    inferred
+        .doubts
+        .iter_mut()
+        .for_each(|(_, text)| text.push_str(". To confirm or correct this, use --sites"));
     inferred
 }
 
@@ -212,7 +220,7 @@ fn found_site(
 
 /// Returns a note if a server has no single site, or if the source lists the server in several sites.
 fn server_note(server: &Server<'_>, cluster: &Cluster, id: &str) -> Option<String> {
-    let has = |kind| cluster.evidence.iter().any(|evidence| evidence.kind == kind);
+    let has = |kind| cluster.has(kind);
     let labels = server.strong_labels();
     if has(EvidenceKind::Cdn) {
         Some(format!("it is a CDN, and belongs to none of your sites: its region is {id}"))

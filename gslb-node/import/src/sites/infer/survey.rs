@@ -15,6 +15,8 @@ use std::net::IpAddr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Source {
     StaticName,
+    /// A free label that may describe the clients of its group, or only some of its servers.
+    LooseLabel,
     FreeLabel,
     HostName,
     /// A cloud region in a label. Operators also use the nearest cloud region for a server elsewhere.
@@ -27,7 +29,9 @@ impl Source {
     pub(super) fn evidence(self) -> EvidenceKind {
         match self {
             Self::StaticName | Self::HostName | Self::CloudHostName => EvidenceKind::HostName,
-            Self::FreeLabel | Self::CloudLabel | Self::Declared => EvidenceKind::Label,
+            Self::LooseLabel | Self::FreeLabel | Self::CloudLabel | Self::Declared => {
+                EvidenceKind::Label
+            }
         }
     }
 }
@@ -41,6 +45,8 @@ pub(super) struct Server<'d> {
     /// The steered names that use the server. Empty for an address that is only behind a host name.
     pub(super) names: Vec<&'d DnsName>,
     pub(super) votes: BTreeMap<(Source, String), (Token, usize)>,
+    /// The steered names that give the server a label, by the key of that label.
+    pub(super) labelled_by: BTreeMap<String, Vec<&'d DnsName>>,
     /// The parts of labels and host names that may name an unknown site.
     pub(super) words: BTreeMap<String, EvidenceKind>,
     /// The groups of the server in names that steer by the client's location or network.
@@ -109,6 +115,14 @@ impl<'d> Survey<'d> {
             survey.add_declared_sites(steered, draft);
             survey.add_mentions(steered, &groups);
             survey.add_twins(steered, draft);
+            for endpoint in &steered.plain {
+                let number = survey.number_of(&endpoint.target);
+                survey
+                    .servers
+                    .get_mut(number)
+                    .into_iter()
+                    .for_each(|own| own.names.push(&steered.name));
+            }
         }
         survey.add_hosts(draft);
         survey.add_static_names(draft);
@@ -124,6 +138,7 @@ impl<'d> Survey<'d> {
             target: target.clone(),
             names: Vec::new(),
             votes: BTreeMap::new(),
+            labelled_by: BTreeMap::new(),
             words: BTreeMap::new(),
             client_groups: BTreeSet::new(),
             contests: BTreeMap::new(),

@@ -3,6 +3,7 @@
 use crate::cloud::{self, CloudRegion};
 use crate::draft::is_role;
 use crate::write::slug;
+use geo::{Continent, Country};
 use gslb_model::DnsName;
 use std::collections::{BTreeSet, HashMap};
 
@@ -12,6 +13,9 @@ const NAME_WORDS_MAX: usize = 4;
 const WORDS_MAX: usize = 32;
 /// Words that name a site if a number or a letter follows, as in `dc2` and `site-b`.
 const SITE_WORDS: [&str; 6] = ["dc", "site", "pop", "colo", "datacenter", "datacentre"];
+/// Words for parts of the world, besides the codes of continents and the names of countries.
+const TERRITORIES: &str = "africa amer america americas apac apj asia central east emea europe latam north oceania \
+    pacific south west";
 
 /// A site that a text names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,9 +53,34 @@ impl Token {
         Self { key, text: name.to_owned(), kind: TokenKind::Declared, known }
     }
 
-    /// Returns whether the token never denotes the same site as another such token.
+    /// Returns whether the token keeps its cluster apart from those of other such tokens.
     pub(super) fn is_strong(&self) -> bool {
         self.kind != TokenKind::Place
+    }
+
+    /// Returns whether the token names a country or a larger area, such as `EU` or `us-east`.
+    pub(super) fn is_territory(&self) -> bool {
+        let is_territory = |word: &str| {
+            TERRITORIES.split(' ').any(|known| known == word)
+                || word.parse::<Continent>().is_ok()
+                || Country::named(word).is_some()
+        };
+        self.known.is_none() && (self.key.split('-').all(is_territory) || is_territory(&self.text))
+    }
+
+    pub(super) fn is_numbered(&self) -> bool {
+        self.key.contains(|c: char| c.is_ascii_digit())
+    }
+
+    /// Returns whether both tokens name the same city, and do not number different sites in it.
+    pub(super) fn agrees_with(&self, other: &Self) -> bool {
+        self.known.zip(other.known).is_some_and(|(a, b)| a.city == b.city)
+            && !(self.is_numbered() && other.is_numbered())
+    }
+
+    /// Returns whether both tokens name the same city and nothing more, like `fra` and `Frankfurt`.
+    pub(super) fn is_synonym_of(&self, other: &Self) -> bool {
+        self.agrees_with(other) && !self.is_numbered() && !other.is_numbered()
     }
 
     /// Returns the city of the site, or the key of a numbered site.

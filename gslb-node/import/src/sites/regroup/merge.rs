@@ -36,9 +36,10 @@ impl Plan {
         self.differences.iter().map(|difference| 1 << *difference as u32).sum()
     }
 
-    /// Returns whether clients get other answers even while all servers are up.
-    pub(in crate::sites) fn differs_when_up(&self) -> bool {
+    /// Returns whether the plan has differences that a region for several sites may remove.
+    pub(in crate::sites) fn may_need_joint_regions(&self) -> bool {
         self.differences.last().is_some_and(|worst| *worst >= Difference::AnswerSize)
+            || self.differences.contains(&Difference::GroupShares)
     }
 
     /// Like `severity`, but ignores [`Difference::AfterFailure`], which does not justify splitting a site.

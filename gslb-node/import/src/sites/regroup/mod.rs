@@ -106,6 +106,11 @@ fn with_fallback(source: &Source<'_>) -> Option<Plan> {
     if types(&fallback) != types(&members) && types(&members).len() == 1 {
         return None;
     }
+    // Weight 0 and drills move no clients to a fallback pool, so the pool must keep a second site.
+    let sites = |all: &[Member]| all.iter().map(|own| own.home.site).collect::<BTreeSet<_>>().len();
+    if sites(&members) == 1 && sites(&shape.members) > 1 {
+        return None;
+    }
     fallback.retain(|member| member.endpoint == member.server);
     let weights = whole_weights([last.shares.clone()].into_iter());
     let is_even = weights.values().min() == weights.values().max();

@@ -15,6 +15,8 @@ pub(in crate::sites) enum Difference {
     /// After a failure, clients get the same sites, but other servers or shares within them.
     AfterFailure,
     Threshold,
+    /// A weighted group with servers in several sites loses part of its share when one of them fails.
+    GroupShares,
     FailoverOrder,
     AnswerSize,
     Shares,
@@ -33,6 +35,8 @@ pub(super) struct Tier {
     records: BTreeSet<Vec<Vec<String>>>,
     /// Whether the traffic of a failed server is spread over all other servers of the tier.
     is_proportional: bool,
+    /// Whether a group has servers in several sites.
+    spans_sites: bool,
     /// Whether no rule for the client lists these servers. The source never returns them to this client.
     pub(super) is_unlisted: bool,
     /// Whether the servers have weight 0 in a region that is tied with others. They then answer too early for a tier.
@@ -150,6 +154,8 @@ fn tier(shape: &Shape, members: &[Ranked<'_>], size: usize) -> Tier {
             1 => tier.answers.extend(servers.iter().map(|server| BTreeSet::from([*server]))),
             _ => tier.answers.extend([servers.clone()]),
         }
+        let sites = || group.iter().map(|entry| entry.1.home.site);
+        tier.spans_sites |= sites().min() != sites().max();
         tier.groups.insert(servers);
     }
     let total: f64 = tier.shares.values().sum();
@@ -210,7 +216,13 @@ impl Preference {
             && self.is_checked
             && !pairs().all(|pair| pair.0.equals(pair.1) && fails_alike(pair))
         {
-            found.push(Difference::AfterFailure);
+            let moves_shares =
+                first.spans_sites && !first.is_proportional && first.groups != new.groups;
+            found.push(if moves_shares {
+                Difference::GroupShares
+            } else {
+                Difference::AfterFailure
+            });
         }
         found
     }

@@ -9,11 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum distance in km between two locations that count as the same site.
 const SAME_SITE_KM_MAX: u32 = 100;
 
-/// The region that a server belongs to: a part of a site.
+/// The site that a server belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(in crate::sites) struct Home {
     pub(in crate::sites) site: usize,
-    pub(in crate::sites) part: usize,
     pub(in crate::sites) place: Site,
     /// Whether the location of the site replaces the locations in the source.
     pub(in crate::sites) is_moved: bool,
@@ -43,7 +42,7 @@ pub(in crate::sites) struct Shape {
     pub(in crate::sites) max_answers: Option<u32>,
     pub(in crate::sites) partial_weight: bool,
     pub(super) min_healthy: Option<String>,
-    /// Whether the name has no `all_down` setting that a fallback pool would replace.
+    /// Whether the name can be down, and has no `all_down` setting that a fallback pool would replace.
     pub(super) may_fall_back: bool,
 }
 
@@ -87,7 +86,9 @@ impl Shape {
             max_answers: steered.max_answers,
             partial_weight: steered.partial_weight,
             min_healthy: steered.min_healthy.clone(),
-            may_fall_back: steered.all_down == AllDown::All && steered.records.is_empty(),
+            may_fall_back: steered.all_down == AllDown::All
+                && steered.records.is_empty()
+                && steered.plain.is_empty(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! For generated sources with known sites, in every format: the regions are those sites, one drain empties one site,
 //! and clients get the answers of the source. One drain also empties a site that needs several regions.
 
-use super::sources::{self, COUNTRIES, Name, Routing, SITE_NAMES, Server};
+use super::sources::{self, COUNTRIES, Labels, Name, Routing, SITE_NAMES, Server};
 use super::{Answers, Query, is_close};
 use crate::Text;
 use crate::sites::{SITE_FILE, SiteFile};
@@ -47,7 +47,7 @@ fn name(sites: usize) -> impl Strategy<Value = Name> {
             let is_one_site =
                 |group: &Vec<Server>| group.iter().all(|server| server.site == group[0].site);
             let has_ipv6 = has_ipv6 && groups.iter().all(is_one_site);
-            Name { label: String::new(), routing, groups, weights, has_ipv6, reverses_ipv6: false }
+            Name { routing, groups, weights, has_ipv6, ..Name::default() }
         },
     )
 }
@@ -64,24 +64,70 @@ fn hard_name(sites: usize) -> impl Strategy<Value = Name> {
             sizes.truncate(if routing == Routing::Failover { 2 } else { COUNTRIES.len() });
             let mut servers = servers.into_iter();
             let groups = sizes.iter().map(|size| servers.by_ref().take(*size).collect()).collect();
-            Name { label: String::new(), routing, groups, weights, has_ipv6, reverses_ipv6 }
+            Name { routing, groups, weights, has_ipv6, reverses_ipv6, ..Name::default() }
         },
     )
+}
+
+/// Generates names that call the same sites differently. The first names give each site its city.
+fn labelled_names() -> impl Strategy<Value = Vec<Name>> {
+    let labels = prop::sample::select(vec![
+        Labels::Roles,
+        Labels::Airports,
+        Labels::Territories,
+        Labels::Clients,
+    ]);
+    let name = (labels, Just(vec![0, 1, 2, 3]).prop_shuffle(), 0..4_usize, any::<bool>());
+    prop::collection::vec(name, 2..6).prop_map(|more| {
+        let cities = [vec![0, 1], vec![2, 3]].map(|sites| (Labels::Cities, sites, 0, true));
+        let names = cities.into_iter().chain(more).enumerate().map(
+            |(n, (labels, sites, number, has_ipv6))| {
+                let (routing, count) = if labels == Labels::Clients {
+                    (Routing::Geo, 3)
+                } else {
+                    (Routing::Failover, 2)
+                };
+                let groups = sites
+                    .into_iter()
+                    .take(count)
+                    .map(|site| vec![Server { site, number }])
+                    .collect();
+                Name {
+                    label: format!("n{n}"),
+                    routing,
+                    groups,
+                    weights: vec![1; 3],
+                    has_ipv6,
+                    labels,
+                    ..Name::default()
+                }
+            },
+        );
+        let all = (0..8).map(|n| Server { site: n / 2, number: n % 2 }).collect();
+        let unlabelled = Name {
+            label: "all".to_owned(),
+            groups: vec![all],
+            weights: vec![1],
+            ..Name::default()
+        };
+        names.chain([unlabelled]).collect()
+    })
+}
+
+/// Generates a name with steered A records and a static AAAA record.
+fn name_with_plain_address(sites: usize) -> impl Strategy<Value = Name> {
+    (name(sites), 0..sites).prop_map(|(name, site)| Name {
+        has_ipv6: false,
+        plain: Some(Server { site, number: 7 }),
+        ..name
+    })
 }
 
 fn names<S: Strategy<Value = Name>>(name: fn(usize) -> S) -> impl Strategy<Value = Vec<Name>> {
     (2..=4_usize).prop_flat_map(move |sites| {
         prop::collection::vec(name(sites), 1..5).prop_map(move |mut names| {
             let all = (0..sites * 2).map(|n| Server { site: n / 2, number: n % 2 }).collect();
-            let (routing, label) = (Routing::RoundRobin, String::new());
-            names.push(Name {
-                label,
-                routing,
-                groups: vec![all],
-                weights: vec![1],
-                has_ipv6: false,
-                reverses_ipv6: false,
-            });
+            names.push(Name { groups: vec![all], weights: vec![1], ..Name::default() });
             names
                 .into_iter()
                 .enumerate()
@@ -94,6 +140,10 @@ fn names<S: Strategy<Value = Name>>(name: fn(usize) -> S) -> impl Strategy<Value
 /// Returns the part of a name that a format can express.
 fn supported(format: &str, name: &Name) -> Option<Name> {
     let mut name = name.clone();
+    if name.labels == Labels::Clients && ["table", "gdnsd"].contains(&format) {
+        name.labels = Labels::Roles;
+    }
+    name.plain.take_if(|_| ["table", "f5", "k8gb"].contains(&format));
     if name.routing == Routing::Weighted && ["k8gb", "powerdns"].contains(&format) {
         name.groups.iter_mut().for_each(|group| group.truncate(1));
     }
@@ -217,10 +267,46 @@ fn check_drain(
     Ok(())
 }
 
+/// Checks what weights and drills need: a name with several sites has several in its pool, and equal servers of a site
+/// are in the site's region, whatever other names need.
+fn check_pools(imported: &Imported, names: &[Name]) -> Result<(), TestCaseError> {
+    for name in names {
+        let owner: gslb_model::DnsName = format!("{}.example.com", name.label).parse().unwrap();
+        let endpoints = &imported.config.pools[&imported.config.names[&owner].pool].endpoints;
+        let is_own =
+            |target: &str| name.groups.iter().flatten().any(|own| own.address(false) == target);
+        let sites =
+            imported.sites.iter().filter(|site| site.servers.iter().any(|own| is_own(&own.target)));
+        let in_pool: BTreeSet<_> = endpoints.iter().map(|own| own.physical_region()).collect();
+        prop_assert!(in_pool.len() >= sites.count().min(2), "{owner}: {endpoints:?}");
+        let is_whole = endpoints.iter().all(|own| own.site.is_none());
+        prop_assert!(is_whole || name.routing != Routing::RoundRobin, "{owner}: {endpoints:?}");
+    }
+    Ok(())
+}
+
+/// Checks that all clients get the static AAAA record, and that it does not change the A answers.
+fn check_plain(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
+    let names: Vec<Name> = names.iter().filter_map(|name| supported(format, name)).collect();
+    let imported = import(format, &names, SiteFile::default())?;
+    for (name, plain) in names.iter().filter_map(|name| Some((name, name.plain?))) {
+        let owner = format!("{}.example.com", name.label);
+        for query in queries(name, &owner) {
+            check_answers(format, &imported, name, query)?;
+            prop_assert_eq!(
+                imported.shares(Query { is_aaaa: true, ..query }),
+                format!("{} 100%", plain.address(true))
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Checks the drain of each site, both with the inferred sites and with a site file that lists the true sites.
 fn check_hard(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
     let names: Vec<Name> = names.iter().filter_map(|name| supported(format, name)).collect();
     let inferred = import(format, &names, SiteFile::default())?;
+    check_pools(&inferred, &names)?;
     for site in &inferred.sites {
         prop_assert_eq!(&site.drain, &[format!("gslbctl drain {} --for 1h", site.name)]);
         let servers = site.servers.iter().map(|server| server.target.clone()).collect();
@@ -266,11 +352,26 @@ fn check(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
             check_answers(format, &imported, name, query)?;
         }
     }
+    check_pools(&imported, &names)?;
     regions.iter().try_for_each(|(region, servers)| check_drain(&imported, &names, region, servers))
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 20, ..seeded() })]
+
+    #[test]
+    fn different_labels_split_no_site_in_any_format(names in labelled_names()) {
+        for format in FORMATS {
+            check(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+        }
+    }
+
+    #[test]
+    fn static_address_of_the_other_family_is_kept_in_every_format(names in names(name_with_plain_address)) {
+        for format in FORMATS {
+            check_plain(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+        }
+    }
 
     #[test]
     fn regions_are_the_sites_in_every_format(names in names(name)) {

@@ -118,7 +118,7 @@ fn server_with_two_labels_joins_its_neighbours() {
         one.example.com,fra,198.51.100.2,DE\none.example.com,iad,198.51.100.2,*\n";
     let imported = import("table", &[("names.csv", table)]);
     imported.assert_regions(&["fra: 192.0.2.1", "iad: 198.51.100.1 198.51.100.2"]);
-    imported.assert_harmless(&[
+    imported.assert_changes_answers(&[
         "198.51.100.2: the source lists it in fra and iad: it is assumed to be in iad",
     ]);
 }

@@ -1,8 +1,10 @@
 //! Tests of the site map, and helpers that compute exact answers with the data path.
 
+mod additions;
 mod generated;
 mod inference;
 mod regrouped;
+mod rivals;
 mod site_file;
 mod sources;
 mod steering;
@@ -125,7 +127,8 @@ impl Imported {
 }
 
 /// Builds a Route 53 record set from `NAME SET-IDENTIFIER ROUTING VALUE..`. The routing is `primary`, `secondary`, a
-/// weight, a country, `*`, an AWS region or `multi`. A value `@NAME` is an alias, and `!` omits the health check.
+/// weight, a country, `*`, an AWS region, `multi` or `plain`. A value `@NAME` is an alias, and `!` omits the health
+/// check.
 fn record_set(line: &str) -> Value {
     let words: Vec<&str> = line.split(' ').collect();
     let values: Vec<&str> = words[3..].iter().copied().filter(|word| *word != "!").collect();
@@ -149,6 +152,7 @@ fn record_set(line: &str) -> Value {
     match (words[2], words[2].parse::<u8>()) {
         (_, Ok(weight)) => set["Weight"] = json!(weight),
         ("primary" | "secondary", _) => set["Failover"] = json!(words[2].to_uppercase()),
+        ("plain", _) => drop(set.as_object_mut().unwrap().remove("SetIdentifier")),
         ("multi", _) => set["MultiValueAnswer"] = json!(true),
         (region, _) if region.len() > 2 => set["Region"] = json!(region),
         (country, _) => set["GeoLocation"] = json!({"CountryCode": country}),

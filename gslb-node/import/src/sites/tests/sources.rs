@@ -24,9 +24,22 @@ impl Server {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The labels of the groups of a name. Only groups that each have their own site are named after it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Labels {
+    #[default]
+    Roles,
+    Cities,
+    Airports,
+    Territories,
+    /// The cities of the clients, in the formats whose labels are free text.
+    Clients,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Routing {
     /// One group, which spans all sites.
+    #[default]
     RoundRobin,
     /// Two groups in order.
     Failover,
@@ -36,7 +49,7 @@ pub(super) enum Routing {
     Geo,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Name {
     pub(super) label: String,
     pub(super) routing: Routing,
@@ -45,6 +58,9 @@ pub(super) struct Name {
     pub(super) has_ipv6: bool,
     /// Whether AAAA queries get the groups in reverse order, so that the families are steered differently.
     pub(super) reverses_ipv6: bool,
+    pub(super) labels: Labels,
+    /// The server of a static AAAA record beside the steered A records.
+    pub(super) plain: Option<Server>,
 }
 
 impl Name {
@@ -68,7 +84,15 @@ impl Name {
         (0..self.groups.len()).map(move |at| {
             let addresses =
                 self.servers(at, is_ipv6).iter().map(|server| server.address(is_ipv6)).collect();
-            (at, roles[at], self.weights[at], addresses)
+            let site = self.servers(at, is_ipv6)[0].site;
+            let label = match self.labels {
+                Labels::Roles => roles[at],
+                Labels::Cities => ["frankfurt", "ashburn", "tokyo", "johannesburg"][site],
+                Labels::Airports => ["fra", "iad", "nrt", "jnb"][site],
+                Labels::Territories => ["eu", "us", "apac", "africa"][site],
+                Labels::Clients => ["munich", "chicago", "main"][at],
+            };
+            (at, label, self.weights[at], addresses)
         })
     }
 }
@@ -94,6 +118,13 @@ pub(super) fn write(format: &str, names: &[Name]) -> Source {
     }
 }
 
+/// Returns a zone file with the apex and the static addresses.
+fn zone(names: &[Name]) -> String {
+    let record =
+        |name: &Name| Some(format!("{} 30 AAAA {}\n", name.label, name.plain?.address(true)));
+    [APEX.to_owned()].into_iter().chain(names.iter().filter_map(record)).collect()
+}
+
 fn route53(names: &[Name]) -> String {
     let mut lines = Vec::new();
     for (name, is_ipv6) in
@@ -106,7 +137,7 @@ fn route53(names: &[Name]) -> String {
                     lines.extend(addresses.iter().enumerate().map(record));
                     continue;
                 }
-                Routing::Failover => role.to_owned(),
+                Routing::Failover => ["primary", "secondary"][at].to_owned(),
                 Routing::Weighted => weight.to_string(),
                 Routing::Geo => ["DE", "US", "*"][at].to_owned(),
             };
@@ -114,6 +145,9 @@ fn route53(names: &[Name]) -> String {
             lines.push(format!("{} {id} {routing} {}", name.label, addresses.join(" ")));
         }
     }
+    let plain =
+        |name: &Name| Some(format!("{} - plain {} !", name.label, name.plain?.address(true)));
+    lines.extend(names.iter().filter_map(plain));
     route53_export(&lines)
 }
 
@@ -207,6 +241,9 @@ fn octodns(names: &[Name]) -> String {
     let mut text = String::new();
     for name in names {
         let _ = writeln!(text, "{}:", name.label);
+        if let Some(server) = name.plain {
+            let _ = writeln!(text, "  - {{type: AAAA, value: '{}'}}", server.address(true));
+        }
         for is_ipv6 in name.families() {
             let groups: Vec<_> = name.groups(*is_ipv6).collect();
             let values = |addresses: &[String], weight: u32| {
@@ -223,14 +260,18 @@ fn octodns(names: &[Name]) -> String {
                 Routing::RoundRobin | Routing::Weighted => {
                     let all: Vec<String> =
                         groups.iter().map(|group| values(&group.3, group.2)).collect();
-                    (format!("main: {{values: [{}]}}", all.join(", ")), "{pool: main}")
+                    (format!("main: {{values: [{}]}}", all.join(", ")), "{pool: main}".to_owned())
                 }
-                Routing::Failover => {
-                    ([pool(0, "fallback: secondary, "), pool(1, "")].join(", "), "{pool: primary}")
-                }
+                Routing::Failover => (
+                    [pool(0, &format!("fallback: {}, ", groups[1].1)), pool(1, "")].join(", "),
+                    format!("{{pool: {}}}", groups[0].1),
+                ),
                 Routing::Geo => (
                     [pool(0, ""), pool(1, ""), pool(2, "")].join(", "),
-                    "{geos: [EU-DE], pool: blue}, {geos: [NA-US], pool: green}, {pool: main}",
+                    format!(
+                        "{{geos: [EU-DE], pool: {}}}, {{geos: [NA-US], pool: {}}}, {{pool: {}}}",
+                        groups[0].1, groups[1].1, groups[2].1
+                    ),
                 ),
             };
             let (rtype, defaults) =
@@ -277,7 +318,7 @@ fn k8gb(names: &[Name]) -> String {
 }
 
 fn powerdns(names: &[Name]) -> String {
-    let mut text = APEX.to_owned();
+    let mut text = zone(names);
     for (name, is_ipv6) in
         names.iter().flat_map(|name| name.families().iter().map(move |v6| (name, *v6)))
     {
@@ -307,7 +348,7 @@ fn powerdns(names: &[Name]) -> String {
 }
 
 fn gdnsd(names: &[Name]) -> Source {
-    let (mut zone, mut plugins) = (APEX.to_owned(), [const { String::new() }; 3]);
+    let (mut zone, mut plugins) = (zone(names), [const { String::new() }; 3]);
     for name in names {
         let is_grouped = name.groups.iter().any(|group| group.len() > 1);
         let group =
@@ -370,7 +411,7 @@ fn knot(names: &[Name]) -> Source {
         ("k/knot.conf", config.to_owned()),
         ("k/geo.conf", by_country),
         ("k/split.conf", by_weight),
-        ("k/example.com.zone", APEX.to_owned()),
+        ("k/example.com.zone", zone(names)),
     ];
     Source { paths: vec!["k/knot.conf"], files }
 }

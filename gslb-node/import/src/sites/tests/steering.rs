@@ -77,7 +77,7 @@ fn site_is_split_if_clients_get_different_servers_of_it() {
     ];
     let imported = with_sites(&lines);
     imported.assert_regions(&[
-        "fra: 192.0.2.1",
+        "fra: 192.0.2.1 192.0.2.2",
         "fra-part-2: 192.0.2.2",
         "iad: 198.51.100.1",
         "sin: 203.0.113.1",
@@ -102,7 +102,7 @@ fn group_in_several_sites_keeps_its_answer() {
     assert!(!imported.noted_with(Effect::ChangesAnswers).contains("sites"));
     let imported = with_sites(&["www blue 4 192.0.2.1 198.51.100.1", "www green 1 203.0.113.1"]);
     assert_eq!(imported.shares(www()), "192.0.2.1 198.51.100.1 80%, 203.0.113.1 20%");
-    imported.assert_harmless(&["regions fra, fra-and-iad. A drain of fra covers them all"]);
+    imported.assert_harmless(&["of www.example.com, its servers are in the regions fra, fra-and-iad. A drain of fra covers them all"]);
     let drained = imported.shares(Query { drained: Some("fra"), ..www() });
     assert_eq!(drained, "198.51.100.1 80%, 203.0.113.1 20%");
     assert_eq!(imported.noted_with(Effect::ChangesAnswers), "");
