@@ -2,14 +2,13 @@
 //! probes of load balancers. It is used to preview changes, refuse overloads, shed load and record a history.
 //!
 //! ```text
-//! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads, flows
+//! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads
 //! probes of all nodes -> balancers ------------+-> leader: sheds load
 //!                                              `-> history -> history_files: each minute, for eight days
 //! ```
 
 pub(crate) mod balancers;
 pub(crate) mod demand;
-pub(crate) mod flows;
 pub(crate) mod history;
 mod history_files;
 pub(crate) mod leader;

@@ -5,7 +5,7 @@ use super::changes::{drill, make, plan, routes, safety_rule};
 use super::cluster::{access, joining, nodes};
 use super::config::{apply, export, history};
 use super::state::{ControlSlot, Starting};
-use super::status::{endpoints, explain, names, overview, ready, wait};
+use super::status::{endpoints, explain, flows, names, overview, ready, wait};
 use crate::capacity::Capacity;
 use crate::context::{ApiError, Context};
 use crate::control::http::authenticate::{identify, limit_anonymous, wait_for_dns};
@@ -85,7 +85,7 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/status", get(overview::status))
         .route("/v1/names", get(names::names))
         .route("/v1/pools", get(names::pools))
-        .route("/v1/traffic", get(capacity::flows::traffic_flows))
+        .route("/v1/traffic", get(flows::traffic_flows))
         .route("/v1/load", get(capacity::history::load))
         .route("/v1/openapi.json", get(ready::openapi))
         .route("/v1/node", get(wait::node))

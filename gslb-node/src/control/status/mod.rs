@@ -4,7 +4,7 @@
 //! ```text
 //! features -> own_report -> other nodes -+-> overview: regions, endpoints, warnings, summary
 //!         |                              `-> wait
-//!         `-> clients, names, explain, ready, metrics
+//!         `-> clients, flows, names, explain, ready, metrics
 //! ```
 
 pub(crate) mod affected_names;
@@ -15,6 +15,7 @@ mod explain_hidden;
 mod explain_reasons;
 mod explain_response;
 mod explain_summary;
+pub(crate) mod flows;
 mod health_filter;
 pub(crate) mod metrics;
 mod name_status;

@@ -1,21 +1,24 @@
 //! The flow of traffic from countries to regions.
 
-use super::Capacity;
-use super::loads::Demand;
+use crate::capacity::loads::Demand;
 use crate::context::{Params, Result};
+use crate::features::Features;
 use axum::Json;
 use gslb_api::{ReadParams, RegionPosition, TrafficReply};
+use gslb_data_path::compile::subtract::without;
 use gslb_data_path::demand::{Flows, flows};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// `GET /v1/traffic`: returns the regions that each country's clients are steered to, based on recent queries.
 pub(crate) async fn traffic_flows(
-    capacity: Arc<Capacity>,
+    features: Arc<Features>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<TrafficReply>> {
-    let (state, read) = capacity.context.read_effective(params.consistency).await?;
-    let Demand { tally, is_complete: complete, .. } = capacity.demand().await;
+    let (state, read) = features.context.read_effective(params.consistency).await?;
+    // Without a quorum, the node may have removed endpoints from its answers because its own probes fail.
+    let state = without(&state, &features.serving.subtracted());
+    let Demand { tally, is_complete: complete, .. } = features.capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());
     // This is slow with many names and locations, so use the blocking pool.
