@@ -52,6 +52,32 @@ pub fn split_command(warning: &str) -> (&str, Option<String>) {
     }
 }
 
+/// A warning, split around the words "node NAME" or "observer NAME".
+#[derive(Debug, PartialEq, Eq)]
+pub struct NodeWarning<'w> {
+    /// The text before the words.
+    pub before: &'w str,
+    /// The name of the node.
+    pub node: &'w str,
+    /// The text after the name.
+    pub after: &'w str,
+}
+
+/// Splits a warning at the first node that it mentions. Returns `None` if it mentions none of `names`.
+pub fn split_node<'w>(warning: &'w str, names: &[&str]) -> Option<NodeWarning<'w>> {
+    let nouns = ["node ", "observer "].into_iter().flat_map(|noun| warning.match_indices(noun));
+    let mentions = nouns.filter_map(|(index, noun)| {
+        let (before, rest) = (warning.get(..index)?, warning.get(index + noun.len()..)?);
+        let node = rest.split([' ', ':', ',', ';']).next()?.trim_end_matches('.');
+        names.contains(&node).then_some(NodeWarning {
+            before,
+            node,
+            after: rest.get(node.len()..)?,
+        })
+    });
+    mentions.min_by_key(|mention| mention.before.len())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,10 +1,17 @@
-// Optional enhancements for the console: live updates, previews while a form is edited, copy buttons and keyboard
-// shortcuts. All pages also work without JavaScript.
+// Optional enhancements for the console: live updates, the filter and previews while the user types, copy buttons and
+// keyboard shortcuts. All pages also work without JavaScript.
 "use strict";
 
 const parser = new DOMParser();
 const lost = document.getElementById("lost");
 const clock = (time) => new Date(time).toISOString().slice(11, 19) + " UTC";
+
+// Returns the path and query of `address`, with one parameter replaced. An empty value removes the parameter.
+function withParameter(address, name, value) {
+  const url = new URL(address, location.href);
+  if (value) url.searchParams.set(name, value); else url.searchParams.delete(name);
+  return url.pathname + url.search + url.hash;
+}
 
 // Updates the DOM node `part` to match `other`. Reuses existing nodes where possible, to preserve focus and selection.
 function become(part, other) {
@@ -17,6 +24,7 @@ function become(part, other) {
     part.nodeValue = other.nodeValue;
     return;
   }
+  if (part.nodeName === "DETAILS") other.open = part.open;
   for (const { name } of [...part.attributes]) if (!other.hasAttribute(name)) part.removeAttribute(name);
   for (const { name, value } of other.attributes) if (part.getAttribute(name) !== value) part.setAttribute(name, value);
   // Match children by id, even if they have moved. First remove the children whose id no longer exists.
@@ -47,6 +55,7 @@ function adopt(next) {
     if (other) become(part, other);
   }
   if (next.title) document.title = next.title;
+  document.dispatchEvent(new Event("page-updated"));
 }
 
 // Time of the last contact with the cluster, in ms since the Unix epoch. A hidden tab sends no requests, so it does not
@@ -76,7 +85,7 @@ function unknown(why, link) {
     mark?.querySelector("use")?.setAttribute("href", "#s-lost");
     headline.replaceChildren(...(mark ? [mark] : []), `${text}: ${why}`);
   }
-  for (const figure of document.querySelectorAll("#figures dd:nth-of-type(1)")) figure.textContent = "?";
+  for (const figure of document.querySelectorAll("#figures dd:nth-of-type(1), .load")) figure.textContent = "?";
   document.title = `? ${text}`;
   document.getElementById("lost-why").textContent = why;
   document.getElementById("lost-since").textContent = clock(heard);
@@ -85,24 +94,52 @@ function unknown(why, link) {
   signIn.querySelector("a").href = "/sign-in?next=" + encodeURIComponent(location.pathname + location.search);
 }
 
-async function look(address, within = 20000) {
+// The HTML that the console sent last, split as in delta.rs. The console sends only the differences from it.
+let received = { version: "none", pieces: [] };
+
+async function fetchChanges() {
+  const address = location.href;
   try {
-    const answer = await fetch(address, { signal: AbortSignal.timeout(within) });
+    const answer = await fetch(address, { headers: { "Page-Version": received.version }, signal: AbortSignal.timeout(TIMEOUT) });
     if (new URL(answer.url).pathname === "/sign-in") return unknown("you are signed out", true);
-    const page = parser.parseFromString(await answer.text(), "text/html");
-    if (!answer.ok) return unknown(page.querySelector("h1")?.textContent || "no node answers");
+    if (!answer.ok) {
+      const page = parser.parseFromString(await answer.text(), "text/html");
+      return unknown(page.querySelector("h1")?.textContent || "no node answers");
+    }
+    const { version, edits } = await answer.json();
+    const html = edits.flatMap((edit) => Array.isArray(edit) ? received.pieces.slice(edit[0], edit[0] + edit[1]) : edit).join("");
+    received = { version, pieces: html.split(/(?<=>)/) };
+    // The user has changed the filter or the form meanwhile.
+    isOutdated ||= address !== location.href;
+    if (address !== location.href) return;
     known();
-    adopt(page);
+    adopt(parser.parseFromString(html, "text/html"));
   } catch {
     if (Date.now() - heard > LATE) unknown("this page has no connection");
   }
 }
 
+// Updates the page. Requests run one at a time, because each response refers to the previous one.
+let isUpdating = false, isOutdated = false;
+async function update() {
+  isOutdated = true;
+  if (isUpdating) return;
+  isUpdating = true;
+  while (isOutdated) {
+    isOutdated = false;
+    await fetchChanges();
+  }
+  isUpdating = false;
+}
+
 // The event stream sends an event every second while the cluster is reachable. If the events stop, the page polls
 // instead, because a proxy may be buffering the stream.
-const SILENT = 2000, LATE = 4000;
+const SILENT = 2000, LATE = 4500, TIMEOUT = 20000, TYPING_PAUSE = 150;
 const form = document.querySelector("form[data-preview]");
-const refresh = (within) => form ? preview(within) : look(location.href, within);
+const refresh = () => {
+  if (form) history.replaceState(null, "", "/change?" + new URLSearchParams(new FormData(form)));
+  return update();
+};
 let events;
 function follow() {
   events?.close();
@@ -117,27 +154,41 @@ function follow() {
 }
 document.addEventListener("visibilitychange", follow);
 follow();
-let asking = false;
 setInterval(async () => {
-  if (document.hidden || asking || Date.now() - heard < SILENT) return;
-  asking = true;
-  await refresh(LATE - SILENT);
+  if (document.hidden || Date.now() - heard < SILENT) return;
+  if (Date.now() - heard > LATE) unknown("this page has no connection");
+  if (isUpdating) return;
+  await refresh();
   if (events?.readyState === EventSource.CLOSED && lost.hidden) follow();
-  asking = false;
 }, 500);
 
 // Preview the change while the user edits the form or moves the slider.
 let waiting;
-function preview(within) {
-  const fields = new URLSearchParams(new FormData(form));
-  const address = "/change?" + fields;
-  history.replaceState(null, "", address);
-  return look(address, within);
-}
 form?.addEventListener("input", (event) => {
   if (event.target.id === "weight") document.getElementById("weight-shown").value = event.target.value;
   clearTimeout(waiting);
-  waiting = setTimeout(preview, 150);
+  waiting = setTimeout(refresh, TYPING_PAUSE);
+});
+
+// Apply the filter while the user types. Links and forms outside the live parts must pass it on too.
+const filter = document.getElementById("filter");
+function applyFilter() {
+  const text = filter.value.trim();
+  history.replaceState(null, "", withParameter(location.href, "q", text));
+  for (const [selector, name] of [["a[href^='/']", "href"], ["form[method=post]", "action"]]) {
+    for (const element of document.querySelectorAll(selector)) {
+      element.setAttribute(name, withParameter(element.getAttribute(name), "q", text));
+    }
+  }
+  for (const field of document.querySelectorAll("[type=hidden][name=q]")) Object.assign(field, { value: text, disabled: !text });
+  clearTimeout(waiting);
+  waiting = setTimeout(refresh, TYPING_PAUSE);
+}
+filter.addEventListener("input", applyFilter);
+filter.form.addEventListener("submit", (event) => event.preventDefault());
+window.addEventListener("popstate", () => {
+  filter.value = new URLSearchParams(location.search).get("q") ?? "";
+  applyFilter();
 });
 
 document.addEventListener("click", async (event) => {
@@ -148,17 +199,21 @@ document.addEventListener("click", async (event) => {
   setTimeout(() => { button.textContent = "Copy"; }, 1500);
 });
 
-// Keyboard shortcuts: "g" and a letter opens a page, "/" goes to the search field, and "u" focuses the newest undo
-// link. No shortcut changes the cluster by itself.
+// Keyboard shortcuts: "g" and a letter opens a page, "/" goes to the search field, "f" to the filter, and "u" to the
+// newest undo link. No shortcut changes the cluster by itself.
 let before = "";
 document.addEventListener("keydown", (event) => {
   if (event.target.matches("input, select, textarea") || event.ctrlKey || event.metaKey || event.altKey) return;
   if (before === "g") document.querySelector(`nav [data-key="${CSS.escape(event.key)}"]`)?.click();
   if (event.key === "u") document.querySelector("a.undo")?.focus();
+  if (event.key === "f") {
+    event.preventDefault();
+    filter.focus();
+  }
   if (event.key === "/") {
     event.preventDefault();
     const field = document.getElementById("name");
-    if (field) field.focus(); else location.href = "/explain";
+    if (field) field.focus(); else location.href = withParameter("/explain", "q", filter.value.trim());
   }
   before = event.key;
 });

@@ -1,5 +1,6 @@
 //! The layout around every page, and its HTTP response.
 
+use super::filter::Filter;
 use super::serve::Console;
 use crate::CtlError;
 use crate::config::rollback::time_left;
@@ -17,6 +18,7 @@ pub(super) struct Frame<'s> {
     /// The page that is highlighted in the navigation.
     pub(super) page: &'static str,
     pub(super) status: &'s StatusReply,
+    pub(super) filter: &'s Filter,
 }
 
 impl Frame<'_> {
@@ -45,7 +47,8 @@ impl Frame<'_> {
         let reports = nodes.iter().filter_map(|node| Some((node, node.report.as_ref()?)));
         let serving =
             reports.filter(|(node, report)| node.heard && report.served >= *revision).count();
-        format!("revision {revision} on {serving} of {} nodes", nodes.len())
+        let quorum = if self.has_quorum() { "" } else { ", no quorum" };
+        format!("revision {revision} on {serving} of {} nodes{quorum}", nodes.len())
     }
 }
 
@@ -147,7 +150,12 @@ mod tests {
                 "time_ms": 0, "now_ms": 0, "config": "1.40", "regions": [], "overrides": [], "nodes": [],
                 "warnings": ["<i>other side"], "codes": [code] });
             let status: StatusReply = serde_json::from_value(status).unwrap();
-            let frame = Frame { console: &console, page: "audit", status: &status };
+            let frame = Frame {
+                console: &console,
+                page: "audit",
+                status: &status,
+                filter: &Filter::default(),
+            };
             let page = EmptyPage { frame }.render().unwrap();
             assert_eq!(page.contains(r#"id="split" data-live>"#), is_shown, "{page}");
             assert_eq!(page.contains("other side"), is_shown, "{page}");
@@ -164,7 +172,12 @@ mod tests {
                 "regions": [], "overrides": [], "warnings": [], "nodes": [],
                 "rollback": { "revision": "1.40", "actor": "ann", "since_ms": 0, "deadline_ms": 60_000 } });
             let status: StatusReply = serde_json::from_value(status).unwrap();
-            let frame = Frame { console: &console, page: "overview", status: &status };
+            let frame = Frame {
+                console: &console,
+                page: "overview",
+                status: &status,
+                filter: &Filter::default(),
+            };
             let page = EmptyPage { frame }.render().unwrap();
             for offer in ["/confirm/1.40", "/undo/1.40", "gslbctl confirm 1.40"] {
                 assert_eq!(page.contains(offer), leader.is_some(), "{offer}: {page}");

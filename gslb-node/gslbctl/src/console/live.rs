@@ -18,6 +18,9 @@ use tokio::time::{MissedTickBehavior, interval};
 /// The interval at which the cluster status is polled. Hidden pages close their stream, which stops the polling.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The longest time between two `changed` events, in ms. Pages also show ages and other data that the status lacks.
+const REFRESH_MS: u64 = 5_000;
+
 /// The header that stops nginx from buffering the events.
 const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
@@ -39,8 +42,10 @@ async fn poll(console: &Console) -> Result<PollResult> {
     let regions =
         regions.map(|region| (&region.id, &region.state, region.weight, region.answers_per_second));
     let regions: Vec<_> = regions.collect();
+    let StatusReply { revision, summary, warnings, leader, .. } = &status;
+    let (failed, period) = (status.down.len(), status.now_ms / REFRESH_MS);
     let summary =
-        format!("{} {} {:?} {regions:?}", status.revision, status.summary, status.warnings);
+        format!("{revision} {summary} {warnings:?} {regions:?} {leader:?} {failed} {period}");
     Ok(Ok((summary, clock(status.now_ms))))
 }
 

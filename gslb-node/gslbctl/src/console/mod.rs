@@ -3,13 +3,15 @@
 //! ```text
 //! browser --> guard (host, origin, key) --> a page: calls the API, renders template ---> HTML
 //!    ^                                                                                    |
-//!    '---- live: reports each change, and the script then fetches the page again <--------'
+//!    '---- live: reports each change; the script then fetches the differences (delta) <---'
 //! ```
 //!
 //! With `--listen`, `team` replaces `guard`: each user signs in and has a separate session. Each page has one file in
 //! `pages/` and one in `templates/`, and uses only the public API. Templates escape every value; only the icons of
 //! [`widgets::mark`] are marked `safe`. All pages, links and forms work without JavaScript.
 
+mod delta;
+mod filter;
 mod frame;
 mod guard;
 mod live;

@@ -1,5 +1,6 @@
 //! Starts the local console and defines its routes.
 
+use super::delta::{SentPages, send_differences};
 use super::frame::Failure;
 use super::guard::{Guard, enter, guard as check};
 use super::live;
@@ -103,6 +104,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/emergency/{id}/acknowledge", post(emergency::acknowledge))
         .route("/live", get(live::live))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is no such page"))
+        .layer(from_fn_with_state(Arc::new(SentPages::default()), send_differences))
 }
 
 pub(super) fn assets<S: Clone + Send + Sync + 'static>() -> Router<S> {
@@ -110,10 +112,12 @@ pub(super) fn assets<S: Clone + Send + Sync + 'static>() -> Router<S> {
         get(async move || ([(CONTENT_TYPE, kind)], text).into_response())
     };
     let style = asset("text/css; charset=utf-8", include_str!("../../assets/style.css"));
-    let script = asset("text/javascript; charset=utf-8", include_str!("../../assets/console.js"));
+    let script = |text| asset("text/javascript; charset=utf-8", text);
     Router::new()
         .route("/style.css", style)
-        .route("/console.js", script)
+        .route("/console.js", script(include_str!("../../assets/console.js")))
+        .route("/map.js", script(include_str!("../../assets/map.js")))
+        .route("/map-layout.js", script(include_str!("../../assets/map-layout.js")))
         .route("/icon.svg", asset("image/svg+xml", include_str!("../../assets/icon.svg")))
         .route("/land.svg", asset("image/svg+xml", include_str!("../../assets/land.svg")))
 }

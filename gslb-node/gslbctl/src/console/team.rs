@@ -1,5 +1,6 @@
 //! The team console (`gslbctl console --listen`). Each user signs in with a token and has that token's role.
 
+use super::filter::encode_query;
 use super::frame::{Failure, Page, render};
 use super::guard::{add_security_headers, cookie, secret, session_cookie};
 use super::open::Opened;
@@ -20,7 +21,6 @@ use axum::{Extension, Form, Router};
 use gslb_api::{ErrorCode, WhoReply};
 use gslb_listener::{Queues, source_of};
 use gslb_sync::IgnorePoison;
-use reqwest::Url;
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -174,8 +174,7 @@ async fn page(
     }
     // Remember the requested page, so that a deep link still works after signing in.
     let next = [("next", if is_read { path.as_str() } else { "/" })];
-    let query = Url::parse_with_params("https://console/", next).ok();
-    let query = query.as_ref().and_then(Url::query).unwrap_or_default();
+    let query = encode_query(next);
     Redirect::to(&format!("/sign-in?{query}")).into_response()
 }
 

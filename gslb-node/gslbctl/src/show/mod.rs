@@ -12,6 +12,6 @@ pub(crate) mod names;
 pub(crate) mod queries;
 pub(crate) mod status;
 pub(crate) mod status_check;
-mod status_tables;
+pub(crate) mod status_tables;
 mod transitions;
 mod watch;

@@ -84,13 +84,7 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         let places = format!("{label} [{id}]");
         let answers = report.answers.values().map(Answers::per_second).sum::<f64>() + 0.0;
         let (answers, uptime) = (format!("{answers:.1}"), span(report.uptime_ms));
-        // Show "was leader" if a node's last report claims leadership but the node no longer leads. An unreachable
-        // node does not count as the leader, even if no other node has taken over.
-        let role = match &report.role {
-            _ if is_lost => MemberKind::Lost.as_str(),
-            NodeRole::Leader if !(status.node.leads && status.heard) => "was leader",
-            role => role.as_str(),
-        };
+        let role = role(status, &report.role);
         let revision = &report.revision;
         let version = version_cell(line, &lines);
         if !line.serves() {
@@ -103,6 +97,16 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         ]);
     }
     table
+}
+
+/// Returns the role of a node. A node that reported leadership but no longer leads "was leader". An unreachable node
+/// does not count as the leader, even if no other node has taken over.
+pub(crate) fn role<'r>(status: &NodeStatus, reported: &'r NodeRole) -> &'r str {
+    match reported {
+        _ if status.node.member == MemberKind::Lost => MemberKind::Lost.as_str(),
+        NodeRole::Leader if !(status.node.leads && status.heard) => "was leader",
+        role => role.as_str(),
+    }
 }
 
 /// Builds the cell that shows a region's demand as a percentage of its capacity.

@@ -1,5 +1,6 @@
 //! The audit page: a searchable list of the audit trail.
 
+use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::print;
@@ -30,6 +31,7 @@ pub(in crate::console) struct SearchParams {
 
 pub(in crate::console) async fn audit(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Query(params): Query<SearchParams>,
 ) -> Page {
     let all = AuditParams { limit: Some(SEARCHED_MAX), ..AuditParams::default() };
@@ -37,20 +39,20 @@ pub(in crate::console) async fn audit(
         tokio::join!(status(&console), console.client.get::<AuditReply>("/v1/audit", &all),);
     let (status, mut rows) = (status?, audit?.entries);
     let search = params.search.trim().to_lowercase();
-    rows.retain(|record| matches_search(record, &search));
+    rows.retain(|record| matches(record, &search, &filter));
     rows.reverse();
     let more = rows.len().saturating_sub(SHOWN_MAX);
     rows.truncate(SHOWN_MAX);
     render(&AuditPage {
-        frame: Frame { console: &console, page: "audit", status: &status },
+        frame: Frame { console: &console, page: "audit", status: &status, filter: &filter },
         asked: params,
         rows,
         more,
     })
 }
 
-/// Returns whether every word of the search text occurs in some field of the record.
-fn matches_search(record: &AuditLine, search: &str) -> bool {
+/// Returns whether the filter matches, and every word of the search text occurs in some field of the record.
+fn matches(record: &AuditLine, search: &str, filter: &Filter) -> bool {
     let revision = record.revision.to_string();
     let texts = [
         &record.actor,
@@ -61,7 +63,8 @@ fn matches_search(record: &AuditLine, search: &str) -> bool {
         &record.from,
         &revision,
     ];
-    search
-        .split_whitespace()
-        .all(|word| texts.iter().any(|text| text.to_lowercase().contains(word)))
+    filter.matches(texts)
+        && search
+            .split_whitespace()
+            .all(|word| texts.iter().any(|text| text.to_lowercase().contains(word)))
 }

@@ -3,6 +3,7 @@
 use super::clients;
 use crate::CtlError;
 use crate::change::{ACTIONS, ChangeForm, RAMPS, TIMES};
+use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::load::Loads;
@@ -43,10 +44,11 @@ struct ChangePage<'s> {
 /// Handles `GET /change`: previews a change without applying it.
 pub(in crate::console) async fn plan(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Query(form): Query<ChangeForm>,
 ) -> Page {
     let status = status(&console).await?;
-    let form = with_defaults(form, &status)?;
+    let form = with_defaults(form, &status, &filter)?;
     let planned = match form.preview() {
         Ok(request) => console.client.post::<PlanReply>("/v1/plan", &request).await,
         Err(message) => Err(CtlError::Usage(message)),
@@ -72,7 +74,7 @@ pub(in crate::console) async fn plan(
     }
     let largest = status.regions.iter().map(|region| region.weight.max(region.declared)).max();
     render(&ChangePage {
-        frame: Frame { console: &console, page: "change", status: &status },
+        frame: Frame { console: &console, page: "change", status: &status, filter: &filter },
         weight_max: largest.unwrap_or(100).max(100),
         headline: form.outcome(&plan, refused.is_some()),
         basis,
@@ -85,12 +87,13 @@ pub(in crate::console) async fn plan(
     })
 }
 
-/// Fills empty form fields with defaults: drain the first region for an hour.
-fn with_defaults(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeForm, Failure> {
-    let Some(first) = status.regions.first() else {
-        let message = "no region is declared yet: gslbctl apply -f traffic.toml";
-        return Err(Failure::new(StatusCode::NOT_FOUND, message));
-    };
+/// Fills empty form fields with defaults: drain the first matching region for an hour.
+fn with_defaults(
+    mut form: ChangeForm,
+    status: &StatusReply,
+    filter: &Filter,
+) -> Result<ChangeForm, Failure> {
+    let first = super::region::first_match(status, filter)?;
     if form.region.is_empty() {
         form.region.clone_from(&first.id);
     }
@@ -141,6 +144,7 @@ fn basis(plan: Option<&PlanReply>) -> String {
 /// Handles `POST /change`: applies the change.
 pub(in crate::console) async fn submit(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Form(form): Form<ChangeForm>,
 ) -> Page {
     let bad = |message: String| Failure::new(StatusCode::BAD_REQUEST, message);
@@ -150,9 +154,10 @@ pub(in crate::console) async fn submit(
     let request = form.request().map_err(bad)?;
     let applied: Applied = console.client.change(&request).await?;
     let Some(delivery) = applied.emergency else {
-        return Ok(Redirect::to(&format!("/?done={}", applied.revision)).into_response());
+        return Ok(Redirect::to(&format!("/?done={}{}", applied.revision, filter.and_query()))
+            .into_response());
     };
-    let overview = format!("/?emergency={}", delivery.id);
+    let overview = format!("/?emergency={}{}", delivery.id, filter.and_query());
     *console.last_emergency.lock().ignore_poison() = Some(delivery);
     Ok(Redirect::to(&overview).into_response())
 }

@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 
 /// Maximum number of countries that a page lists.
 const COUNTRIES_MAX: usize = 8;
+/// With more regions than this, a preview lists only the regions whose load changes.
+const REGIONS_MAX: usize = 8;
 
 /// Returns the English name for a country code. The code `--` means that the client's country is unknown.
 pub(in crate::console) fn country_name(code: &str) -> String {
@@ -74,7 +76,10 @@ pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAft
             has_capacity: capacity.is_some(),
         }
     };
-    plan.forecast.regions.iter().map(row).collect()
+    let regions = &plan.forecast.regions;
+    let changes = |load: &RegionLoad| (load.after - load.now).abs() > 1e-6 * load.now;
+    let shown = regions.iter().filter(|(_, load)| regions.len() <= REGIONS_MAX || changes(load));
+    shown.map(row).collect()
 }
 
 /// One line in the list of answers that a change affects.

@@ -1,5 +1,6 @@
 //! The drill pages: running, scheduled and finished drills.
 
+use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, ReasonForm, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
@@ -36,7 +37,10 @@ struct DrillPage<'s> {
     curve: String,
 }
 
-pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> Page {
+pub(in crate::console) async fn drills(
+    State(console): State<Arc<Console>>,
+    filter: Filter,
+) -> Page {
     let read = ReadParams::default();
     let (status, drills, schedules) = tokio::join!(
         status(&console),
@@ -53,8 +57,14 @@ pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> P
         }
         (None, None) => "No drill runs, and none is planned.".to_owned(),
     };
+    for list in [&mut drills.running, &mut drills.ended] {
+        list.retain(|drill| filter.matches([&target(drill), &drill.owner, &drill.reason]));
+    }
+    schedules.retain(|schedule| {
+        filter.matches([&schedule.name, &named(&schedule.region, schedule.pool.as_deref())])
+    });
     render(&DrillsPage {
-        frame: Frame { console: &console, page: "drills", status: &status },
+        frame: Frame { console: &console, page: "drills", status: &status, filter: &filter },
         headline,
         running: drills.running,
         schedules,
@@ -65,6 +75,7 @@ pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> P
 /// Handles `GET /drills/{id}`: shows the drill report, in a form suitable for an auditor.
 pub(in crate::console) async fn drill(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Path(id): Path<u64>,
 ) -> Page {
     let read = ReadParams::default();
@@ -76,7 +87,7 @@ pub(in crate::console) async fn drill(
         return Err(Failure::new(StatusCode::NOT_FOUND, format!("there is no drill {id}")));
     };
     render(&DrillPage {
-        frame: Frame { console: &console, page: "drills", status: &status },
+        frame: Frame { console: &console, page: "drills", status: &status, filter: &filter },
         drill,
         facts: facts(drill),
         curve: curve(drill, drills.now_ms),
@@ -85,12 +96,13 @@ pub(in crate::console) async fn drill(
 
 pub(in crate::console) async fn stop(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Path(id): Path<u64>,
     Form(form): Form<ReasonForm>,
 ) -> Page {
     let stop = StopRequest { id, ramp: false, reason: form.reason };
     let _: Applied = console.client.change(&ChangeRequest::StopDrill(stop)).await?;
-    Ok(Redirect::to(&format!("/drills/{id}")).into_response())
+    Ok(Redirect::to(&format!("/drills/{id}{}", filter.query())).into_response())
 }
 
 fn named(region: &str, pool: Option<&str>) -> String {

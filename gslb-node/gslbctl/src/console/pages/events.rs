@@ -3,7 +3,7 @@
 use crate::console::frame::Failure;
 use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
-use crate::print::{format_timestamps, minute};
+use crate::print::format_timestamps;
 use crate::show::events;
 use gslb_api::{
     AuditLine, AuditParams, AuditReply, HistoryReply, ReadParams, TurnLine, TurnsReply,
@@ -26,16 +26,8 @@ pub(in crate::console) struct EventLine {
     pub(in crate::console) undo: Option<String>,
 }
 
-/// The recent changes and health transitions that the pages show.
-pub(in crate::console) struct RecentEvents {
-    pub(in crate::console) events: Vec<EventLine>,
-    /// The last change by a user. The first string has the time and the user's name, and the second describes the
-    /// change.
-    pub(super) last_change: Option<(String, String)>,
-}
-
 /// Fetches the latest changes and health transitions, newest first.
-pub(super) async fn latest(console: &Console, limit: usize) -> Result<RecentEvents, Failure> {
+pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure> {
     let read = ReadParams::default();
     let newest = AuditParams { limit: Some(50), ..AuditParams::default() };
     let (lines, audit, history) = tokio::join!(
@@ -60,12 +52,7 @@ pub(super) async fn latest(console: &Console, limit: usize) -> Result<RecentEven
     events.dedup_by(|next, newer| {
         !is_notable(next) && events::stable_text(&next.what) == events::stable_text(&newer.what)
     });
-    events.truncate(limit);
-    let by_person = audit.iter().rev().find(|record| !record.role.is_empty());
-    let last_change = by_person.map(|record| {
-        (format!("{}, {}", minute(record.at_ms), record.actor), format_timestamps(&record.change))
-    });
-    Ok(RecentEvents { events, last_change })
+    Ok(events)
 }
 
 fn change(record: &AuditLine, can_undo: bool) -> EventLine {

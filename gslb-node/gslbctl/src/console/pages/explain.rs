@@ -1,6 +1,7 @@
 //! The explain page: shows step by step why a client gets its answer.
 
 use crate::change::quoted;
+use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
 use askama::Template;
@@ -35,6 +36,7 @@ struct Answer {
 
 pub(in crate::console) async fn explain(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Query(form): Query<ExplainForm>,
 ) -> Page {
     let status = status(&console).await?;
@@ -43,7 +45,7 @@ pub(in crate::console) async fn explain(
     } else {
         Some(fetch_explanation(&console, &form).await?)
     };
-    let frame = Frame { console: &console, page: "explain", status: &status };
+    let frame = Frame { console: &console, page: "explain", status: &status, filter: &filter };
     render(&ExplainPage { frame, asked: form, answer })
 }
 

@@ -1,15 +1,18 @@
 //! The nodes page: the role and health of each node.
 
 use crate::anycast::describe_routes;
+use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
+use crate::show::status_check::has_quorum;
+use crate::show::status_tables;
 use askama::Template;
 use axum::extract::State;
 use gslb_api::{
-    Answers, AnycastReply, CriticalSite, MemberKind, NodeReport, NodeStatus, ReadParams,
+    Answers, AnycastReply, CriticalSite, MemberKind, NodeReport, NodeRole, NodeStatus, ReadParams,
     RouteState, SiteLine, SiteNode, SpaceLevel, StatusReply, version,
 };
 use std::sync::Arc;
@@ -43,17 +46,22 @@ struct Row {
     uptime: String,
 }
 
-pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Page {
+pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>, filter: Filter) -> Page {
     let read = ReadParams::default();
     let (status, anycast) =
         tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));
     // Show no anycast sites if the request fails, because older nodes lack `/v1/anycast`.
-    let (status, sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
+    let (status, mut sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
     let reachable = status.serving_nodes().filter(|node| node.heard).count();
+    let quorum = if has_quorum(&status) { "" } else { ", and there is no quorum" };
+    let rows = status.nodes.iter().map(|node| row(node, &status));
+    sites.retain(|site| {
+        filter.matches([&site.site]) || filter.matches(site.nodes.iter().map(routers))
+    });
     render(&NodesPage {
-        frame: Frame { console: &console, page: "nodes", status: &status },
-        headline: format!("{reachable} of {} nodes answer", status.serving_nodes().count()),
-        rows: status.nodes.iter().map(|node| row(node, &status)).collect(),
+        frame: Frame { console: &console, page: "nodes", status: &status, filter: &filter },
+        headline: format!("{reachable} of {} nodes answer{quorum}", status.serving_nodes().count()),
+        rows: rows.filter(|row| filter.matches([&row.name, &row.role, &row.seen])).collect(),
         sites,
         site_risk: CriticalSite::note(&status.critical_sites),
     })
@@ -88,11 +96,25 @@ fn routers(node: &SiteNode) -> String {
     format!("{} to {routers}", node.node)
 }
 
+/// Describes the current role of a node. The last report of an unreachable node only shows its former role.
+fn role(node: &NodeStatus, status: &StatusReply) -> String {
+    let role = match node.report.as_ref().map(|report| &report.role) {
+        _ if node.node.member == MemberKind::Lost => return MemberKind::Lost.to_string(),
+        None => "unknown".to_owned(),
+        Some(role) if !node.heard => format!("was {role}"),
+        Some(NodeRole::Leader) if node.node.id == status.asked && !has_quorum(status) => {
+            "was leader".to_owned()
+        }
+        Some(role) => status_tables::role(node, role).to_owned(),
+    };
+    if node.node.serves() { role } else { format!("{role}, witness") }
+}
+
 fn row(node: &NodeStatus, status: &StatusReply) -> Row {
     let report = node.report.as_ref();
     let text = |field: &dyn Fn(&NodeReport) -> String| report.map(field).unwrap_or_default();
     let if_serving = |field: &dyn Fn(&NodeReport) -> String| {
-        report.filter(|_| node.node.serves()).map(field).unwrap_or_default()
+        report.filter(|_| node.heard && node.node.serves()).map(field).unwrap_or_default()
     };
     // Only the leader's report has the clock offsets of all nodes.
     let reports =
@@ -116,11 +138,7 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
             (false, Some(ms)) => format!("silent for {}", span(ms)),
             (false, None) => "not heard yet".to_owned(),
         },
-        role: match node.node.member {
-            MemberKind::Lost => MemberKind::Lost.to_string(),
-            _ if node.node.serves() => text(&|report| report.role.to_string()),
-            _ => text(&|report| format!("{}, witness", report.role)),
-        },
+        role: role(node, status),
         version: text(&|report| version::describe(report.release(), report.commit.as_deref())),
         serves: if_serving(&|report| report.served.to_string()),
         is_behind,
@@ -131,9 +149,13 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
             free.map_or_else(String::new, |gib| format!("{gib:.1} GiB"))
         }),
         is_short,
-        clock: clock_offset.map_or_else(|| "in step".to_owned(), |s| format!("{s:+} s")),
+        clock: match clock_offset {
+            Some(seconds) => format!("{seconds:+} s"),
+            None if node.heard && has_quorum(status) => "in step".to_owned(),
+            None => "unknown".to_owned(),
+        },
         certificate: expires_s
             .map_or_else(String::new, |at| utc(at * 1_000).chars().take(10).collect()),
-        uptime: text(&|report| span(report.uptime_ms)),
+        uptime: if node.heard { text(&|report| span(report.uptime_ms)) } else { String::new() },
     }
 }

@@ -1,8 +1,10 @@
 //! The region page: endpoint health as seen by each node, overrides and health transitions.
 
 use super::events::{EventLine, transitions};
+use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
+use crate::console::widgets::condition::Condition;
 use crate::console::widgets::load::{Peak, Strip};
 use crate::console::widgets::mark::Mark;
 use crate::print;
@@ -12,20 +14,25 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect};
 use gslb_api::{
-    EndpointHealth, HealthParams, HealthReply, ProbeLine, ReadParams, RegionStatus, TurnsReply,
-    VantageLine,
+    EndpointHealth, HealthParams, HealthReply, ProbeLine, ReadParams, RegionPool, RegionStatus,
+    StatusReply, TurnsReply, VantageLine,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
 const CELL_CHARS_MAX: usize = 22;
+/// Maximum number of pools that the summary line names.
+const NAMED_POOLS_MAX: usize = 5;
 
 #[derive(Template)]
 #[template(path = "region.html")]
 struct RegionPage<'s> {
     frame: Frame<'s>,
     region: &'s RegionStatus,
+    condition: Condition<'s>,
+    /// The regions that the filter matches.
+    choices: Vec<Condition<'s>>,
     facts: String,
     /// The load chart of the last day, or `None` until there is enough data.
     strip: Option<Strip>,
@@ -45,19 +52,27 @@ struct Cell {
 }
 
 /// Handles `GET /regions`: redirects to the first region.
-pub(in crate::console) async fn first(State(console): State<Arc<Console>>) -> Page {
+pub(in crate::console) async fn first(State(console): State<Arc<Console>>, filter: Filter) -> Page {
     let status = status(&console).await?;
-    match status.regions.first() {
-        Some(region) => Ok(Redirect::to(&format!("/regions/{}", region.id)).into_response()),
-        None => {
-            let message = "no region is declared yet: gslbctl apply -f traffic.toml";
-            Err(Failure::new(StatusCode::NOT_FOUND, message))
-        }
-    }
+    let region = first_match(&status, &filter)?;
+    Ok(Redirect::to(&format!("/regions/{}{}", region.id, filter.query())).into_response())
+}
+
+/// Returns the first region that the filter matches, or else the first of all regions.
+pub(super) fn first_match<'s>(
+    status: &'s StatusReply,
+    filter: &Filter,
+) -> Result<&'s RegionStatus, Failure> {
+    let matching = status.regions.iter().find(|region| Condition::of(region).matches(filter));
+    matching.or(status.regions.first()).ok_or_else(|| {
+        let message = "no region is declared yet: gslbctl apply -f traffic.toml";
+        Failure::new(StatusCode::NOT_FOUND, message)
+    })
 }
 
 pub(in crate::console) async fn region(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Path(id): Path<String>,
 ) -> Page {
     let params = HealthParams { region: id.clone(), probes: true, ..HealthParams::default() };
@@ -78,6 +93,12 @@ pub(in crate::console) async fn region(
     health
         .overrides
         .retain(|entry| entry.target == id || endpoint_ids.contains(entry.target.as_str()));
+    health.endpoints.retain(|row| {
+        filter.matches([&id, &row.id, &row.pool, &row.target, &row.state.to_string()])
+    });
+    // The order ignores the health, so that rows do not move while the page is open.
+    health.endpoints.sort_by(|a, b| (&a.pool, &a.id).cmp(&(&b.pool, &b.id)));
+    let conditions = status.regions.iter().map(Condition::of);
     let queries = region.answers_per_second;
     render(&RegionPage {
         strip: loads.strip(&id, queries),
@@ -85,8 +106,10 @@ pub(in crate::console) async fn region(
         response_times: loads.response_times(&id),
         connections: loads.connections(&id),
         pools: if region.pools.len() > 1 { pools } else { Vec::new() },
-        frame: Frame { console: &console, page: "regions", status: &status },
+        frame: Frame { console: &console, page: "regions", status: &status, filter: &filter },
         region,
+        condition: Condition::of(region),
+        choices: conditions.filter(|condition| condition.matches(&filter)).collect(),
         facts: facts(region),
         health,
         events: transitions(&history).into_iter().take(12).collect(),
@@ -95,11 +118,16 @@ pub(in crate::console) async fn region(
 
 /// Returns a summary line for a region: endpoints, share, utilization and weight.
 fn facts(region: &RegionStatus) -> String {
-    let pools = region
-        .pools
-        .iter()
-        .map(|pool| format!("{} {} of {}", pool.pool, pool.up.max(pool.failing), pool.of));
-    let mut facts = vec![format!("Endpoints in use: {}", pools.collect::<Vec<_>>().join(", "))];
+    let in_use = |pool: &RegionPool| pool.up.max(pool.failing);
+    let pools = region.pools.iter();
+    let endpoints = if pools.len() > NAMED_POOLS_MAX {
+        let all: usize = pools.clone().map(|pool| pool.of).sum();
+        format!("{} of {all} in {} pools", pools.map(in_use).sum::<usize>(), region.pools.len())
+    } else {
+        let counts = pools.map(|pool| format!("{} {} of {}", pool.pool, in_use(pool), pool.of));
+        counts.collect::<Vec<_>>().join(", ")
+    };
+    let mut facts = vec![format!("Endpoints in use: {endpoints}")];
     if let Some(share) = region.share_percent {
         facts.push(format!("{share:.0} % of all answers"));
     }

@@ -1,6 +1,7 @@
 //! The undo page: previews and reverts one change. Also confirms a change that would be rolled back.
 
 use super::clients;
+use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, ReasonForm, render, status};
 use crate::console::serve::Console;
 use crate::print;
@@ -23,6 +24,7 @@ struct UndoPage<'s> {
 /// Handles `GET /undo/{revision}`: previews the undo.
 pub(in crate::console) async fn preview(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Path(revision): Path<String>,
 ) -> Page {
     let status = status(&console).await?;
@@ -33,7 +35,7 @@ pub(in crate::console) async fn preview(
     // For the undo of a drain or weight, only the plan has the changed answers.
     plan.answers = preview.answers.or(plan.answers);
     render(&UndoPage {
-        frame: Frame { console: &console, page: "overview", status: &status },
+        frame: Frame { console: &console, page: "overview", status: &status, filter: &filter },
         notes: preview.notes,
         plan,
         revision,
@@ -42,23 +44,25 @@ pub(in crate::console) async fn preview(
 
 pub(in crate::console) async fn undo(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Path(revision): Path<String>,
     Form(form): Form<ReasonForm>,
 ) -> Page {
     let params = ConfigParams { reason: form.reason, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
     let done: ConfigApplied = console.client.post_params(&path, &params).await?;
-    Ok(Redirect::to(&format!("/?done={}", done.revision)).into_response())
+    Ok(Redirect::to(&format!("/?done={}{}", done.revision, filter.and_query())).into_response())
 }
 
 /// Handles `POST /confirm/{revision}`: cancels the automatic rollback of a change.
 pub(in crate::console) async fn confirm(
     State(console): State<Arc<Console>>,
+    filter: Filter,
     Path(revision): Path<String>,
 ) -> Page {
     let confirm = ConfirmRequest { revision, reason: String::new() };
     let _: Applied = console.client.change(&ChangeRequest::Confirm(confirm)).await?;
-    Ok(Redirect::to("/").into_response())
+    Ok(Redirect::to(&format!("/{}", filter.query())).into_response())
 }
 
 #[cfg(test)]

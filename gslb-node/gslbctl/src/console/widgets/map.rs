@@ -1,142 +1,136 @@
-//! The world map that shows which regions the clients are sent to.
+//! The positions of regions and of unusual traffic flows on the world map.
 //!
-//! Land and arcs scale with the page. Region markers and labels are positioned in percent and keep their size.
+//! Coordinates are tenths of a degree from 180° west and 90° north. The page draws a plain map from them. `map.js` adds
+//! groups and labels, because their layout depends on the size of the screen and on the font.
 
 use super::figures::rate;
-use super::mark::Mark;
 use crate::console::pages::clients::country_name;
 use geo::Country;
-use gslb_api::{HealthState, RegionStatus, StatusReply, TrafficReply};
-use std::collections::BTreeMap;
+use gslb_api::{HealthState, StatusReply, TrafficFlow, TrafficReply};
 
-/// The visible part of the map (left, top, width, height), in tenths of a degree from 180° west and 90° north. It omits
-/// most of the polar seas.
-const VIEW: [f64; 4] = [430.0, 140.0, 2_900.0, 1_160.0];
-/// Maximum number of arcs. The arcs with the fewest queries are omitted.
+/// Maximum number of arcs. The least severe arcs with the fewest queries are omitted.
 const ARCS_MAX: usize = 40;
-/// Regions to the right of this position, in percent of the width, have their label on the left.
-const LABEL_FLIP_PERCENT: f64 = 86.0;
+/// The rerouted fraction of a flow below which the flow counts as usual.
+const MOVED_MIN: f64 = 0.01;
+
+#[derive(Clone, Copy)]
+pub(in crate::console) struct Position {
+    pub(in crate::console) x: f64,
+    pub(in crate::console) y: f64,
+    pub(in crate::console) area: Area,
+}
+
+impl Position {
+    fn new(lat: f64, lon: f64) -> Self {
+        let (x, y) = ((lon + 180.0) * 10.0, (90.0 - lat) * 10.0);
+        Self { x: x.round(), y: y.round(), area: Area::at(lat, lon) }
+    }
+
+    /// Returns the position of a region, or `None` if the region declares no location.
+    pub(in crate::console) fn of_region(traffic: &TrafficReply, id: &str) -> Option<Self> {
+        let region = traffic.regions.iter().find(|region| region.region.as_str() == id)?;
+        Some(Self::new(region.lat?, region.lon?))
+    }
+}
+
+/// A part of the world. The borders are straight lines, because they only arrange the list of regions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::console) enum Area {
+    Europe,
+    NorthAmerica,
+    SouthAmerica,
+    AfricaAndMiddleEast,
+    Asia,
+    Oceania,
+    Unlocated,
+}
+
+impl Area {
+    fn at(lat: f64, lon: f64) -> Self {
+        match (lat, lon) {
+            (..-9.0, 110.0..) | (..7.0, ..-120.0) => Self::Oceania,
+            (13.0.., ..-30.0) | (7.0.., ..-77.5) => Self::NorthAmerica,
+            (_, ..-30.0) => Self::SouthAmerica,
+            (37.0.., ..60.0) => Self::Europe,
+            (_, ..60.0) => Self::AfricaAndMiddleEast,
+            _ => Self::Asia,
+        }
+    }
+
+    pub(in crate::console) fn name(self) -> &'static str {
+        match self {
+            Self::Europe => "Europe",
+            Self::NorthAmerica => "North America",
+            Self::SouthAmerica => "South America",
+            Self::AfricaAndMiddleEast => "Africa, Middle East",
+            Self::Asia => "Asia",
+            Self::Oceania => "Oceania",
+            Self::Unlocated => "No location",
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum FlowKind {
+    Usual,
+    Moved,
+    ToFailing,
+}
 
 /// The clients of one country that are sent to one region.
-pub(in crate::console) struct Flow {
-    pub(in crate::console) path: String,
-    pub(in crate::console) width: String,
-    /// The CSS class: empty normally, `moved` if the region is not the clients' usual region, or `dead` if the region
-    /// is failing.
-    pub(in crate::console) class: &'static str,
-    pub(in crate::console) title: String,
-    /// The clients' country code, such as `DE`.
-    pub(in crate::console) country: String,
-    /// The clients' position on the map, in percent.
-    pub(in crate::console) from: [String; 2],
+pub(in crate::console) struct Flow<'t> {
+    pub(in crate::console) traffic: &'t TrafficFlow,
+    pub(in crate::console) from: Position,
+    pub(in crate::console) to: Position,
+    pub(in crate::console) width: f64,
+    kind: FlowKind,
+    queries: f64,
 }
 
-pub(in crate::console) struct Spot {
-    pub(in crate::console) id: String,
-    pub(in crate::console) at: [String; 2],
-    pub(in crate::console) radius: String,
-    /// The horizontal offset of the label, in rem. Negative if the label is on the left.
-    pub(in crate::console) label: String,
-    pub(in crate::console) anchor: &'static str,
-    pub(in crate::console) mark: Mark,
-    pub(in crate::console) note: String,
+impl Flow<'_> {
+    pub(in crate::console) fn class(&self) -> &'static str {
+        match self.kind {
+            FlowKind::Usual => "usual",
+            FlowKind::Moved => "moved",
+            FlowKind::ToFailing => "dead",
+        }
+    }
+
+    pub(in crate::console) fn title(&self) -> String {
+        let TrafficFlow { country, region, .. } = self.traffic;
+        format!("{} to {region}: {} queries/s", country_name(country), rate(self.queries))
+    }
 }
 
-pub(in crate::console) struct Map {
-    /// The DNS name that gets the most queries.
-    pub(in crate::console) name: String,
-    pub(in crate::console) flows: Vec<Flow>,
-    pub(in crate::console) spots: Vec<Spot>,
-}
-
-/// Projects a latitude and longitude to coordinates on the whole map.
-fn project(lat: f64, lon: f64) -> [f64; 2] {
-    [(lon + 180.0) * 10.0, (90.0 - lat) * 10.0]
-}
-
-/// Converts map coordinates to percentages of the visible area.
-fn to_view_percent([x, y]: [f64; 2]) -> [f64; 2] {
-    let [left, top, width, height] = VIEW;
-    [100.0 * (x - left) / width, 100.0 * (y - top) / height]
-}
-
-fn percents(at: [f64; 2]) -> [String; 2] {
-    to_view_percent(at).map(|part| format!("{part:.2}"))
-}
-
-impl Map {
-    /// Builds the map. Returns `None` if no region has a location.
-    pub(in crate::console) fn new(status: &StatusReply, traffic: &TrafficReply) -> Option<Self> {
-        let located = traffic
-            .regions
-            .iter()
-            .filter_map(|region| Some((region.region.as_str(), project(region.lat?, region.lon?))));
-        let positions: BTreeMap<&str, [f64; 2]> = located.collect();
-        let regions = status.regions.iter();
-        let spots: Vec<Spot> = regions
-            .filter_map(|region| Some(spot(region, *positions.get(region.id.as_str())?)))
-            .collect();
-        let largest = traffic.flows.first().map_or(1.0, |flow| flow.queries);
-        let failing = status.regions.iter().filter(|region| region.state == HealthState::Failing);
-        let failing: Vec<&str> = failing.map(|region| region.id.as_str()).collect();
-        let flow = |flow: &gslb_api::TrafficFlow| {
-            let country: Country = flow.country.parse().ok()?;
-            let centre = country.centre()?;
-            let from = project(centre.lat(), centre.lon());
-            let to = *positions.get(flow.region.as_str())?;
-            let (country, queries) = (country_name(&flow.country), rate(flow.queries));
-            Some(Flow {
-                path: arc(from, to),
-                width: format!("{:.1}", 1.0 + 4.0 * (flow.queries / largest).sqrt()),
-                class: match () {
-                    () if failing.contains(&flow.region.as_str()) => "dead",
-                    () if flow.away * 2.0 > flow.queries => "moved",
-                    () => "",
-                },
-                title: format!("{country} to {}: {queries} queries/s", flow.region),
-                country: flow.country.clone(),
-                from: percents(from),
-            })
+/// Returns the unusual flows and all flows to the `selected` regions, in drawing order.
+pub(in crate::console) fn flows<'t>(
+    status: &StatusReply,
+    traffic: &'t TrafficReply,
+    selected: &[&str],
+) -> Vec<Flow<'t>> {
+    let failing = status.regions.iter().filter(|region| region.state == HealthState::Failing);
+    let failing: Vec<&str> = failing.map(|region| region.id.as_str()).collect();
+    let largest = traffic.flows.first().map_or(1.0, |flow| flow.queries);
+    let flow = |flow: &'t TrafficFlow| {
+        let (kind, queries) = match flow.region.as_str() {
+            region if failing.contains(&region) => (FlowKind::ToFailing, flow.queries),
+            _ if flow.away > MOVED_MIN * flow.queries => (FlowKind::Moved, flow.away),
+            region if selected.contains(&region) => (FlowKind::Usual, flow.queries),
+            _ => return None,
         };
-        // Draw moved and failing flows last, so that they are on top.
-        let mut flows: Vec<Flow> = traffic.flows.iter().filter_map(flow).take(ARCS_MAX).collect();
-        flows.sort_by_key(|flow| !flow.class.is_empty());
-        let name = traffic.busiest_name.clone().unwrap_or_default();
-        (!spots.is_empty()).then_some(Self { name, flows, spots })
-    }
-}
-
-/// Returns the SVG path of an arc between two points that bends north.
-fn arc([x1, y1]: [f64; 2], [x2, y2]: [f64; 2]) -> String {
-    let length = (x2 - x1).hypot(y2 - y1);
-    let (x, y) = (f64::midpoint(x1, x2), f64::midpoint(y1, y2) - 0.2 * length);
-    format!("M{x1:.0},{y1:.0}Q{x:.0},{y:.0} {x2:.0},{y2:.0}")
-}
-
-fn spot(region: &RegionStatus, at: [f64; 2]) -> Spot {
-    let share = region.share_percent.unwrap_or(0.0) / 100.0;
-    let radius = 0.5 + 0.9 * share.max(0.0).sqrt();
-    let is_right = to_view_percent(at)[0] > LABEL_FLIP_PERCENT;
-    let gap = radius + 0.35;
-    let (label, anchor) = if is_right { (-gap, "end") } else { (gap, "start") };
-    let is_up = region.state == HealthState::Up;
-    let note = match region.used_percent.filter(|_| is_up) {
-        Some(used) => format!("{used:.0} % of capacity"),
-        None if is_up => format!("{:.0} %", 100.0 * share),
-        None if region.state == HealthState::Failing => "fails, kept in answers".to_owned(),
-        None => region.state.to_string(),
+        let centre = flow.country.parse::<Country>().ok()?.centre()?;
+        Some(Flow {
+            traffic: flow,
+            from: Position::new(centre.lat(), centre.lon()),
+            to: Position::of_region(traffic, flow.region.as_str())?,
+            width: (1.0 + 2.0 * (queries / largest).sqrt()).round(),
+            kind,
+            queries,
+        })
     };
-    let mark = match region.used_percent {
-        Some(used) if is_up && super::bar::is_nearly_full(used) => Mark::Warn,
-        _ => Mark::of(region.state),
-    };
-    Spot {
-        id: region.id.clone(),
-        at: percents(at),
-        radius: format!("{radius:.2}"),
-        label: format!("{label:.2}"),
-        anchor,
-        mark,
-        note,
-    }
+    let mut flows: Vec<Flow<'t>> = traffic.flows.iter().filter_map(flow).collect();
+    flows.sort_by(|a, b| b.kind.cmp(&a.kind).then(b.queries.total_cmp(&a.queries)));
+    flows.truncate(ARCS_MAX);
+    flows.sort_by_key(|flow| (flow.kind, &flow.traffic.country, &flow.traffic.region));
+    flows
 }

@@ -3,6 +3,7 @@
 //! A page passes in data from the API, and its template renders the returned shapes and text.
 
 pub(super) mod bar;
+pub(super) mod condition;
 pub(super) mod figures;
 pub(super) mod load;
 pub(super) mod map;

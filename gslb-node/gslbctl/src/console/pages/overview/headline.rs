@@ -1,0 +1,164 @@
+//! The headline: one short sentence with the worst cause and its effect on clients.
+
+use crate::console::widgets::condition::{Condition, Level};
+use crate::console::widgets::mark::Mark;
+use crate::print::plural;
+use crate::show::status_check::has_quorum;
+use gslb_api::{ClientsState, HealthState, StatusReply, WarningCode, percent};
+
+pub(super) struct Headline {
+    pub(super) mark: Mark,
+    pub(super) cause: String,
+    /// The second clause of the sentence, which has the colour of the icon.
+    pub(super) effect: Option<String>,
+}
+
+impl Headline {
+    pub(super) fn new(status: &StatusReply) -> Self {
+        let has = |code| status.codes.contains(&code);
+        if status.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Unknown) {
+            return Self::plain(Mark::Unknown, "The queried node has outdated data");
+        }
+        let (regions, harm) = (Self::worst_regions(status), harm(status));
+        let mark = if harm.is_some() { Mark::Failing } else { Mark::Down };
+        if has(WarningCode::ClusterSplit) || !has_quorum(status) {
+            let cause =
+                if has(WarningCode::ClusterSplit) { "The cluster is split" } else { "No quorum" };
+            let effect = harm.or(regions.map(|regions| regions.cause));
+            return Self { effect, ..Self::plain(mark, cause) };
+        }
+        let is_failing = |regions: &Self| matches!(regions.mark, Mark::Failing | Mark::Down);
+        match (regions, harm) {
+            _ if has(WarningCode::UnconfirmedLoss) => {
+                Self::plain(mark, "An apply broke answers that clients use")
+            }
+            (Some(regions), effect @ Some(_)) if is_failing(&regions) => {
+                Self { mark, effect, ..regions }
+            }
+            (_, Some(harm)) => Self::plain(mark, harm),
+            _ if has(WarningCode::Servfail) => {
+                Self::plain(Mark::Failing, "Some queries get SERVFAIL")
+            }
+            (Some(regions), None) if is_failing(&regions) => regions,
+            _ if has(WarningCode::TransferHeld) => Self::plain(mark, "A zone transfer is held"),
+            (regions, None) => regions.unwrap_or_else(|| Self::with_healthy_regions(status)),
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        match &self.effect {
+            Some(effect) => format!("{}, and {effect}.", self.cause),
+            None => format!("{}.", self.cause),
+        }
+    }
+
+    fn plain(mark: Mark, cause: impl Into<String>) -> Self {
+        Self { mark, cause: cause.into(), effect: None }
+    }
+
+    /// Describes the regions in the worst condition. Returns `None` if no region has a problem.
+    fn worst_regions(status: &StatusReply) -> Option<Self> {
+        let conditions = || status.regions.iter().map(Condition::of).filter(Condition::is_problem);
+        let worst = conditions().min_by_key(|condition| condition.level)?;
+        let cause = match conditions().filter(|other| other.level == worst.level).count() {
+            1 if worst.level == Level::Failing => format!("{} is failing", worst.region.id),
+            1 => format!("{} is {}", worst.region.id, worst.words()),
+            count => format!("{count} regions are {}", worst.level.word()),
+        };
+        Some(Self { mark: worst.mark(), cause, effect: rerouted(status) })
+    }
+
+    fn with_healthy_regions(status: &StatusReply) -> Self {
+        let up = status.regions.iter().filter(|region| region.state == HealthState::Up).count();
+        let cause = match up {
+            0 => "No region is in use".to_owned(),
+            1 => "1 region is up".to_owned(),
+            _ if up < status.regions.len() => format!("All {up} regions in use are up"),
+            _ => format!("All {up} regions are up"),
+        };
+        let silent = status.nodes.iter().filter(|node| !node.heard).count();
+        let warnings = super::warnings::merged(status).len();
+        let verb = |count| if count == 1 { "is" } else { "are" };
+        let effect = match (silent, warnings) {
+            (0, 0) => {
+                let effect = rerouted(status);
+                let mark = if effect.is_some() { Mark::Hand } else { Mark::Up };
+                return Self { mark, cause, effect };
+            }
+            (0, _) => format!("there {} {}", verb(warnings), plural(warnings, "warning")),
+            _ => format!("{} {} unreachable", plural(silent, "node"), verb(silent)),
+        };
+        Self { mark: Mark::Warn, cause, effect: Some(effect) }
+    }
+}
+
+/// Describes the clients that get no healthy endpoint, if there are any.
+fn harm(status: &StatusReply) -> Option<String> {
+    let clients = status.clients.as_ref().filter(|all| all.state == ClientsState::Failing)?;
+    let share = clients.failing + clients.fallback + clients.unanswered;
+    let answer = match [clients.failing, clients.fallback, clients.unanswered].map(|p| p > 0.0) {
+        [true, false, false] => "failed endpoints",
+        [false, true, false] => "the fallback",
+        [false, false, true] => "no address",
+        _ => "no healthy endpoint",
+    };
+    Some(format!("{} of clients get {answer}", percent(share.min(100.0))))
+}
+
+fn rerouted(status: &StatusReply) -> Option<String> {
+    let away = status.clients.as_ref()?.away;
+    (away > 0.0).then(|| format!("{} of clients are rerouted", percent(away)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn region(id: &str, state: &str, sound: usize) -> Value {
+        json!({ "id": id, "state": state, "weight": 1, "declared": 1, "answers_last_minute": 0, "pools": [
+            { "pool": "web", "weight": 1, "up": 0, "sound": sound, "of": 2, "min_healthy": 1, "is_up": false }] })
+    }
+
+    fn headline(changed: &Value) -> String {
+        let mut status = json!({ "cluster": "prod", "asked": 1, "revision": "1.42", "consistency": "local",
+            "time_ms": 0, "now_ms": 0, "leader": 1, "config": "1.40", "overrides": [], "nodes": [], "warnings": [],
+            "regions": [region("fra", "up", 2), region("iad", "up", 2)] });
+        status.as_object_mut().unwrap().extend(changed.as_object().unwrap().clone());
+        Headline::new(&serde_json::from_value(status).unwrap()).text()
+    }
+
+    #[test]
+    fn headline_names_the_worst_regions() {
+        for (regions, expected) in [
+            (vec![region("fra", "up", 1)], "fra is degraded."),
+            (vec![region("fra", "drained", 1)], "fra is drained."),
+            (vec![region("fra", "drained", 0)], "fra is drained and down."),
+            (vec![region("fra", "down", 0), region("iad", "unknown", 2)], "iad is unknown."),
+            (vec![region("fra", "down", 0); 40], "40 regions are down."),
+        ] {
+            assert_eq!(headline(&json!({ "regions": regions })), expected);
+        }
+    }
+
+    #[test]
+    fn healthy_regions_do_not_hide_other_problems() {
+        let clients = |state| {
+            json!({ "clients": { "state": state, "healthy": 80, "failing": 0, "unchecked": 0, "fallback": 0,
+                "unanswered": 20, "away": 0, "measured": true } })
+        };
+        for (changed, expected) in [
+            (json!({}), "All 2 regions are up."),
+            (json!({ "warnings": ["disk"] }), "All 2 regions are up, and there is 1 warning."),
+            (json!({ "leader": null }), "No quorum."),
+            (json!({ "codes": ["cluster_split"] }), "The cluster is split."),
+            (json!({ "codes": ["servfail"] }), "Some queries get SERVFAIL."),
+            (json!({ "codes": ["transfer_held"] }), "A zone transfer is held."),
+            (json!({ "codes": ["unconfirmed_loss"] }), "An apply broke answers that clients use."),
+            (clients("failing"), "20 % of clients get no address."),
+            (clients("unknown"), "The queried node has outdated data."),
+        ] {
+            assert_eq!(headline(&changed), expected);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The key figures below the headline.
+
+use crate::console::widgets::figures::rate;
+use crate::console::widgets::mark::Mark;
+use gslb_api::{ClientsNow, ClientsState, HealthState, StatusReply, percent};
+
+const NO_VALUE: &str = "\u{2013}";
+
+pub(super) struct Figure {
+    pub(super) name: &'static str,
+    pub(super) value: String,
+    pub(super) tone: Mark,
+    pub(super) detail: String,
+}
+
+pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
+    let clients = status.clients.as_ref();
+    let mut figures = vec![healthy(clients), away(clients), regions_up(status)];
+    figures.extend(detours(status));
+    if clients.is_some_and(|clients| clients.state == ClientsState::Unknown) {
+        for figure in &mut figures {
+            let (value, detail) = ("?".to_owned(), String::new());
+            *figure = Figure { name: figure.name, value, tone: Mark::Unknown, detail };
+        }
+    }
+    figures
+}
+
+fn healthy(clients: Option<&ClientsNow>) -> Figure {
+    let is_failing = clients.is_some_and(|clients| clients.state == ClientsState::Failing);
+    Figure {
+        name: "Clients sent to healthy endpoints",
+        value: clients.map_or_else(|| NO_VALUE.to_owned(), ClientsNow::healthy_percent_text),
+        tone: if is_failing { Mark::Failing } else { Mark::Plain },
+        detail: clients.map(ClientsNow::describe_unhealthy).unwrap_or_default(),
+    }
+}
+
+fn away(clients: Option<&ClientsNow>) -> Figure {
+    let is_estimate = clients.is_some_and(|clients| !clients.measured);
+    Figure {
+        name: "Clients away from their usual region",
+        value: clients.map_or_else(|| NO_VALUE.to_owned(), |clients| percent(clients.away)),
+        tone: if clients.is_some_and(|all| all.away > 0.0) { Mark::Warn } else { Mark::Plain },
+        detail: if is_estimate { "estimated: no recent queries" } else { "" }.to_owned(),
+    }
+}
+
+fn regions_up(status: &StatusReply) -> Figure {
+    let up = status.regions.iter().filter(|region| region.state == HealthState::Up).count();
+    let queries = rate(status.regions.iter().map(|region| region.answers_per_second).sum());
+    let nodes = status.serving_nodes().count();
+    Figure {
+        name: "Regions up",
+        value: format!("{up} of {}", status.regions.len()),
+        tone: Mark::Plain,
+        detail: match status.serving_nodes().filter(|node| node.heard).count() {
+            heard if heard < nodes => format!("{queries} queries/s on {heard} of {nodes} nodes"),
+            _ => format!("{queries} queries/s"),
+        },
+    }
+}
+
+fn detours(status: &StatusReply) -> Option<Figure> {
+    let latency = status.latency.as_ref().filter(|latency| latency.detour_percent > 0.0)?;
+    Some(Figure {
+        name: "Not fastest from the nearest region",
+        value: percent(latency.detour_percent),
+        tone: Mark::Plain,
+        detail: format!("another region is faster, by {:.0} ms on average", latency.gain_ms),
+    })
+}

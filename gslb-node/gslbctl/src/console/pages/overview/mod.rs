@@ -1,0 +1,117 @@
+//! The overview page: the effect on clients, its causes, the map and all regions.
+//!
+//! ```text
+//! status --> headline, key_figures                  (always the whole cluster)
+//!        `-> filter --> problems, warnings, regions
+//! ```
+
+mod headline;
+mod key_figures;
+mod problems;
+mod regions;
+mod warnings;
+
+use super::events::{EventLine, latest};
+use crate::console::filter::Filter;
+use crate::console::frame::{Frame, Page, render, status};
+use crate::console::serve::Console;
+use crate::console::widgets::figures::rate;
+use crate::console::widgets::map::{self, Flow};
+use crate::console::widgets::mark::Mark;
+use askama::Template;
+use axum::extract::{Query, State};
+use gslb_api::{EmergencyDelivery, ErrorCode, ReadParams, TrafficReply};
+use gslb_sync::IgnorePoison;
+use headline::Headline;
+use key_figures::Figure;
+use problems::Problems;
+use regions::Regions;
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// Number of events on the overview page.
+const EVENTS_MAX: usize = 7;
+
+/// Maximum number of pools or regions that a note names.
+const LISTED_MAX: usize = 10;
+
+#[derive(Template)]
+#[template(path = "overview.html")]
+struct Overview<'s> {
+    frame: Frame<'s>,
+    headline: Headline,
+    notice: Option<Notice>,
+    /// The nodes that serve the emergency change that the user just made.
+    delivery: Option<EmergencyDelivery>,
+    figures: Vec<Figure>,
+    problems: Problems<'s>,
+    flows: Vec<Flow<'s>>,
+    /// The name that a click on a country explains.
+    busiest_name: &'s str,
+    regions: Regions<'s>,
+    /// Notes on the settings that keep their old meaning.
+    old_meaning: Vec<String>,
+    events: Vec<EventLine>,
+}
+
+/// The banner that confirms the change that the user just made.
+struct Notice {
+    what: String,
+    revision: String,
+    can_undo: bool,
+}
+
+#[derive(Deserialize)]
+pub(in crate::console) struct Params {
+    /// The revision of the change that the user just made.
+    done: Option<String>,
+    /// The ID of the emergency change that the user just made.
+    emergency: Option<String>,
+}
+
+pub(in crate::console) async fn overview(
+    State(console): State<Arc<Console>>,
+    filter: Filter,
+    Query(params): Query<Params>,
+) -> Page {
+    let read = ReadParams::default();
+    let (status, traffic, events) = tokio::join!(
+        status(&console),
+        console.client.get::<TrafficReply>("/v1/traffic", &read),
+        latest(&console),
+    );
+    let (status, mut events) = (status?, events?);
+    let traffic = match traffic {
+        Err(error) if error.body().code == ErrorCode::Unreachable => return Err(error.into()),
+        // Older nodes lack this API route, so the page omits the map.
+        reply => reply.ok(),
+    };
+    let traffic = traffic.as_ref();
+    let notice = params.done.map(|revision| {
+        let event = events.iter().find(|event| event.undo.as_ref() == Some(&revision));
+        let what = event
+            .map_or_else(|| format!("Revision {revision} is in force"), |event| event.what.clone());
+        Notice { what, can_undo: event.is_some(), revision }
+    });
+    events.retain(|event| filter.matches([&event.what, &event.detail]));
+    events.truncate(EVENTS_MAX);
+    let mut regions = Regions::new(&status, traffic, &filter);
+    if regions.is_table() {
+        regions.add_history(&console.loads().await, status.now_ms);
+    }
+    let selected = if filter.is_empty() { Vec::new() } else { regions.matching_ids() };
+    let delivery = console.last_emergency.lock().ignore_poison().clone();
+    render(&Overview {
+        frame: Frame { console: &console, page: "overview", status: &status, filter: &filter },
+        headline: Headline::new(&status),
+        notice,
+        delivery: delivery.filter(|last| params.emergency.as_ref() == Some(&last.id)),
+        figures: key_figures::figures(&status),
+        problems: Problems::new(&status, &filter),
+        flows: traffic.map(|traffic| map::flows(&status, traffic, &selected)).unwrap_or_default(),
+        busiest_name: traffic.and_then(|traffic| traffic.busiest_name.as_deref()).unwrap_or(""),
+        regions,
+        old_meaning: status.old_meaning.iter().flat_map(|old| old.describe(LISTED_MAX)).collect(),
+        events,
+    })
+}

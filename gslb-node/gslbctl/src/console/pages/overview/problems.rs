@@ -1,0 +1,106 @@
+//! The problem list: the regions that need attention, worst first, and then the warnings.
+
+use super::warnings::{self, Warning};
+use crate::console::filter::Filter;
+use crate::console::widgets::condition::{Condition, Level};
+use crate::print::{minute, utc};
+use crate::traffic::describe_override;
+use gslb_api::{OverrideScope, RegionPool, StatusReply};
+
+/// Numbers of regions and warnings that are visible until the user expands the list.
+const REGIONS_SHOWN: usize = 6;
+const WARNINGS_SHOWN: usize = 3;
+const DAY_MS: u64 = 86_400_000;
+
+pub(super) struct Problems<'s> {
+    pub(super) regions: Folded<RegionProblem<'s>>,
+    pub(super) warnings: Folded<Warning>,
+    /// Number of problems that the filter excludes.
+    pub(super) filtered_out: usize,
+}
+
+/// A list whose end is collapsed.
+pub(super) struct Folded<T> {
+    pub(super) shown: Vec<T>,
+    pub(super) more: Vec<T>,
+}
+
+impl<T> Folded<T> {
+    fn new(mut shown: Vec<T>, limit: usize) -> Self {
+        let more = shown.split_off(limit.min(shown.len()));
+        Self { shown, more }
+    }
+}
+
+pub(super) struct RegionProblem<'s> {
+    pub(super) condition: Condition<'s>,
+    pub(super) details: Vec<String>,
+    /// The time at which the problem began, or the date if that is more than a day ago.
+    pub(super) since: Option<String>,
+}
+
+impl<'s> Problems<'s> {
+    pub(super) fn new(status: &'s StatusReply, filter: &Filter) -> Self {
+        let conditions = status.regions.iter().map(Condition::of);
+        let mut regions: Vec<_> = conditions.filter(Condition::is_problem).collect();
+        let mut warnings = warnings::merged(status);
+        let total = regions.len() + warnings.len();
+        regions.retain(|condition| condition.matches(filter));
+        warnings.retain(|warning| filter.matches([&warning.text]));
+        // The load is no part of the key, so that entries do not swap places while the user reads them.
+        regions.sort_by_key(|condition| condition.level);
+        let filtered_out = total - regions.len() - warnings.len();
+        let regions = regions.into_iter().map(|condition| describe(condition, status)).collect();
+        Self {
+            regions: Folded::new(regions, REGIONS_SHOWN),
+            warnings: Folded::new(warnings, WARNINGS_SHOWN),
+            filtered_out,
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.regions.shown.is_empty() && self.warnings.shown.is_empty() && self.filtered_out == 0
+    }
+}
+
+fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem<'s> {
+    let region = condition.region;
+    let sum = |count: fn(&RegionPool) -> usize| region.pools.iter().map(count).sum::<usize>();
+    let (all, sound, unknown) = (sum(|p| p.of), sum(|p| p.sound), sum(|p| p.unknown));
+    let failed = || status.down.iter().filter(|endpoint| endpoint.region == region.id);
+    let mut starts: Vec<u64> = failed().filter_map(|endpoint| endpoint.since_ms).collect();
+    let mut details = Vec::new();
+    if sound < all {
+        let reason = failed().find(|endpoint| !endpoint.reason.is_empty());
+        let reason = reason.map(|endpoint| format!(": {}", endpoint.reason)).unwrap_or_default();
+        details.push(format!("{} of {all} endpoints fail{reason}", all - sound));
+    }
+    if unknown > 0 {
+        details.push(format!("{unknown} of {all} endpoints have no health check result"));
+    }
+    if let Some(used) = region.used_percent
+        && matches!(condition.level, Level::Overloaded | Level::NearlyFull)
+    {
+        details.push(format!("{used:.0} % of its capacity is used"));
+    }
+    let mut overrides = status.overrides.iter();
+    let in_pool = overrides.find(|set| set.scope == OverrideScope::Pool && set.target == region.id);
+    if let Some(entry) = region.overridden.as_ref().or(in_pool) {
+        let pool = entry.pool.as_ref().map(|pool| format!("in pool {pool}: ")).unwrap_or_default();
+        details.push(pool + &describe_override(entry, status.now_ms));
+        starts.push(entry.since_ms);
+    }
+    if let Some(set) = region.runtime.as_ref().filter(|_| region.weight != region.declared) {
+        details.push(format!("weight set by {}; the file declares {}", set.actor, region.declared));
+        starts.push(set.at_ms);
+    }
+    if let Some(drill) = status.drills.iter().find(|drill| drill.region == region.id) {
+        details.push(format!("drill {} by {}: {}", drill.id, drill.owner, drill.reason));
+        starts.push(drill.started_ms);
+    }
+    let since = starts.into_iter().min().map(|ms| match status.now_ms.saturating_sub(ms) {
+        ..DAY_MS => minute(ms),
+        _ => utc(ms).chars().take(10).collect(),
+    });
+    RegionProblem { condition, details, since }
+}
