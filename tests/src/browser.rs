@@ -4,9 +4,10 @@ use crate::process::Process;
 use crate::wait;
 use gslb_slowdown::scaled_count;
 use serde_json::{Value, json};
+use std::io::Write;
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// The JSON key of an element's ID in WebDriver responses.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
@@ -40,6 +41,7 @@ impl Browser {
             "--disable-background-networking",
             "--disable-component-update",
             "--disable-sync",
+            "--hide-scrollbars",
             "--window-size=1280,900",
         ];
         let id = Command::new("id").arg("-u").output().expect("id can be started");
@@ -66,9 +68,15 @@ impl Browser {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--max-time", &scaled_count(60).to_string(), "--request", method]);
         if !body.is_null() {
-            curl.args(["--header", "Content-Type: application/json", "--data", &body.to_string()]);
+            curl.args(["--header", "Content-Type: application/json", "--data-binary", "@-"]);
         }
-        let out = curl.arg(format!("{}{path}", self.address)).output().ok()?;
+        // The body goes through standard input, because a script can exceed the size limit of an argument.
+        curl.args(["--header", "Expect:"]).arg(format!("{}{path}", self.address));
+        let mut curl = curl.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok()?;
+        if let Some(mut input) = curl.stdin.take().filter(|_| !body.is_null()) {
+            input.write_all(body.to_string().as_bytes()).expect("curl reads the body");
+        }
+        let out = curl.wait_with_output().ok()?;
         Some(serde_json::from_slice::<Value>(&out.stdout).ok()?["value"].take())
     }
 
@@ -90,6 +98,50 @@ impl Browser {
     pub fn text(&self, selector: &str) -> String {
         let script = format!("return document.querySelector({selector:?})?.innerText ?? ''");
         self.run(&script).as_str().unwrap_or_default().to_owned()
+    }
+
+    /// Returns the text of every element that matches, in document order.
+    pub fn texts(&self, selector: &str) -> Vec<String> {
+        let all = format!("[...document.querySelectorAll({selector:?})]");
+        let texts = self.run(&format!("return {all}.map((element) => element.textContent.trim())"));
+        serde_json::from_value(texts).expect("the script returns strings")
+    }
+
+    /// Sets the size of the viewport in CSS pixels, and waits until the page is drawn at that size.
+    pub fn resize(&self, width: u32, height: u32) {
+        let size =
+            json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.emulate("setDeviceMetricsOverride", &size);
+        wait::until_true("the viewport to change", || self.run("return innerWidth") == width);
+        self.run("return new Promise(requestAnimationFrame)");
+    }
+
+    /// Selects the dark or the light colour scheme.
+    pub fn set_dark(&self, is_dark: bool) {
+        let scheme = if is_dark { "dark" } else { "light" };
+        let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
+        self.emulate("setEmulatedMedia", &media);
+    }
+
+    fn emulate(&self, command: &str, params: &Value) {
+        let body = json!({ "cmd": format!("Emulation.{command}"), "params": params });
+        self.request("POST", "/goog/cdp/execute", &body);
+    }
+
+    /// Saves the viewport as a PNG file.
+    pub fn screenshot(&self, path: &Path) {
+        let encoded = self.request("GET", "/screenshot", &Value::Null);
+        let encoded = encoded.as_str().expect("a screenshot is a string");
+        let png = data_encoding::BASE64.decode(encoded.as_bytes()).expect("a screenshot is Base64");
+        std::fs::write(path, png).expect("the screenshot can be written");
+    }
+
+    /// Moves the pointer to the centre of an element in the viewport.
+    pub fn hover(&self, selector: &str) {
+        let origin = json!({ ELEMENT: self.element(selector) });
+        let step = json!({ "type": "pointerMove", "origin": origin, "x": 0, "y": 0 });
+        let mouse = json!({ "type": "pointer", "id": "mouse", "actions": [step] });
+        self.request("POST", "/actions", &json!({ "actions": [mouse] }));
     }
 
     pub fn wait_for(&self, selector: &str, text: &str) {

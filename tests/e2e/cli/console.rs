@@ -14,7 +14,7 @@ use std::process::Command;
 pub(crate) struct Visitor {
     _console: Option<Process>,
     /// The base URL, such as `http://127.0.0.1:PORT`.
-    site: String,
+    pub(crate) site: String,
     /// The entry URL, which contains the one-time key.
     pub(crate) address: String,
     cookies: PathBuf,
@@ -127,7 +127,7 @@ fn console_shows_and_changes_cluster_with_user_rights() {
     let reason = "reason=<script>alert(1)</script>";
     let (status, page) = visitor.send("/change", &[&drain[..], &[reason]].concat());
     assert_eq!(status, 200, "{page}");
-    assert!(page.contains("fra drained") && !page.contains("<script>alert"), "{page}");
+    assert!(page.contains("fra is drained") && !page.contains("<script>alert"), "{page}");
     let overrides = cluster.operator.json("overrides");
     assert_eq!(overrides[0]["reason"], "<script>alert(1)</script>");
     events.wait_for(r#""kind":"change","what":"#);
@@ -290,7 +290,7 @@ fn browser_drains_region_and_shows_live_updates() {
 }
 
 fn region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
-    browser.click("a[href='/regions/fra']");
+    browser.click("#map a[href='/regions/fra']");
     browser.wait_for("#state", "fra is up");
     browser.click("a[href*='action=drain']");
     browser.wait_for("#state", "Drain fra for 1h");

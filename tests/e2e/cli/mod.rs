@@ -4,7 +4,9 @@
 
 mod compare;
 pub(crate) mod console;
+mod console_overview;
 mod console_proxy;
+mod console_scene;
 mod demo;
 mod doctor;
 mod first_hour;

@@ -70,7 +70,7 @@ impl Fixture {
             // Compare only the start of the summary, which has names and causes but no durations.
             let start = summary.split([':', ';']).next().unwrap_or_default();
             let start = start.split(" for ").next().unwrap_or_default();
-            let (page, screen) = (self.browser.text("#state"), self.terminal.screen());
+            let (page, screen) = (self.browser.text("#summary"), self.terminal.screen());
             let states = [
                 self.clients_get(),
                 self.state_from_metrics(),

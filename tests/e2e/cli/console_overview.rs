@@ -1,0 +1,199 @@
+//! Tests in Chromium what a person sees on the overview, with 3 and with 60 regions.
+//!
+//! With `GSLB_WRITE_PICTURES=1`, the tests also write the pictures in `docs/`.
+
+use super::console_scene::{Scene, Size};
+use gslb_tests::browser::Browser;
+use gslb_tests::{programs, traffic, wait};
+use serde_json::json;
+use std::path::Path;
+
+const LABELS: &str = "#map .map-label .name";
+const ROWS: &str = "#regions a.region";
+const PROBLEMS: &str = "#problems h3";
+
+/// Returns the labels that leave the map, or cover a marker or another label.
+const MISPLACED_LABELS: &str = "
+    const map = document.getElementById('map'), edge = map.getBoundingClientRect();
+    const all = [...map.querySelectorAll('.map-label, .marker')];
+    return [...map.querySelectorAll('.map-label')].filter((label) => {
+        const a = label.getBoundingClientRect();
+        const covers = (b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+        return a.left < edge.left - 1 || a.right > edge.right + 1 || a.top < edge.top - 1 || a.bottom > edge.bottom + 1
+            || all.some((other) => other !== label && covers(other.getBoundingClientRect()));
+    }).map((label) => label.textContent);";
+
+#[track_caller]
+fn wait_for_texts(browser: &Browser, selector: &str, expected: &[&str]) {
+    let label = format!("{selector} to be {expected:?}");
+    wait::until_matches(&label, || browser.texts(selector), |texts| texts == expected);
+}
+
+fn number(browser: &Browser, expression: &str) -> f64 {
+    browser.run(&format!("return {expression}")).as_f64().unwrap()
+}
+
+fn write_picture(browser: &Browser, name: &str) {
+    if std::env::var_os("GSLB_WRITE_PICTURES").is_some() {
+        browser.screenshot(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name));
+    }
+}
+
+#[test]
+fn sixty_regions_stay_readable_during_an_incident() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let scene = Scene::start(Size::Large, 1);
+    let browser = &scene.browser;
+    browser.resize(1440, 1150);
+    scene.wait_for_queries();
+    wait_for_texts(browser, "h1", &["All 60 regions are up."]);
+    assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
+    let grouped: usize =
+        browser.texts("#map .count").iter().map(|n| n.parse::<usize>().unwrap()).sum();
+    assert!(grouped > 20, "{grouped}");
+    assert_eq!(grouped + browser.texts("#map .marker:not(.group)").len(), 60);
+    let rows = browser.texts(ROWS);
+    assert_eq!(rows.len(), 60);
+    browser.run("document.querySelector('#region-fra a').focus()");
+
+    scene.start_incident();
+    let problems = [
+        "gru is forced up and failing",
+        "fra is down",
+        "iad is drained and down",
+        "sin is partly up",
+        "nrt is drained",
+    ];
+    wait_for_texts(browser, PROBLEMS, &problems);
+    browser.wait_for("h1", "gru is failing, and ");
+    assert!(number(browser, "document.querySelector('h1').offsetHeight") < 40.0, "one line");
+    assert_eq!(browser.texts(ROWS), rows);
+    assert_eq!(browser.texts(":focus"), ["fra"]);
+    assert_eq!(browser.texts(LABELS), ["gru", "fra", "iad", "sin", "nrt"]);
+    assert!(browser.texts("#map a:has(.arc.dead)")[0].starts_with("Brazil to gru"));
+    browser.hover("h1");
+    browser.run("document.activeElement.blur()");
+    write_picture(browser, "console.png");
+
+    updates_are_small(browser);
+    layout_fits_every_screen(browser);
+    browser.resize(390, 1150);
+    write_picture(browser, "console-phone.png");
+    browser.resize(1440, 1150);
+    group_opens_on_click(browser);
+    filter_applies_to_all_pages(&scene);
+
+    // Neighbours with problems compete for the room for labels.
+    for id in ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"] {
+        scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
+    }
+    scene.open("/");
+    browser.wait_for("#more-regions", "11 more regions");
+    assert!(browser.texts(LABELS).len() > 10);
+    layout_fits_every_screen(browser);
+}
+
+fn updates_are_small(browser: &Browser) {
+    let page = number(browser, "performance.getEntriesByType('navigation')[0].decodedBodySize");
+    browser.run("performance.clearResourceTimings()");
+    let last = "performance.getEntriesByName(location.href).at(-1)?.decodedBodySize ?? 0";
+    let is_small = |bytes: &f64| *bytes > 0.0 && *bytes < page / 10.0;
+    wait::until_matches("an update of a tenth of the page", || number(browser, last), is_small);
+}
+
+fn layout_fits_every_screen(browser: &Browser) {
+    for width in [1920, 1440, 1024, 700, 390] {
+        browser.resize(width, 900);
+        assert!(browser.texts(LABELS).len() >= 3, "{width} px");
+        assert_eq!(browser.run(MISPLACED_LABELS), json!([]), "{width} px");
+        assert!(number(browser, "document.documentElement.scrollWidth") <= f64::from(width));
+    }
+    let top = |id| number(browser, &format!("document.getElementById('{id}').offsetTop"));
+    assert!(top("problems") < top("map-panel"));
+    let height = number(browser, "document.documentElement.scrollHeight");
+    assert!(height < 3_200.0, "the phone page is {height} px long");
+}
+
+fn group_opens_on_click(browser: &Browser) {
+    let has_label = || browser.texts(LABELS).contains(&"ams".to_owned());
+    browser.hover("#region-ams a");
+    wait::until_true("the region under the pointer to have a label", has_label);
+    browser.hover("h1");
+    wait::until_true("the label to disappear", || !has_label());
+    browser.click("#map [data-view*=ams]");
+    wait::until_true("the group to open", has_label);
+    assert!(!browser.texts(LABELS).contains(&"gru".to_owned()));
+    assert_eq!(browser.run(MISPLACED_LABELS), json!([]));
+    browser.click("#views a");
+}
+
+fn filter_applies_to_all_pages(scene: &Scene) {
+    let browser = &scene.browser;
+    browser.type_into("#filter", "IAD syd");
+    wait_for_texts(browser, ROWS, &["iad", "syd"]);
+    assert_eq!(browser.texts(PROBLEMS), ["iad is drained and down"]);
+    assert!(browser.text("#problems").contains("The filter hides"));
+    assert!(browser.text("h1").starts_with("gru") && browser.texts(LABELS).contains(&"syd".into()));
+    browser.click("nav [data-key=r]");
+    wait_for_texts(browser, "h1", &["iad is drained and down"]);
+    assert_eq!(browser.texts("#choice a"), ["iad", "syd"]);
+    browser.click("nav [data-key=a]");
+    browser.wait_for("#audit", "CHG-7");
+    assert!(!browser.text("#audit").contains("CHG-8"));
+    assert_eq!(browser.run("return location.search"), "?q=IAD+syd");
+    browser.click("#filtered a");
+    browser.wait_for("#audit", "CHG-8");
+    scene.open("/?q=%22%3E%3Ci%3Ex");
+    assert_eq!(browser.texts("#filtered b"), ["\"><i>x"]);
+}
+
+#[test]
+fn three_regions_are_shown_correctly_without_a_quorum() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let mut scene = Scene::start(Size::Small, 3);
+    scene.browser.resize(1440, 1060);
+    scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
+    scene.wait_for_queries();
+    wait_for_texts(&scene.browser, "h1", &["All 3 regions are up."]);
+
+    // Draining two nodes also makes the third node the leader.
+    for node in ["n1", "n2"] {
+        scene.cluster.operator.retry(&format!("node drain {node} --reason CHG-9"), &[]);
+    }
+    scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
+    assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
+    scene.open("/nodes");
+    wait_for_texts(&scene.browser, "#nodes td:nth-of-type(1)", &["follower", "follower", "leader"]);
+    for node in ["n1", "n2"] {
+        scene.cluster.operator.retry(&format!("node drain {node} --clear"), &[]);
+    }
+
+    scene.cluster.nodes[1].kill();
+    scene.cluster.nodes[2].kill();
+    let browser = &scene.browser;
+    wait_for_texts(browser, "h1", &["1 of 3 nodes answer, and there is no quorum"]);
+    assert_eq!(browser.texts("#node-n3 td")[..3], ["was leader", "", ""]);
+    assert_eq!(browser.texts("#node-n2 td")[0], "was follower");
+
+    scene.open("/");
+    scene.servers.fra.answer_with(503);
+    let german = traffic::www().subnet("10.60.0.0/24");
+    german.until(scene.cluster.nodes[0].dns(), |answer| answer.data() == ["198.18.1.1"]);
+    wait_for_texts(browser, "h1", &["No quorum, and fra is down."]);
+    let arcs = || browser.texts("#map a:has(.arc.moved)").join("\n");
+    wait::until_matches("the arcs to match the answers", arcs, |all| {
+        all.contains("Germany to iad")
+    });
+    assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
+    assert_eq!(browser.texts(LABELS), ["fra"]);
+    assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
+    let figures = browser.text("#figures");
+    assert!(figures.contains("2 of 3") && figures.contains("on 1 of 3 nodes"), "{figures}");
+    write_picture(browser, "console-no-quorum.png");
+    scene.open("/regions/fra");
+    let states = browser.texts("#endpoints td:nth-of-type(1)");
+    assert!(
+        states.len() == 5 && states.iter().all(|state| state.starts_with("down")),
+        "{states:?}"
+    );
+}
