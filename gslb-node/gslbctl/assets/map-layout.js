@@ -74,8 +74,9 @@ function lineBoxes(marker, end) {
 
 // Assigns positions to labels, so that no label covers a marker, another label or a leader line.
 export class LabelSpace {
-  constructor(markers, size) {
-    Object.assign(this, { markers, size, labels: [], obstacles: markers.map(boxAround) });
+  // `origins` are the starts of arcs, which labels avoid if possible.
+  constructor(markers, origins, size) {
+    Object.assign(this, { markers, origins, size, labels: [], obstacles: markers.map(boxAround) });
   }
 
   // Reserves a box near `marker`. Returns the box, its side (-1, 0 or 1) and the end of its leader line if it needs
@@ -96,7 +97,8 @@ export class LabelSpace {
         const line = leader ? lineBoxes(marker, leader) : [];
         if (line.some((part) => this.labels.some((label) => overlaps(part, label)))) continue;
         const crossed = others.filter((other) => line.some((part) => distance(part, other) < other.r + 1));
-        const cost = extra + 50 * crossed.length;
+        const covered = this.origins.filter((origin) => overlaps(box, boxAround({ ...origin, r: 2 })));
+        const cost = extra + 50 * crossed.length + 20 * covered.length;
         if (!best || cost < best.cost) best = { box, side, leader, line, cost };
       }
       if (best?.cost <= extra) break;

@@ -118,9 +118,9 @@ function drawLabel(marker, members, space, font) {
 }
 
 // Draws the label of the pointed-at marker last, so that pointing moves no other label.
-function drawLabels(markers, size) {
+function drawLabels(markers, origins, size) {
   const style = getComputedStyle(map), font = { size: parseFloat(style.fontSize), family: style.fontFamily };
-  const space = new LabelSpace(markers, size);
+  const space = new LabelSpace(markers, origins, size);
   const labels = markers.filter((marker) => marker.hasLabel).flatMap((marker) => drawLabel(marker, marker.members, space, font));
   const isPointed = (region) => pointed.split(",").includes(region.id);
   const target = markers.find((marker) => marker.members.some(isPointed));
@@ -159,11 +159,12 @@ function draw() {
   const scale = size.width / view.width;
   const toPixels = (at) => ({ ...at, x: (at.x - view.x) * scale, y: (at.y - view.y) * scale });
   const markers = arrange(regions.map(toPixels), opened, size);
+  const origins = [...plain.querySelectorAll("line")].map((line) => toPixels(point(line, "x1", "y1")));
   const next = map.cloneNode();
   next.append(
     svg("use", { class: "land", href: "/land.svg#land", transform: `scale(${scale}) translate(${-view.x} ${-view.y})` }),
     svg("g", {}, ...[...plain.querySelectorAll("#flows a")].flatMap((link) => drawFlow(link, toPixels, markers, size))),
-    svg("g", { class: "labels", "aria-hidden": "true" }, ...drawLabels(markers, size)),
+    svg("g", { class: "labels", "aria-hidden": "true" }, ...drawLabels(markers, origins, size)),
     svg("g", {}, ...markers.map(drawMarker)));
   become(map, next);
 }

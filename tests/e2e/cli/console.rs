@@ -287,6 +287,13 @@ fn browser_drains_region_and_shows_live_updates() {
     cluster.nodes[0].start();
     wait::until_true("the page to be connected again", || !is_lost());
     browser.wait_for("#region-iad", "drained");
+
+    // A page that is opened during the outage also recovers.
+    cluster.nodes[0].kill();
+    browser.open(&visitor.site);
+    browser.wait_for("h1", "cannot reach any node");
+    cluster.nodes[0].start();
+    browser.wait_for("#region-iad", "drained");
 }
 
 fn region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {

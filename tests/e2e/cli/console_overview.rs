@@ -44,7 +44,7 @@ fn sixty_regions_stay_readable_during_an_incident() {
     let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
     let scene = Scene::start(Size::Large, 1);
     let browser = &scene.browser;
-    browser.resize(1440, 1150);
+    browser.resize(1440, 1196);
     scene.wait_for_queries();
     wait_for_texts(browser, "h1", &["All 60 regions are up."]);
     assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
@@ -66,20 +66,23 @@ fn sixty_regions_stay_readable_during_an_incident() {
     ];
     wait_for_texts(browser, PROBLEMS, &problems);
     browser.wait_for("h1", "gru is failing, and ");
-    assert!(number(browser, "document.querySelector('h1').offsetHeight") < 40.0, "one line");
+    let height = || number(browser, "document.querySelector('h1').offsetHeight");
+    wait::until_matches("a headline of one line", height, |px| *px < 40.0);
     assert_eq!(browser.texts(ROWS), rows);
     assert_eq!(browser.texts(":focus"), ["fra"]);
     assert_eq!(browser.texts(LABELS), ["gru", "fra", "iad", "sin", "nrt"]);
-    assert!(browser.texts("#map a:has(.arc.dead)")[0].starts_with("Brazil to gru"));
+    let arcs = || browser.texts("#map a:has(.arc.dead)").concat();
+    wait::until_matches("a red arc", arcs, |all| all.starts_with("Brazil to gru"));
     browser.hover("h1");
     browser.run("document.activeElement.blur()");
+    wait_for_texts(browser, "#region-fra .load", &["0 %"]);
     write_picture(browser, "console.png");
 
     updates_are_small(browser);
     layout_fits_every_screen(browser);
     browser.resize(390, 1150);
     write_picture(browser, "console-phone.png");
-    browser.resize(1440, 1150);
+    browser.resize(1440, 1196);
     group_opens_on_click(browser);
     filter_applies_to_all_pages(&scene);
 
@@ -88,6 +91,8 @@ fn sixty_regions_stay_readable_during_an_incident() {
         scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
     }
     scene.open("/");
+    let load_ms = number(browser, "performance.getEntriesByType('navigation')[0].duration");
+    println!("the page was loaded and its map was drawn after {load_ms:.0} ms");
     browser.wait_for("#more-regions", "11 more regions");
     assert!(browser.texts(LABELS).len() > 10);
     layout_fits_every_screen(browser);
@@ -98,7 +103,8 @@ fn updates_are_small(browser: &Browser) {
     browser.run("performance.clearResourceTimings()");
     let last = "performance.getEntriesByName(location.href).at(-1)?.decodedBodySize ?? 0";
     let is_small = |bytes: &f64| *bytes > 0.0 && *bytes < page / 10.0;
-    wait::until_matches("an update of a tenth of the page", || number(browser, last), is_small);
+    let update = wait::until_matches("a small update", || number(browser, last), is_small);
+    println!("the page has {page} bytes, and an update {update} bytes");
 }
 
 fn layout_fits_every_screen(browser: &Browser) {
@@ -133,7 +139,8 @@ fn filter_applies_to_all_pages(scene: &Scene) {
     wait_for_texts(browser, ROWS, &["iad", "syd"]);
     assert_eq!(browser.texts(PROBLEMS), ["iad is drained and down"]);
     assert!(browser.text("#problems").contains("The filter hides"));
-    assert!(browser.text("h1").starts_with("gru") && browser.texts(LABELS).contains(&"syd".into()));
+    browser.wait_for("h1", "gru is failing");
+    assert!(browser.texts(LABELS).contains(&"syd".into()));
     browser.click("nav [data-key=r]");
     wait_for_texts(browser, "h1", &["iad is drained and down"]);
     assert_eq!(browser.texts("#choice a"), ["iad", "syd"]);
@@ -151,7 +158,7 @@ fn filter_applies_to_all_pages(scene: &Scene) {
 fn three_regions_are_shown_correctly_without_a_quorum() {
     let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
     let mut scene = Scene::start(Size::Small, 3);
-    scene.browser.resize(1440, 1060);
+    scene.browser.resize(1440, 1012);
     scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
     scene.wait_for_queries();
     wait_for_texts(&scene.browser, "h1", &["All 3 regions are up."]);
@@ -187,8 +194,10 @@ fn three_regions_are_shown_correctly_without_a_quorum() {
     assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
     assert_eq!(browser.texts(LABELS), ["fra"]);
     assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
-    let figures = browser.text("#figures");
-    assert!(figures.contains("2 of 3") && figures.contains("on 1 of 3 nodes"), "{figures}");
+    browser.wait_for("#figures", "2 of 3");
+    browser.wait_for("#figures", "on 1 of 3 nodes");
+    browser.wait_for("#warnings", "2 similar warnings for n2, n3");
+    wait_for_texts(browser, "#region-fra .load", &["0 %"]);
     write_picture(browser, "console-no-quorum.png");
     scene.open("/regions/fra");
     let states = browser.texts("#endpoints td:nth-of-type(1)");

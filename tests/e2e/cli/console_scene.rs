@@ -87,11 +87,14 @@ impl Scene {
             list(&status["regions"]).iter().all(|region| region["state"] == "up")
         });
         browser.open(&visitor.address);
+        browser.wait_for("#live", "UTC");
         Self { browser, visitor, _clients: clients, cluster, servers, size }
     }
 
     pub(crate) fn open(&self, path: &str) {
         self.browser.open(&format!("{}{path}", self.visitor.site));
+        // On a busy machine, the status request can time out. The error page then reloads itself.
+        self.browser.wait_for("#live", "UTC");
     }
 
     /// Waits until the cluster has measured the queries of the clients.

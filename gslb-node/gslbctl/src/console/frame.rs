@@ -7,10 +7,13 @@ use crate::config::rollback::time_left;
 use crate::print::utc;
 use crate::show::status_check::has_quorum;
 use askama::Template;
-use axum::http::StatusCode;
+use axum::http::header::REFRESH;
+use axum::http::{Method, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use gslb_api::{StatusReply, WarningCode};
 use serde::Deserialize;
+
+const RETRY_AFTER_S: u16 = 3;
 
 /// The data for the layout around every page: the current page, the signed-in user and the cluster status.
 pub(super) struct Frame<'s> {
@@ -54,7 +57,18 @@ impl Frame<'_> {
 
 /// Fetches the current cluster status, which every page needs.
 pub(super) async fn status(console: &Console) -> Result<StatusReply, Failure> {
-    Ok(console.client.status().await?)
+    match console.polled.take() {
+        Some(status) => Ok(status),
+        None => Ok(console.client.status().await?),
+    }
+}
+
+/// Makes the browser reload a page that failed because no node responded. Never repeats a change.
+pub(super) async fn retry_unreachable(method: Method, mut response: Response) -> Response {
+    if method == Method::GET && response.status() == StatusCode::BAD_GATEWAY {
+        response.headers_mut().insert(REFRESH, RETRY_AFTER_S.into());
+    }
+    response
 }
 
 /// A form whose only field is a reason.

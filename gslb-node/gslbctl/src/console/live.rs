@@ -10,8 +10,9 @@ use axum::response::IntoResponse;
 use axum::response::sse::{Event, Sse};
 use futures::stream::unfold;
 use gslb_api::StatusReply;
+use gslb_sync::IgnorePoison;
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -27,6 +28,20 @@ const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-b
 /// The result of one poll. `Ok` holds a status summary, which is used to detect changes, and the cluster time. `Err`
 /// holds the reason why no node responds.
 type PollResult = Result<(String, String), String>;
+
+/// The age up to which a polled status may be rendered.
+const POLLED_AGE_MAX: Duration = Duration::from_millis(250);
+
+/// The status of the last poll. The page update that the poll triggers reuses it, which halves the load on the node.
+#[derive(Default)]
+pub(super) struct PolledStatus(Mutex<Option<(Instant, StatusReply)>>);
+
+impl PolledStatus {
+    pub(super) fn take(&self) -> Option<StatusReply> {
+        let (at, status) = self.0.lock().ignore_poison().take()?;
+        (at.elapsed() < POLLED_AGE_MAX).then_some(status)
+    }
+}
 
 /// Polls the cluster status once.
 ///
@@ -46,7 +61,9 @@ async fn poll(console: &Console) -> Result<PollResult> {
     let (failed, period) = (status.down.len(), status.now_ms / REFRESH_MS);
     let summary =
         format!("{revision} {summary} {warnings:?} {regions:?} {leader:?} {failed} {period}");
-    Ok(Ok((summary, clock(status.now_ms))))
+    let time = clock(status.now_ms);
+    *console.polled.0.lock().ignore_poison() = Some((Instant::now(), status));
+    Ok(Ok((summary, time)))
 }
 
 /// Handles `GET /live` by sending one event per second. The events `alive` and `changed` carry the cluster time. The

@@ -1,7 +1,7 @@
 //! Starts the local console and defines its routes.
 
 use super::delta::{SentPages, send_differences};
-use super::frame::Failure;
+use super::frame::{Failure, retry_unreachable};
 use super::guard::{Guard, enter, guard as check};
 use super::live;
 use super::pages::{audit, change, drills, emergency, explain, nodes, overview, region, undo};
@@ -11,7 +11,7 @@ use crate::{CtlError, Result};
 use axum::Router;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use gslb_api::{EmergencyDelivery, WhoReply};
@@ -26,6 +26,7 @@ pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
     pub(super) last_loads: LastLoads,
+    pub(super) polled: live::PolledStatus,
     /// The result of the user's last emergency change. The overview does not request it again, because the request
     /// waits for unreachable nodes.
     pub(super) last_emergency: Mutex<Option<EmergencyDelivery>>,
@@ -35,8 +36,8 @@ pub(super) struct Console {
 
 impl Console {
     pub(super) fn new(client: Client, who: WhoReply, until: Option<Instant>) -> Self {
-        let (last_loads, last_emergency) = Default::default();
-        Self { client, who, last_loads, last_emergency, until }
+        let (last_loads, polled, last_emergency) = Default::default();
+        Self { client, who, last_loads, polled, last_emergency, until }
     }
 
     /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.
@@ -105,6 +106,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/live", get(live::live))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is no such page"))
         .layer(from_fn_with_state(Arc::new(SentPages::default()), send_differences))
+        .layer(map_response(retry_unreachable))
 }
 
 pub(super) fn assets<S: Clone + Send + Sync + 'static>() -> Router<S> {

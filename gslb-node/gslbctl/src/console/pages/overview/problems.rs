@@ -46,7 +46,7 @@ impl<'s> Problems<'s> {
         let mut warnings = warnings::merged(status);
         let total = regions.len() + warnings.len();
         regions.retain(|condition| condition.matches(filter));
-        warnings.retain(|warning| filter.matches([&warning.text]));
+        warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
         regions.sort_by_key(|condition| condition.level);
         let filtered_out = total - regions.len() - warnings.len();

@@ -1,9 +1,9 @@
-//! Merges the warnings that differ only in the node that they are about.
+//! Merges the warnings that differ only in their node and in figures.
 
 use crate::show::events::stable_text;
 use gslb_api::released_text::{NodeWarning, split_command, split_node};
 use gslb_api::{StatusReply, WarningCode};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Number of bytes of a warning that are visible until the user expands it.
@@ -13,6 +13,9 @@ pub(super) struct Warning {
     /// A unique identifier that does not change with the figures in the text.
     pub(super) key: String,
     pub(super) text: String,
+    pub(super) nodes: Vec<String>,
+    /// The text for each node, if the texts differ in figures or addresses.
+    pub(super) variants: Vec<String>,
     /// The commands that resolve the warning.
     pub(super) commands: Vec<String>,
 }
@@ -29,20 +32,32 @@ impl Warning {
     }
 }
 
-/// Equal warnings.
+/// Warnings that are equal except for their nodes and figures.
+#[derive(Default)]
 struct Group<'s> {
-    text: &'s str,
+    texts: Vec<&'s str>,
     nodes: Vec<NodeWarning<'s>>,
     commands: Vec<String>,
 }
 
 impl Group<'_> {
-    fn text(&self) -> String {
-        let [NodeWarning { before, after, .. }, _, ..] = self.nodes.as_slice() else {
-            return self.text.to_owned();
-        };
-        let names = Vec::from_iter(self.nodes.iter().map(|warning| warning.node));
-        format!("{before}each of {} nodes ({}){after}", names.len(), names.join(", "))
+    fn first_text(&self) -> &str {
+        self.texts.first().copied().unwrap_or_default()
+    }
+
+    fn into_warning(self, key: String) -> Warning {
+        let names = BTreeSet::from_iter(self.nodes.iter().map(|warning| warning.node.to_owned()));
+        let nodes = Vec::from_iter(names);
+        let (mut text, mut variants) = (self.first_text().to_owned(), Vec::new());
+        if let [NodeWarning { before, after, .. }, _, ..] = self.nodes.as_slice() {
+            if self.nodes.iter().all(|other| other.before == *before && other.after == *after) {
+                text =
+                    format!("{before}each of {} nodes ({}){after}", nodes.len(), nodes.join(", "));
+            } else {
+                variants.extend(self.texts.into_iter().map(str::to_owned));
+            }
+        }
+        Warning { key, text, nodes, variants, commands: self.commands }
     }
 }
 
@@ -60,23 +75,28 @@ fn merge<'s>(warnings: impl IntoIterator<Item = &'s str>, names: &[&str]) -> Vec
     for warning in warnings {
         let (text, command) = split_command(warning);
         let node = split_node(text, names);
-        let key = node.as_ref().map_or([text, ""], |node| [node.before, node.after]);
+        let key = match &node {
+            Some(node) => [node.before, node.after].map(stable_text),
+            None => [text.to_owned(), String::new()],
+        };
         let index = *indexes.entry(key).or_insert_with(|| {
-            groups.push(Group { text, nodes: Vec::new(), commands: Vec::new() });
+            groups.push(Group::default());
             groups.len() - 1
         });
         let Some(group) = groups.get_mut(index) else { continue };
-        group.nodes.extend(node.filter(|node| !group.nodes.contains(node)));
+        if !group.texts.contains(&text) {
+            group.texts.push(text);
+            group.nodes.extend(node);
+        }
         group.commands.extend(command.filter(|command| !group.commands.contains(command)));
     }
     let mut repeats: HashMap<u64, usize> = HashMap::new();
     let warning = |group: Group<'_>| {
         let mut hasher = DefaultHasher::new();
-        stable_text(group.text).hash(&mut hasher);
+        stable_text(group.first_text()).hash(&mut hasher);
         let repeat = repeats.entry(hasher.finish()).or_default();
         *repeat += 1;
-        let key = format!("{:x}-{repeat}", hasher.finish());
-        Warning { key, text: group.text(), commands: group.commands }
+        group.into_warning(format!("{:x}-{repeat}", hasher.finish()))
     };
     groups.into_iter().map(warning).collect()
 }
@@ -103,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn different_figures_and_regions_named_like_nodes_are_not_merged() {
+    fn different_figures_are_kept_and_regions_named_like_nodes_are_not_merged() {
         let warnings = [
             "node n1: 3 MiB free",
             "node n2: 9 MiB free",
@@ -111,8 +131,9 @@ mod tests {
             "region n2 is full",
         ];
         let entries = merge(warnings, &["n1", "n2"]);
-        assert_eq!(Vec::from_iter(entries.iter().map(|entry| entry.text.as_str())), warnings);
-        assert_ne!(entries[0].key, entries[1].key);
+        assert_eq!(entries[0].variants, warnings[..2]);
+        assert_eq!([entries[1].text.as_str(), entries[2].text.as_str()], warnings[2..]);
+        assert_ne!(entries[1].key, entries[2].key);
     }
 
     #[test]
