@@ -145,6 +145,15 @@ groups:
           summary: "Region {{ $labels.region }} is shedding part of its traffic"
           description: "The region's full traffic would exceed its capacity, or its load balancers exceed their limits."
           runbook: docs/capacity.md
+      - alert: GslbCannotLoseRegion
+        expr: "min by (job, cluster, region, cause) (gslb_region_loss_safe_seconds) < 86400"
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: "Losing region {{ $labels.region }} would {{ if eq $labels.cause \"overload\" }}leave another region overloaded{{ else }}leave clients without a healthy endpoint{{ end }}"
+          description: "This applies {{ if eq $value 0.0 }}now{{ else }}in {{ $value | humanizeDuration }}{{ end }}. `gslbctl region-loss {{ $labels.region }}` shows the details."
+          runbook: docs/region-loss.md
       - alert: GslbHealthFrozen
         expr: "max by (job, cluster, pool) (gslb_health_frozen) == 1"
         labels:

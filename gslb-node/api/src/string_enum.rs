@@ -106,6 +106,11 @@ mod tests {
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
         assert_released(AnswerState::KNOWN, "servfail, nodata, failing, fallback, degraded, ok");
         assert_released(EmergencyState::KNOWN, "active, expired, superseded, conflicting, dropped");
+        assert_released(crate::LossVerdict::KNOWN, "yes, until, no, unknown");
+        assert_released(
+            crate::LossUnknown::KNOWN,
+            "pending, stale, not_member, no_quorum, no_regions, no_capacity, few_queries, missing_nodes, no_history",
+        );
         assert_released(StepFilter::KNOWN, "failover, weighted");
         assert_released(TimerProfile::KNOWN, "region, continent, global, patient");
     }

@@ -9,6 +9,8 @@
 //! period, which may be out of order if the clock was set back.
 
 use gslb_api::BalancerLoad;
+use gslb_data_path::demand::region_loss::{DAY_S, HISTORY_DAYS, WeekLoads};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -18,8 +20,6 @@ use std::sync::Arc;
 
 /// Number of days to retain, including today.
 const RETENTION_DAYS: u64 = 8;
-
-const DAY_S: u64 = 86_400;
 
 /// Maximum size of one day's file, enough for 250 regions. Further minutes are dropped.
 const DAY_BYTES_MAX: u64 = 16 << 20;
@@ -40,6 +40,13 @@ pub(crate) struct LoadMinute {
     /// The load that each region's load balancers reported at the end of the minute.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) balancers: BTreeMap<String, BalancerLoad>,
+}
+
+/// The part of a [`LoadMinute`] that forecasts need. Skipping the rest makes reading a week much cheaper.
+#[derive(Deserialize)]
+struct MinuteAnswers {
+    at: u64,
+    answers: BTreeMap<String, u64>,
 }
 
 /// The directory of the history files. Clones use the same directory.
@@ -88,6 +95,32 @@ impl LoadHistory {
     /// Returns the recorded minutes in `from_s..to_s`, in seconds since the Unix epoch.
     pub(crate) fn between(&self, from_s: u64, to_s: u64) -> io::Result<Vec<LoadMinute>> {
         let mut minutes = Vec::new();
+        self.read_days(from_s, to_s, |minute: LoadMinute| {
+            if (from_s..to_s).contains(&minute.at) {
+                minutes.push(minute);
+            }
+        })?;
+        Ok(minutes)
+    }
+
+    /// Returns the answers of today and of the seven days before.
+    pub(crate) fn last_week(&self, now_s: u64) -> io::Result<WeekLoads> {
+        let (mut week, from_s) = (WeekLoads::default(), now_s.saturating_sub(HISTORY_DAYS * DAY_S));
+        self.read_days(from_s, now_s, |MinuteAnswers { at, answers }| {
+            if at <= now_s {
+                week.add_minute(at, &answers);
+            }
+        })?;
+        Ok(week)
+    }
+
+    /// Calls `each` with every valid line in the files of the days from `from_s` to `to_s`.
+    fn read_days<T: DeserializeOwned>(
+        &self,
+        from_s: u64,
+        to_s: u64,
+        mut each: impl FnMut(T),
+    ) -> io::Result<()> {
         for day in from_s / DAY_S..=to_s / DAY_S {
             let text = match fs::read(self.file(day)) {
                 Ok(text) => text,
@@ -95,10 +128,9 @@ impl LoadHistory {
                 Err(error) => return Err(error),
             };
             let lines = text.split(|byte| *byte == b'\n');
-            let read = lines.filter_map(|line| serde_json::from_slice::<LoadMinute>(line).ok());
-            minutes.extend(read.filter(|minute| (from_s..to_s).contains(&minute.at)));
+            lines.filter_map(|line| serde_json::from_slice(line).ok()).for_each(&mut each);
         }
-        Ok(minutes)
+        Ok(())
     }
 }
 

@@ -18,8 +18,6 @@ use tokio::time::{Instant, timeout};
 pub(crate) const DEMAND_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum age of the cached demand.
 const CACHE_MAX_AGE: Duration = Duration::from_secs(5);
-/// Minimum number of queries for estimating shares. A share is then accurate to within ten percentage points.
-const QUERIES_MIN: f64 = 100.0;
 
 #[derive(Clone)]
 pub(crate) struct Demand {
@@ -78,7 +76,7 @@ impl Capacity {
     /// queries.
     pub(crate) async fn measured_shares(&self, state: &State) -> Option<BTreeMap<String, u16>> {
         let Demand { cells, .. } = self.demand().await;
-        is_representative(&cells).then(|| shares_per_mille(&cells, state))
+        cells.is_representative().then(|| shares_per_mille(&cells, state))
     }
 
     /// Refuses a manual change that would push a region over its capacity.
@@ -116,11 +114,6 @@ impl Capacity {
             Err(ApiError::refused(RefusalCode::Overload, format!("{message}\n{hint}")))
         })
     }
-}
-
-/// Returns whether there were enough queries to estimate shares from them.
-pub(crate) fn is_representative(cells: &Cells) -> bool {
-    cells.queries() * (cells.covers_s as f64) >= QUERIES_MIN
 }
 
 /// Returns each region's share of the demand in a state.

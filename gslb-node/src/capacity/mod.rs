@@ -5,6 +5,7 @@
 //! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads, flows
 //! probes of all nodes -> balancers ------------+-> leader: sheds load
 //!                                              `-> history -> history_files: each minute, for eight days
+//! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
 pub(crate) mod balancers;
@@ -16,6 +17,7 @@ pub(crate) mod leader;
 pub(crate) mod loads;
 pub(crate) mod metrics;
 pub(crate) mod projection;
+pub(crate) mod region_loss;
 pub(crate) mod uniform;
 pub(crate) mod warnings;
 
@@ -36,6 +38,7 @@ pub(crate) struct Capacity {
     member_demand: demand::MemberDemandCache,
     cached_demand: loads::DemandCache,
     cached_probes: balancers::ProbeCache,
+    losses: region_loss::LossForecasts,
     /// The demand that is assumed while there are no queries.
     pub(crate) uniform_demand: Arc<uniform::UniformDemand>,
 }
@@ -57,6 +60,7 @@ impl Capacity {
             member_demand: demand::MemberDemandCache::default(),
             cached_demand: loads::DemandCache::default(),
             cached_probes: balancers::ProbeCache::default(),
+            losses: region_loss::LossForecasts::default(),
             uniform_demand: Arc::default(),
         }
     }

@@ -435,6 +435,7 @@ impl RunningNode {
         }
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
+            self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
             self.tasks.spawn(leader::lead(Arc::clone(&self.features), Arc::clone(reports)));
             self.tasks
                 .spawn(notify_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));

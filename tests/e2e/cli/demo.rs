@@ -25,13 +25,13 @@ fn paste(line: &str) -> String {
 }
 
 /// Serializes the demo tests, because nodes left over from a killed demo may still bind the ports of the next demo.
-fn lock_demo() -> MutexGuard<'static, ()> {
+pub(super) fn lock_demo() -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::new(());
     LOCK.lock().ignore_poison()
 }
 
 /// Returns a command that runs the demo with its temporary directory inside `temp_dir`.
-fn demo(temp_dir: &Path) -> Command {
+pub(super) fn demo(temp_dir: &Path) -> Command {
     // Restore the default handling of SIGHUP for the demo. If the tests run under `nohup`, the demo would otherwise
     // inherit the setting to ignore that signal.
     let mut command = Command::new("env");

@@ -6,6 +6,7 @@ mod compare;
 pub(crate) mod console;
 mod console_proxy;
 mod demo;
+mod demo_drills;
 mod doctor;
 mod first_hour;
 mod generated_files;

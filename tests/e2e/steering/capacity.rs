@@ -10,7 +10,7 @@ use gslb_tests::wait;
 use serde_json::Value;
 
 /// Returns the traffic file with the given region capacities, in answers per second.
-fn with_capacities(file: &str, capacities: &[(&str, u64)]) -> String {
+pub(super) fn with_capacities(file: &str, capacities: &[(&str, u64)]) -> String {
     capacities.iter().fold(file.to_owned(), |file, (region, capacity)| {
         let id = format!("[[regions]]\nid = {region:?}\n");
         assert!(file.contains(&id), "{file}");

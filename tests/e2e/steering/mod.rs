@@ -11,5 +11,6 @@ pub(crate) mod geoip_updates;
 mod latency;
 mod latency_reporter;
 mod next_choice;
+mod region_loss;
 mod same_answer;
 mod sticky;

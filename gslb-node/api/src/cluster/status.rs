@@ -2,8 +2,8 @@
 
 use crate::{
     BalancerLoad, ClientsNow, ClientsState, CriticalSite, DownEndpoint, DrillReport, EmergencyLine,
-    HealthState, MeasuredLatency, NodeLine, NodeReport, OldMeaning, OverrideLine, ReadLabel,
-    RollbackLine, StayingNames, revision,
+    HealthState, LossSummary, MeasuredLatency, NodeLine, NodeReport, OldMeaning, OverrideLine,
+    ReadLabel, RollbackLine, StayingNames, revision,
 };
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,9 @@ pub struct StatusReply {
     /// The health of the answers that clients currently get. Absent if there are no steered names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsNow>,
+    /// Whether the cluster can lose any one region. It causes no warning. Absent if there are no steered names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region_loss: Option<LossSummary>,
     /// The cluster's name.
     pub cluster: String,
     /// The ID of the queried node.

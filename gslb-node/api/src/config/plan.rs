@@ -1,6 +1,6 @@
 //! The preview of a change, with a forecast of the queries per second by region.
 
-use crate::{AnswerChanges, StayingNames};
+use crate::{AnswerChanges, LossChange, StayingNames};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,9 @@ pub struct PlanReply {
     /// The IDs of the endpoints that the change covers. Present only if its target is an address or prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
+    /// The weakest case of losing a region that the change would make worse, if any. `notes` describes it too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region_loss: Option<LossChange>,
 }
 
 /// A forecast of how a change would redistribute queries.

@@ -1,7 +1,8 @@
 //! JSON types that show where clients are routed, and why.
 //!
 //! The inputs of routing are `weights`, `geoip` and `latency`. `explanation` and `decision` trace the answer for one
-//! client. `clients`, `countries`, `load`, `names` and `queries` report the resulting traffic.
+//! client. `clients`, `countries`, `load`, `names` and `queries` report the resulting traffic. `region_loss` forecasts
+//! the traffic after a failure.
 
 mod clients;
 mod countries;
@@ -13,6 +14,7 @@ mod latency;
 mod load;
 mod names;
 mod queries;
+mod region_loss;
 mod stuck_names;
 mod weights;
 
@@ -26,5 +28,6 @@ pub use latency::*;
 pub use load::*;
 pub use names::*;
 pub use queries::*;
+pub use region_loss::*;
 pub use stuck_names::*;
 pub use weights::*;

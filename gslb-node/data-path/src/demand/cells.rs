@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, HashMap};
 
 /// Maximum number of cells that [`Cells::largest`] keeps.
 const LARGEST_CELLS_MAX: usize = 4_096;
+/// Minimum number of queries for estimating shares. A share is then accurate to within ten percentage points.
+const QUERIES_MIN: f64 = 100.0;
 
 /// The demand of one or more nodes, by pool, policy and client class. It does not depend on health, weights or steering
 /// decisions.
@@ -112,6 +114,11 @@ impl Cells {
     /// Returns the total number of steered queries per second.
     pub fn queries(&self) -> f64 {
         self.groups.values().flatten().map(|(_, rate)| rate).sum()
+    }
+
+    /// Returns whether there were enough queries to estimate shares from them.
+    pub fn is_representative(&self) -> bool {
+        self.queries() * (self.covers_s as f64) >= QUERIES_MIN
     }
 
     /// Returns the load that this demand puts on each region in `state`.

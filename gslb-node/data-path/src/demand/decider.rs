@@ -75,7 +75,7 @@ impl Decider {
         Some(Self::for_source(state, AnswerSource::for_group(state, group)?))
     }
 
-    fn for_source(state: &State, answer_source: AnswerSource) -> Self {
+    pub(super) fn for_source(state: &State, answer_source: AnswerSource) -> Self {
         let (policy, pool) = (answer_source.policy.as_ref(), &answer_source.view.pool);
         let classifier = Classifier::new(state, policy, pool);
         let outcome = match answer_source.outcome() {

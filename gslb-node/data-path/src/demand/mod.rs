@@ -16,6 +16,8 @@
 //! Workers also sample the question and response code of all queries, without the client. **QuestionCounts** holds
 //! these samples by name. They travel in the tally too, and **QueryRates** looks them up for the whole cluster.
 //!
+//! `region_loss` combines the demand with the load history to forecast the loss of each region.
+//!
 //! All figures count queries, not clients, because a resolver caches an answer for its TTL.
 
 mod arrivals;
@@ -33,6 +35,7 @@ mod possible_answers;
 mod projector;
 mod query_rates;
 mod question_counts;
+pub mod region_loss;
 mod sample;
 mod sampled_query;
 mod shift;

@@ -120,7 +120,7 @@ pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>)
 }
 
 /// Formats a rate in queries per second, with three digits.
-fn rate(queries: f64) -> String {
+pub(crate) fn rate(queries: f64) -> String {
     let digits = if queries < 9.995 { 2 } else { usize::from(queries < 99.95) };
     format!("{queries:.digits$}/s")
 }

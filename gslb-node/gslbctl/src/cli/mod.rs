@@ -33,7 +33,7 @@ use crate::rule::RuleCommand;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
 use crate::show::status_check::CheckResult;
-use crate::show::{audit, events, explain, health, names, queries, status};
+use crate::show::{audit, events, explain, health, names, queries, region_loss, status};
 use crate::snapshot::{Restore, SnapshotCommand};
 use crate::top::Top;
 use crate::traffic::{
@@ -103,6 +103,7 @@ commands! {
         Overrides(overrides::Overrides),
         Weights(weights::Weights),
         Status(status::Status),
+        RegionLoss(region_loss::ShowRegionLoss),
         Names(names::Names),
         Pools(names::Pools),
         Doctor(Doctor),

@@ -11,7 +11,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "Status and diagnosis",
         &[
-            ("status", "Show warnings, regions and nodes"),
+            ("status, region-loss", "Show the overall health; forecast a region's loss"),
             ("health", "Show the state of every endpoint, and the reason"),
             ("explain", "Explain why a client gets its answer"),
             ("names, pools", "List steered names or pools, with their answers"),

@@ -10,6 +10,7 @@ pub(crate) mod explain;
 pub(crate) mod health;
 pub(crate) mod names;
 pub(crate) mod queries;
+pub(crate) mod region_loss;
 pub(crate) mod status;
 pub(crate) mod status_check;
 mod status_tables;

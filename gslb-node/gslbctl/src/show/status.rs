@@ -1,5 +1,6 @@
 //! The `gslbctl status` command.
 
+use super::region_loss;
 use super::status_check::{CheckResult, has_quorum};
 use super::status_tables::{LIST_ROWS_MAX, balancers, down, nodes, regions};
 use super::watch::Watch;
@@ -72,6 +73,9 @@ fn print_status(reply: &StatusReply, o: Output) {
     if let Some(clients) = clients.filter(|clients| o.wide() || clients.state != ClientsState::Well)
     {
         o.paragraph(Tone::Plain, &format!("{}.", clients.describe()));
+    }
+    if let Some(summary) = &reply.region_loss {
+        region_loss::print_summary(summary, o);
     }
     if o.wide() {
         o.paragraph(Tone::Faint, &headline(reply));

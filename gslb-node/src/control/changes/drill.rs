@@ -3,7 +3,7 @@
 use super::Changes;
 use super::make::{proposal, propose};
 use super::staying::staying_after;
-use crate::capacity::loads::{DEMAND_TIMEOUT, is_representative, shares_per_mille};
+use crate::capacity::loads::{DEMAND_TIMEOUT, shares_per_mille};
 use crate::capacity::projection::{Projection, check_abort_shares, with_region_out};
 use crate::context::{Body, Operator, Result};
 use axum::Json;
@@ -43,7 +43,7 @@ async fn project(changes: &Changes, state: State) -> Option<Projection> {
         .capacity
         .recent_demand(DEMAND_TIMEOUT)
         .await
-        .filter(|cells| is_representative(cells));
+        .filter(|cells| cells.is_representative());
     let uniform = Arc::clone(&changes.capacity.uniform_demand);
     let work = move || {
         let is_measured = measured.is_some();

@@ -28,22 +28,24 @@ pub(crate) async fn plan(
     Extension(principal): Extension<Principal>,
     Body(request): Body<ChangeRequest>,
 ) -> Result<Json<PlanReply>> {
-    let _turn = changes.context.queues.turn(principal.key()).await;
+    let turn = changes.context.queues.turn(principal.key()).await;
     if request.is_emergency() && !has_quorum(&changes.context).await {
         let proposal = make::proposal(&changes, &request)?;
         return emergency::preview(&changes, &principal, proposal).await.map(Json);
     }
-    let removed = match preview(&changes, &principal, &request).await {
+    let removed = match preview(&changes, &principal, &request, turn).await {
         Err(refusal) => already_removed(&changes, &request, refusal).await?,
         done => return done,
     };
     Ok(Json(removed.into_plan()))
 }
 
+/// Previews a change. Ends the caller's `turn` before the region loss forecast, which must delay no change.
 async fn preview(
     changes: &Changes,
     principal: &Principal,
     request: &ChangeRequest,
+    turn: impl Send,
 ) -> Result<Json<PlanReply>> {
     let steps = make::steps(changes, request)?;
     let command = &steps.proposal.command;
@@ -66,7 +68,10 @@ async fn preview(
         let refused = quorum_refusal(&changes.context).or(over_budget);
         return Ok(Json(PlanReply { notes, refused, ..plan }));
     }
-    forecast(changes, steps.proposal).await.map(Json)
+    let mut plan = forecast(changes, steps.proposal.clone()).await?;
+    drop(turn);
+    changes.capacity.preview_region_loss(steps.proposal, &mut plan).await;
+    Ok(Json(plan))
 }
 
 /// Returns whether a command can move clients immediately, so that a traffic forecast is useful.
@@ -125,6 +130,7 @@ pub(super) async fn forecast_with(
             stays,
             endpoints: covered_endpoints(&now, &proposal.command),
             refused,
+            region_loss: None,
             missing_observers: demand_report.missing_observers,
         })
     };

@@ -94,6 +94,7 @@ fn status_reply(
     StatusReply {
         summary: emergency::warnings::lead_summary(view.emergency, inputs.summary()),
         clients: clients_now(&inputs),
+        region_loss: features.capacity.loss_summary(state),
         cluster: features.context.identity.cluster.clone(),
         asked: features.context.node_id(),
         revision: state.revision(),

@@ -55,6 +55,10 @@ impl Scrape {
         self.has(metric, |value| value > 0.0)
     }
 
+    pub(super) fn cannot_lose_region(&self) -> bool {
+        self.has("gslb_region_loss_safe_seconds", |seconds| seconds < 86_400.0)
+    }
+
     pub(super) fn is_behind(&self) -> bool {
         self.values("gslb_revision_applied") > self.values("gslb_revision_served")
     }
@@ -66,6 +70,7 @@ impl Scrape {
             ("GslbNodeDown", self.has("up", |up| up == 0.0)),
             ("GslbChangeNotServed", self.is_behind()),
             ("GslbAnswersOutdated", self.is_set("gslb_stale")),
+            ("GslbCannotLoseRegion", self.cannot_lose_region()),
             ("GslbNoQuorum", !self.is_set("gslb_raft_leader_known")),
         ]
         .iter()

@@ -162,12 +162,13 @@ fn load() -> Vec<Situation> {
     cluster.apply(&traffic::file(&[]).replace("id = \"fra\"\n", "id = \"fra\"\ncapacity = 2\n"));
     recording.start = Some(Scrape::new(&cluster.nodes));
     let queries = Load::start(&[cluster.nodes[0].dns()]);
-    let alerts = ["GslbRegionNearCapacity", "GslbLoadShedding"];
+    let alerts = ["GslbRegionNearCapacity", "GslbLoadShedding", "GslbCannotLoseRegion"];
     recording.record("overloaded region", &alerts, &cluster.nodes, |scrape| {
-        scrape.has("gslb_region_kept_ratio", |kept| kept < 1.0)
+        scrape.has("gslb_region_kept_ratio", |kept| kept < 1.0) && scrape.cannot_lose_region()
     });
     queries.finish();
     cluster.apply(&traffic::file(&[]));
+    fence_clients_into_one_region(&cluster, &mut recording);
 
     recording.start = Some(Scrape::new(&cluster.nodes));
     cluster.nodes[0].process().signal("STOP");
@@ -197,6 +198,22 @@ fn load() -> Vec<Situation> {
 
     build_large_change(&mut cluster, &mut recording);
     recording.situations
+}
+
+/// Adds a name whose European clients may use only one region, and removes it again.
+fn fence_clients_into_one_region(cluster: &Cluster, recording: &mut Recording) {
+    let mut file = TrafficFile::extending(traffic::file(&[]));
+    file.policy("eu");
+    file.filter("fence").value("rules", r#"[{ continent = "EU", regions = ["fra"] }]"#);
+    file.name("eu.shop.example.", "web").policy("eu");
+    cluster.apply(&file.finish());
+    recording.record(
+        "fence with one region",
+        &["GslbCannotLoseRegion"],
+        &cluster.nodes,
+        |scrape| scrape.samples.keys().any(|(_, labels)| labels.contains("cause=\"no_endpoint\"")),
+    );
+    cluster.apply(&traffic::file(&[]));
 }
 
 /// Records a node that is still building the signed version of a large zone.

@@ -38,6 +38,10 @@ pub(super) async fn preview(
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);
 
+    if let Some(plan) = &mut reply.plan {
+        changes.capacity.preview_region_loss(candidate.proposal.clone(), plan).await;
+    }
+
     probes::preview(changes, &operator.principal, &mut candidate, params, &mut reply).await?;
 
     Ok(with_trial(changes, &candidate.before, &candidate.proposal, reply).await)

@@ -1,0 +1,230 @@
+//! Steers the current demand without each region, and finds the names that would have no healthy endpoint.
+
+use super::survivors::Survivors;
+use crate::compile::pool_view::PoolView;
+use crate::compile::shortage::cut_off_rules;
+use crate::compile::{AnswerSource, Group, names_by_group};
+use crate::demand::Cells;
+use crate::demand::decider::{Decider, Deciders, Shares};
+use crate::demand::moved::baseline_state;
+use crate::steer::Ranks;
+use gslb_api::{SingleRegionPool, UnservedName};
+use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
+use gslb_state::{EndpointState, Override, OverrideKind, OverrideTarget, Revision, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Maximum number of unserved names that a case lists.
+pub(super) const LISTED_NAMES_MAX: usize = 20;
+
+/// The index of a home region, or `None` for clients that are spread over regions regardless of their location.
+pub(super) type Home = Option<usize>;
+
+/// Answers per second, by the home of the clients and the index of the region that they get.
+pub(super) type LoadsByHome = BTreeMap<Home, Vec<f64>>;
+
+/// The effect of losing one region at the current demand.
+#[derive(Default)]
+pub(super) struct Case {
+    /// Whether the region has an endpoint that is up.
+    pub(super) is_in_service: bool,
+    /// The load that each region gains or loses.
+    pub(super) moved: LoadsByHome,
+    pub(super) unserved: Vec<UnservedName>,
+    pub(super) unserved_names: usize,
+}
+
+pub(super) struct Cases<'s> {
+    /// All regions, sorted by ID. A region's index is its position in this list.
+    pub(super) regions: Vec<&'s RegionId>,
+    /// The load without any loss.
+    pub(super) loads: LoadsByHome,
+    /// The case of each region that physically has an endpoint of a steered name.
+    pub(super) by_region: BTreeMap<usize, Case>,
+    pub(super) single_region_pools: Vec<SingleRegionPool>,
+}
+
+/// The queries of one client class.
+struct Class<'c> {
+    ranks: &'c Ranks,
+    rate: f64,
+    home: Home,
+    /// The current share of each region, by index.
+    shares: Vec<f64>,
+}
+
+/// The names of one pool and policy, with their demand.
+struct Service<'s> {
+    group: Group<'s>,
+    names: Vec<&'s SteeredName>,
+    source: AnswerSource,
+    classes: Vec<Class<'s>>,
+}
+
+impl<'s> Cases<'s> {
+    pub(super) fn new(state: &'s State, cells: &Cells) -> Self {
+        let mut cases = Self {
+            regions: state.config.regions.keys().collect(),
+            loads: LoadsByHome::new(),
+            by_region: BTreeMap::new(),
+            single_region_pools: Vec::new(),
+        };
+        let after: Vec<State> = cases.regions.iter().map(|id| without_region(state, id)).collect();
+        let (baseline, demand) = (baseline_state(state), BTreeMap::from_iter(cells.classes()));
+        let (mut current, mut usual) = (Deciders::new(state), Deciders::new(&baseline));
+        for (group, names) in names_by_group(&state.config) {
+            let Some(source) = AnswerSource::for_group(state, group) else { continue };
+            let mut classes = Vec::new();
+            if let Some(cells) = demand.get(&group)
+                && let Some(current) = current.for_source(source.clone())
+                && let Some(usual) = usual.get(group)
+            {
+                classes.extend(cells.iter().map(|(ranks, rate)| Class {
+                    ranks,
+                    rate: *rate,
+                    home: home_of(ranks, &usual.shares(ranks)).and_then(|id| cases.index(id)),
+                    shares: cases.indexed(&current.shares(ranks)),
+                }));
+            }
+            cases.add(&Service { group, names, source, classes }, &after);
+        }
+        cases.single_region_pools.dedup();
+        cases
+    }
+
+    /// Adds a service to the case of each of its regions. `after` has the state after the loss of each region.
+    fn add(&mut self, service: &Service<'_>, after: &[State]) {
+        let Service { source, classes, .. } = service;
+        for class in classes {
+            add_load(&mut self.loads, class.home, &class.shares, class.rate);
+        }
+        if let Some(region) = only_region(&source.view.pool) {
+            let (pool, region) = (service.group.pool.to_string(), region.to_string());
+            self.single_region_pools.push(SingleRegionPool { pool, region });
+        }
+        let survivors = Survivors::new(source, &self.regions);
+        for lost in self.register_regions(source) {
+            if let Some(remaining) = survivors.as_ref().and_then(|all| all.without(lost)) {
+                let case = self.by_region.entry(lost).or_default();
+                for class in classes.iter().filter(|class| remaining.may_move(&class.shares)) {
+                    case.move_class(class, &remaining.shares(class.ranks));
+                }
+            } else if let Some(after) = after.get(lost) {
+                self.add_from_state(service, lost, after);
+            }
+        }
+    }
+
+    /// Creates the cases of the regions of a pool and its fallback pool. Returns the regions with an endpoint that is up.
+    fn register_regions(&mut self, source: &AnswerSource) -> BTreeSet<usize> {
+        let mut serving = BTreeSet::new();
+        for view in std::iter::once(&source.view).chain(&source.fallback) {
+            for (endpoint, state) in view.pool.endpoints.iter().zip(&view.states) {
+                let Some(region) = self.index(endpoint.physical_region()) else { continue };
+                let case = self.by_region.entry(region).or_default();
+                if *state == EndpointState::Up {
+                    case.is_in_service = true;
+                    serving.insert(region);
+                }
+            }
+        }
+        serving
+    }
+
+    /// Adds a service to one case by evaluating its pool in `after`, the state without the region.
+    fn add_from_state(&mut self, service: &Service<'_>, lost: usize, after: &State) {
+        let Some(source) = AnswerSource::for_group(after, service.group) else { return };
+        let mut case = self.by_region.remove(&lost).unwrap_or_default();
+        let is_served = has_healthy_endpoint(&source);
+        if only_region(&source.view.pool).is_none() && has_healthy_endpoint(&service.source) {
+            let mut fenced = cut_off_clients(&source);
+            let already = cut_off_clients(&service.source);
+            fenced.retain(|clients| !already.contains(clients));
+            if !(is_served && fenced.is_empty()) {
+                case.add_unserved(&service.names, is_served.then(|| fenced.join(", ")));
+            }
+        }
+        let mut decider = Decider::for_source(after, source);
+        for class in &service.classes {
+            let shares = if is_served { decider.shares(class.ranks) } else { Shares::default() };
+            case.move_class(class, &self.indexed(&shares));
+        }
+        self.by_region.insert(lost, case);
+    }
+
+    fn index(&self, region: &RegionId) -> Option<usize> {
+        self.regions.binary_search(&region).ok()
+    }
+
+    fn indexed(&self, shares: &Shares) -> Vec<f64> {
+        let mut all = vec![0.0; self.regions.len()];
+        for (region, share) in shares.iter() {
+            if let Some(slot) = self.index(region).and_then(|index| all.get_mut(index)) {
+                *slot = *share;
+            }
+        }
+        all
+    }
+}
+
+impl Case {
+    fn move_class(&mut self, class: &Class<'_>, new_shares: &[f64]) {
+        add_load(&mut self.moved, class.home, &class.shares, -class.rate);
+        add_load(&mut self.moved, class.home, new_shares, class.rate);
+    }
+
+    fn add_unserved(&mut self, names: &[&SteeredName], fenced_clients: Option<String>) {
+        self.unserved_names += names.len();
+        let listed = names.iter().take(LISTED_NAMES_MAX - self.unserved.len());
+        self.unserved.extend(listed.map(|name| UnservedName {
+            name: name.name.to_string(),
+            pool: name.pool.to_string(),
+            fenced_clients: fenced_clients.clone(),
+        }));
+    }
+}
+
+fn add_load(loads: &mut LoadsByHome, home: Home, shares: &[f64], rate: f64) {
+    add_scaled(loads.entry(home).or_insert_with(|| vec![0.0; shares.len()]), shares, rate);
+}
+
+pub(super) fn add_scaled(sums: &mut [f64], values: &[f64], factor: f64) {
+    sums.iter_mut().zip(values).for_each(|(sum, value)| *sum += value * factor);
+}
+
+/// Returns the state with a region forced down. A drill would not do, because drills skip single-region pools.
+fn without_region(state: &State, region: &RegionId) -> State {
+    let down = Override {
+        kind: OverrideKind::ForceDown,
+        owner: String::new(),
+        reason: String::new(),
+        since_ms: 0,
+        expires_ms: None,
+        changed: Revision::default(),
+    };
+    let mut state = state.clone();
+    Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), down);
+    state
+}
+
+fn home_of<'s>(ranks: &Ranks, usual: &'s Shares) -> Option<&'s RegionId> {
+    let (region, share) = usual.iter().max_by(|a, b| a.1.total_cmp(&b.1))?;
+    let depends_on_location = !ranks.is_empty();
+    (depends_on_location || *share > 0.5).then_some(region)
+}
+
+/// Returns the region in which all endpoints of a pool physically are, if there is one.
+fn only_region(pool: &Pool) -> Option<&RegionId> {
+    let mut regions = pool.endpoints.iter().map(Endpoint::physical_region);
+    regions.next().filter(|first| regions.all(|region| region == *first))
+}
+
+fn has_healthy_endpoint(source: &AnswerSource) -> bool {
+    source.view.is_up() || source.fallback.as_deref().is_some_and(PoolView::is_up)
+}
+
+/// Returns the locations of the clients whose fence has no region up.
+fn cut_off_clients(source: &AnswerSource) -> Vec<String> {
+    let rules = source.policy.iter().flat_map(|policy| cut_off_rules(&source.view, policy));
+    rules.map(|(places, _)| places.to_string()).collect()
+}

@@ -1,0 +1,108 @@
+//! Steers the clients of a pool without one region, by changing only the status of that region.
+//!
+//! Evaluating the whole pool again for each of its regions would be too slow for thousands of large pools. This
+//! shortcut covers the usual case, in which every client keeps a region that is up.
+
+use crate::compile::pool_view::Kind;
+use crate::compile::{AnswerSource, Decider};
+use crate::steer::{Ranks, RegionSet, RegionStatus, Serving, Steering};
+use gslb_model::{Filter, RegionId};
+
+pub(super) struct Survivors<'s> {
+    decider: Decider<'s>,
+    /// For each region of the pool, its index among all regions.
+    indexes: Vec<usize>,
+    region_count: usize,
+    /// The regions that are the last one up in the pool or in a fence.
+    last_up: RegionSet,
+    /// The restriction of each address family that is steered separately. The families count equally, as in previews.
+    families: Vec<Option<Serving>>,
+}
+
+/// A pool without one of its regions.
+pub(super) struct Remaining<'s> {
+    pool: &'s Survivors<'s>,
+    lost: usize,
+    status: Vec<RegionStatus>,
+    families: Vec<Option<Serving>>,
+}
+
+impl<'s> Survivors<'s> {
+    /// Returns `None` if the pool is down or has sites, because a loss then affects more than one region's status.
+    pub(super) fn new(source: &'s AnswerSource, all: &[&RegionId]) -> Option<Self> {
+        let (view, policy) = (&*source.view, source.policy.as_deref());
+        if !view.is_up() || !view.pool.sites().is_empty() {
+            return None;
+        }
+        let up = RegionSet::filter(&view.status, |region| region.up);
+        let filters = policy.into_iter().flat_map(|policy| &policy.filters);
+        let rules = filters.flat_map(|filter| match filter {
+            Filter::Fence(fence) => fence.rules.as_slice(),
+            _ => &[],
+        });
+        let fences = rules.map(|rule| {
+            RegionSet::filter(&view.regions, |it| rule.regions.contains(&it.id)).intersection(up)
+        });
+        let last_up = fences.chain([up]).filter(|up| up.len() == 1).flat_map(RegionSet::iter);
+        let (decider, kinds) = (Decider::new(view, policy), view.kinds());
+        let families = match decider.serving.clone() {
+            [v4, _] if decider.is_family_independent() || !kinds.contains(&Kind::V6) => vec![v4],
+            [_, v6] if !kinds.contains(&Kind::V4) => vec![v6],
+            both => both.into(),
+        };
+        let indexes = view.regions.iter().map(|region| all.binary_search(&&region.id).ok());
+        let (indexes, last_up) = (indexes.collect::<Option<_>>()?, last_up.collect());
+        Some(Self { decider, indexes, region_count: all.len(), last_up, families })
+    }
+
+    /// Removes the region with the index `lost`. Returns `None` if some clients would have no region left.
+    pub(super) fn without(&self, lost: usize) -> Option<Remaining<'_>> {
+        let (mut status, mut families) = (self.decider.view.status.clone(), self.families.clone());
+        // A region that only the fallback pool has is not found, and changes nothing.
+        if let Ok(position) = self.indexes.binary_search(&lost) {
+            if self.last_up.contains(position) {
+                return None;
+            }
+            let (region, removed) = (status.get_mut(position)?, RegionSet::from_iter([position]));
+            (region.up, region.servable) = (false, false);
+            for serving in families.iter_mut().flatten() {
+                serving.healthy = serving.healthy.without(removed);
+                serving.up = serving.up.without(removed);
+                serving.down_status.get_mut(position)?.servable = false;
+            }
+        }
+        Some(Remaining { pool: self, lost, status, families })
+    }
+}
+
+impl Remaining<'_> {
+    /// Returns whether the loss can affect clients with these current shares.
+    pub(super) fn may_move(&self, shares: &[f64]) -> bool {
+        match self.pool.decider.stages {
+            // A failover tier that falls below its minimum also passes on the clients of its other regions.
+            Some(_) => shares.iter().any(|share| *share > 0.0),
+            None => shares.get(self.lost).is_some_and(|share| *share > 0.0),
+        }
+    }
+
+    /// Returns the share of each region, by its index among all regions.
+    pub(super) fn shares(&self, ranks: &Ranks) -> Vec<f64> {
+        let Survivors { decider, indexes, region_count, .. } = self.pool;
+        let mut all = vec![0.0; *region_count];
+        for serving in &self.families {
+            let steering = Steering {
+                policy: decider.policy,
+                regions: &decider.view.regions,
+                status: &self.status,
+                stages: decider.stages.as_ref(),
+                serving: serving.as_ref(),
+            };
+            for (index, share) in indexes.iter().zip(&steering.decide(ranks).shares()) {
+                if let Some(sum) = all.get_mut(*index) {
+                    *sum += share / self.families.len() as f64;
+                }
+            }
+        }
+        all
+    }
+}

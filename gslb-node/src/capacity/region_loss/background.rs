@@ -1,0 +1,89 @@
+//! The task that keeps the forecast current.
+
+use super::Forecast;
+use crate::capacity::Capacity;
+use gslb_clock as clock;
+use gslb_consensus::background::{Priority, on_thread};
+use gslb_data_path::demand::capacities;
+use gslb_data_path::demand::region_loss::{LossInputs, forecast_losses};
+use gslb_state::{Revision, State};
+use gslb_sync::IgnorePoison;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Interval between checks for changes of health and steering.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between forecasts while only the demand changes.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// Longest pause between forecasts. It also applies without capacities, when the demand affects no verdict.
+const INTERVAL_MAX: Duration = Duration::from_secs(60);
+/// Ratio of the pause after a computation to its duration, which limits the task to 5 % of a core.
+const PAUSE_FACTOR: u32 = 19;
+
+/// The settings with which operators steer traffic.
+pub(super) struct SteeringSettings {
+    config: Revision,
+    /// A state with only the overrides, weights and drills. A complete state would keep replaced zones in memory.
+    runtime: State,
+}
+
+impl SteeringSettings {
+    pub(super) fn new(state: &State) -> Self {
+        let State { overrides, weights, drills, .. } = state.clone();
+        let runtime = State { overrides, weights, drills, ..State::default() };
+        Self { config: state.config_revision(), runtime }
+    }
+
+    pub(super) fn are_those_of(&self, state: &State) -> bool {
+        self.config == state.config_revision()
+            && self.runtime.overrides == state.overrides
+            && self.runtime.weights == state.weights
+            && self.runtime.drills.running == state.drills.running
+    }
+}
+
+impl Capacity {
+    /// Recomputes the forecast periodically, and after changes of health or steering. Never returns.
+    pub(crate) async fn forecast_region_losses(self: Arc<Self>) {
+        let files = self.history.clone();
+        let read = move || files.last_week(clock::unix_ms() / 1_000);
+        match on_thread(Priority::Low, read).await.flatten() {
+            Ok(week) => *self.losses.history.lock().ignore_poison() = week,
+            Err(error) => tracing::warn!(%error, "cannot read the load history"),
+        }
+        let cluster = &self.context.cluster;
+        loop {
+            let inputs = self.loss_inputs().await;
+            let (state, started) = (cluster.effective_state(), Instant::now());
+            let (settings, health) = (SteeringSettings::new(&state), Arc::clone(&state.health));
+            let interval = if capacities(&state).is_empty() { INTERVAL_MAX } else { INTERVAL };
+            let work = move || {
+                let reply = Arc::new(forecast_losses(&state, &inputs));
+                Forecast { started, settings: SteeringSettings::new(&state), inputs, reply }
+            };
+            match on_thread(Priority::Low, work).await {
+                Ok(new) => *self.losses.latest.lock().ignore_poison() = Some(Arc::new(new)),
+                Err(error) => tracing::warn!(%error, "cannot forecast the loss of regions"),
+            }
+            sleep((started.elapsed() * PAUSE_FACTOR).clamp(POLL_INTERVAL, INTERVAL_MAX)).await;
+            let is_unchanged = |state: Arc<State>| {
+                settings.are_those_of(&state) && Arc::ptr_eq(&health, &state.health)
+            };
+            while started.elapsed() < interval && is_unchanged(cluster.effective_state()) {
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+    }
+
+    async fn loss_inputs(&self) -> LossInputs {
+        // Bypass the demand cache, because the overload check of a change waits for its lock.
+        let demand = self.collect_demand().await;
+        LossInputs {
+            missing_nodes: demand.missing.len() + demand.missing_observers,
+            tally: demand.tally,
+            history: self.losses.history.lock().ignore_poison().clone(),
+            now_ms: clock::unix_ms(),
+        }
+    }
+}
