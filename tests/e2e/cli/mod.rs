@@ -8,6 +8,7 @@ mod console_overview;
 mod console_proxy;
 mod console_scene;
 mod demo;
+mod demo_drills;
 mod doctor;
 mod first_hour;
 mod generated_files;
