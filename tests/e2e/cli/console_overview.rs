@@ -154,6 +154,20 @@ fn filter_applies_to_all_pages(scene: &Scene) {
     assert_eq!(browser.texts("#filtered b"), ["\"><i>x"]);
 }
 
+/// Checks that the preview and the overview report that the last region in service cannot be lost.
+fn region_loss_is_shown(scene: &Scene) {
+    let (browser, operator) = (&scene.browser, &scene.cluster.operator);
+    operator.retry("drain sin --for 1h --reason CHG-1", &[]);
+    scene.open("/change?region=iad&action=drain");
+    browser.wait_for("#verdict", "without fra");
+    operator.retry("drain iad --for 1h --reason CHG-2", &[]);
+    scene.open("/");
+    browser.wait_for("#figures", "Can lose any one region\nno\nwithout fra");
+    for region in ["sin", "iad"] {
+        operator.retry("clear", &[region]);
+    }
+}
+
 #[test]
 fn three_regions_are_shown_correctly_without_a_quorum() {
     let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
@@ -162,6 +176,8 @@ fn three_regions_are_shown_correctly_without_a_quorum() {
     scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
     scene.wait_for_queries();
     wait_for_texts(&scene.browser, "h1", &["All 3 regions are up."]);
+
+    region_loss_is_shown(&scene);
 
     // Draining two nodes also makes the third node the leader.
     for node in ["n1", "n2"] {

@@ -2,7 +2,10 @@
 
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::mark::Mark;
-use gslb_api::{ClientsNow, ClientsState, HealthState, StatusReply, percent};
+use crate::print::plural;
+use gslb_api::{
+    ClientsNow, ClientsState, HealthState, LossSummary, LossVerdict, StatusReply, percent,
+};
 
 const NO_VALUE: &str = "\u{2013}";
 
@@ -15,7 +18,9 @@ pub(super) struct Figure {
 
 pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
     let clients = status.clients.as_ref();
-    let mut figures = vec![healthy(clients), away(clients), regions_up(status)];
+    let mut figures = vec![healthy(clients)];
+    figures.extend(status.region_loss.as_ref().map(region_loss));
+    figures.extend([away(clients), regions_up(status)]);
     figures.extend(detours(status));
     if clients.is_some_and(|clients| clients.state == ClientsState::Unknown) {
         for figure in &mut figures {
@@ -33,6 +38,21 @@ fn healthy(clients: Option<&ClientsNow>) -> Figure {
         value: clients.map_or_else(|| NO_VALUE.to_owned(), ClientsNow::healthy_percent_text),
         tone: if is_failing { Mark::Failing } else { Mark::Plain },
         detail: clients.map(ClientsNow::describe_unhealthy).unwrap_or_default(),
+    }
+}
+
+fn region_loss(loss: &LossSummary) -> Figure {
+    let is_at_risk = matches!(loss.verdict, LossVerdict::Until | LossVerdict::No);
+    Figure {
+        name: "Can lose any one region",
+        value: loss.verdict.describe(loss.until_ms),
+        tone: if is_at_risk { Mark::Warn } else { Mark::Plain },
+        detail: match loss.single_region_pools {
+            0 => loss.cause.clone(),
+            pools => {
+                format!("{}; not counted: {}", loss.cause, plural(pools, "single-region pool"))
+            }
+        },
     }
 }
 
