@@ -2,20 +2,21 @@
 //! probes of load balancers. It is used to preview changes, refuse overloads, shed load and record a history.
 //!
 //! ```text
-//! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads, flows
+//! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads
 //! probes of all nodes -> balancers ------------+-> leader: sheds load
 //!                                              `-> history -> history_files: each minute, for eight days
+//! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
 pub(crate) mod balancers;
 pub(crate) mod demand;
-pub(crate) mod flows;
 pub(crate) mod history;
 mod history_files;
 pub(crate) mod leader;
 pub(crate) mod loads;
 pub(crate) mod metrics;
 pub(crate) mod projection;
+pub(crate) mod region_loss;
 pub(crate) mod uniform;
 pub(crate) mod warnings;
 
@@ -36,6 +37,7 @@ pub(crate) struct Capacity {
     member_demand: demand::MemberDemandCache,
     cached_demand: loads::DemandCache,
     cached_probes: balancers::ProbeCache,
+    losses: region_loss::LossForecasts,
     /// The demand that is assumed while there are no queries.
     pub(crate) uniform_demand: Arc<uniform::UniformDemand>,
 }
@@ -57,6 +59,7 @@ impl Capacity {
             member_demand: demand::MemberDemandCache::default(),
             cached_demand: loads::DemandCache::default(),
             cached_probes: balancers::ProbeCache::default(),
+            losses: region_loss::LossForecasts::default(),
             uniform_demand: Arc::default(),
         }
     }

@@ -4,8 +4,11 @@
 
 mod compare;
 pub(crate) mod console;
+mod console_overview;
 mod console_proxy;
+mod console_scene;
 mod demo;
+mod demo_drills;
 mod doctor;
 mod first_hour;
 mod generated_files;

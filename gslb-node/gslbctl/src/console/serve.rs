@@ -1,6 +1,7 @@
 //! Starts the local console and defines its routes.
 
-use super::frame::Failure;
+use super::delta::{SentPages, send_differences};
+use super::frame::{Failure, retry_unreachable};
 use super::guard::{Guard, enter, guard as check};
 use super::live;
 use super::pages::{audit, change, drills, emergency, explain, nodes, overview, region, undo};
@@ -10,7 +11,7 @@ use crate::{CtlError, Result};
 use axum::Router;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use gslb_api::{EmergencyDelivery, WhoReply};
@@ -25,6 +26,7 @@ pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
     pub(super) last_loads: LastLoads,
+    pub(super) polled: live::PolledStatus,
     /// The result of the user's last emergency change. The overview does not request it again, because the request
     /// waits for unreachable nodes.
     pub(super) last_emergency: Mutex<Option<EmergencyDelivery>>,
@@ -34,8 +36,8 @@ pub(super) struct Console {
 
 impl Console {
     pub(super) fn new(client: Client, who: WhoReply, until: Option<Instant>) -> Self {
-        let (last_loads, last_emergency) = Default::default();
-        Self { client, who, last_loads, last_emergency, until }
+        let (last_loads, polled, last_emergency) = Default::default();
+        Self { client, who, last_loads, polled, last_emergency, until }
     }
 
     /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.
@@ -103,6 +105,8 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/emergency/{id}/acknowledge", post(emergency::acknowledge))
         .route("/live", get(live::live))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is no such page"))
+        .layer(from_fn_with_state(Arc::new(SentPages::default()), send_differences))
+        .layer(map_response(retry_unreachable))
 }
 
 pub(super) fn assets<S: Clone + Send + Sync + 'static>() -> Router<S> {
@@ -110,10 +114,12 @@ pub(super) fn assets<S: Clone + Send + Sync + 'static>() -> Router<S> {
         get(async move || ([(CONTENT_TYPE, kind)], text).into_response())
     };
     let style = asset("text/css; charset=utf-8", include_str!("../../assets/style.css"));
-    let script = asset("text/javascript; charset=utf-8", include_str!("../../assets/console.js"));
+    let script = |text| asset("text/javascript; charset=utf-8", text);
     Router::new()
         .route("/style.css", style)
-        .route("/console.js", script)
+        .route("/console.js", script(include_str!("../../assets/console.js")))
+        .route("/map.js", script(include_str!("../../assets/map.js")))
+        .route("/map-layout.js", script(include_str!("../../assets/map-layout.js")))
         .route("/icon.svg", asset("image/svg+xml", include_str!("../../assets/icon.svg")))
         .route("/land.svg", asset("image/svg+xml", include_str!("../../assets/land.svg")))
 }
