@@ -87,7 +87,7 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/pools", get(names::pools))
         .route("/v1/traffic", get(capacity::flows::traffic_flows))
         .route("/v1/load", get(capacity::history::load))
-        .route("/v1/region-loss", get(capacity::region_loss::region_loss))
+        .route("/v1/region-loss", get(capacity::region_loss::report::region_loss))
         .route("/v1/openapi.json", get(ready::openapi))
         .route("/v1/node", get(wait::node))
         .route("/v1/wait", get(wait::wait))

@@ -96,7 +96,7 @@ fn nodes_with_incomplete_data_report_unknown() {
         cluster.nodes.iter().fold(context, |text, node| text.replace(&node.api(), &observer.api()));
     let path = cluster.operator.context().with_file_name("observer.toml");
     fs::write(&path, context).unwrap();
-    Operator::new(&path).wait_for("region-loss", "unknown (only members that answer DNS queries");
+    Operator::new(&path).wait_for("status", "unknown (only members that answer DNS queries");
 
     cluster.nodes[1].kill();
     cluster.operator.wait_for("status", "Can lose any one region: unknown (without a quorum");

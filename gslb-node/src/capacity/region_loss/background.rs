@@ -5,7 +5,7 @@ use crate::capacity::Capacity;
 use gslb_clock as clock;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::capacities;
-use gslb_data_path::demand::region_loss::{LossInputs, forecast_losses};
+use gslb_data_path::demand::region_loss::LossInputs;
 use gslb_state::{Revision, State};
 use gslb_sync::IgnorePoison;
 use std::sync::Arc;
@@ -58,10 +58,7 @@ impl Capacity {
             let (state, started) = (cluster.effective_state(), Instant::now());
             let (settings, health) = (SteeringSettings::new(&state), Arc::clone(&state.health));
             let interval = if capacities(&state).is_empty() { INTERVAL_MAX } else { INTERVAL };
-            let work = move || {
-                let reply = Arc::new(forecast_losses(&state, &inputs));
-                Forecast { started, settings: SteeringSettings::new(&state), inputs, reply }
-            };
+            let work = move || Forecast::new(&state, inputs, started);
             match on_thread(Priority::Low, work).await {
                 Ok(new) => *self.losses.latest.lock().ignore_poison() = Some(Arc::new(new)),
                 Err(error) => tracing::warn!(%error, "cannot forecast the loss of regions"),

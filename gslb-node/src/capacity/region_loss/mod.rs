@@ -8,18 +8,19 @@
 //! Readers get only the latest result, and the computation holds no lock that a change needs.
 
 mod background;
-pub(crate) mod metrics;
 mod preview;
+pub(crate) mod report;
 
 use super::Capacity;
 use crate::context::consistency::has_lost_quorum;
-use axum::Json;
 use background::SteeringSettings;
 use gslb_api::{LossSummary, LossUnknown, RegionLossReply};
 use gslb_clock as clock;
-use gslb_data_path::demand::region_loss::{LossInputs, WeekLoads};
+use gslb_data_path::demand::region_loss::{LossInputs, WeekLoads, forecast_losses};
+use gslb_model::RegionId;
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,8 +40,33 @@ pub(super) struct LossForecasts {
 struct Forecast {
     started: Instant,
     settings: SteeringSettings,
+    live_regions: BTreeSet<RegionId>,
     inputs: LossInputs,
     reply: Arc<RegionLossReply>,
+}
+
+impl Forecast {
+    fn new(state: &State, inputs: LossInputs, started: Instant) -> Self {
+        let (settings, reply) = (SteeringSettings::new(state), forecast_losses(state, &inputs));
+        Self { started, settings, live_regions: live_regions(state), inputs, reply: reply.into() }
+    }
+
+    fn applies_to(&self, state: &State) -> bool {
+        self.settings.are_those_of(state) && self.live_regions == live_regions(state)
+    }
+}
+
+/// Returns the regions with an endpoint that passes its health checks.
+fn live_regions(state: &State) -> BTreeSet<RegionId> {
+    let mut live = BTreeSet::new();
+    for pool in state.config.pools.values() {
+        for endpoint in pool.endpoints.iter().filter(|endpoint| pool.is_monitored(endpoint)) {
+            if !live.contains(endpoint.physical_region()) && state.health.is_up(&endpoint.id) {
+                live.insert(endpoint.physical_region().clone());
+            }
+        }
+    }
+    live
 }
 
 /// The reason why a node has no usable forecast.
@@ -58,10 +84,11 @@ impl Capacity {
         (!state.config.names.is_empty()).then(|| self.loss_reply(state).summary.clone())
     }
 
-    /// Returns the latest forecast, unless an operator has changed the steering since.
+    /// Returns the latest forecast, unless an operator has changed the steering since, or a region has failed or
+    /// recovered. Single endpoints change too often in a large cluster to discard the forecast.
     fn loss_reply(&self, state: &State) -> Arc<RegionLossReply> {
         let Unavailable { reason, cause } = match self.latest_forecast() {
-            Ok(latest) if latest.settings.are_those_of(state) => return Arc::clone(&latest.reply),
+            Ok(latest) if latest.applies_to(state) => return Arc::clone(&latest.reply),
             Ok(_) => PENDING,
             Err(unavailable) => unavailable,
         };
@@ -87,34 +114,38 @@ impl Capacity {
     }
 }
 
-/// `GET /v1/region-loss`: returns the predicted effect of losing each region, now and over the next 24 hours.
-pub(crate) async fn region_loss(capacity: Arc<Capacity>) -> Json<RegionLossReply> {
-    Json(Arc::unwrap_or_clone(capacity.loss_reply(&capacity.context.cluster.effective_state())))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::TestNode;
+    use crate::control::tests::test_node::{TestNode, declared, traffic_file};
+    use gslb_state::Health;
+    use gslb_test_traffic::TrafficFile;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn outdated_forecast_is_unknown() {
         let node = TestNode::with_traffic().await;
-        let (capacity, state) = (&node.control.features.capacity, node.cluster.state());
+        let mut file = TrafficFile::extending(traffic_file());
+        file.monitor("tcp", "tcp").port(80);
+        file.pool("probed").monitor("tcp");
+        file.endpoint("probed-1", "fra").address("192.0.2.12");
+        let (capacity, mut state) = (&node.control.features.capacity, declared(&file.finish()));
+        state.health = Arc::default();
         let reason = |state: &State| capacity.loss_summary(state).unwrap().unknown;
         let publish = |age: Duration| {
-            *capacity.losses.latest.lock().unwrap() = Some(Arc::new(Forecast {
-                started: Instant::now() - age,
-                settings: SteeringSettings::new(&state),
-                inputs: LossInputs::default(),
-                reply: Arc::default(),
-            }));
+            let forecast = Forecast::new(&state, LossInputs::default(), Instant::now() - age);
+            *capacity.losses.latest.lock().unwrap() = Some(Arc::new(forecast));
         };
         assert_eq!(reason(&state), Some(LossUnknown::Pending));
         publish(AGE_MAX / 2);
-        assert_eq!(reason(&state), None);
+        assert_eq!(reason(&state), Some(LossUnknown::NoCapacity));
         let changed = State { config_index: state.config_index + 1, ..State::clone(&state) };
         assert_eq!(reason(&changed), Some(LossUnknown::Pending));
+        let mut failed = State::clone(&state);
+        for endpoint in state.config.pools.values().flat_map(|pool| &pool.endpoints) {
+            let health = Health { up: endpoint.region.as_str() != "fra", since_ms: 1 };
+            Arc::make_mut(&mut failed.health).agreed.insert(endpoint.id.clone(), health);
+        }
+        assert_eq!(reason(&failed), Some(LossUnknown::Pending));
         publish(AGE_MAX + Duration::from_secs(1));
         assert_eq!(reason(&state), Some(LossUnknown::Stale));
     }

@@ -97,7 +97,7 @@ impl FeatureMetrics {
         guard::alarm::write_metrics(&state, now_ms, out)?;
         capacity::metrics::write_capacities(&state, out)?;
         capacity::metrics::write_balancers(&self.features.capacity, &state, out)?;
-        capacity::region_loss::metrics::write(&self.features.capacity, out)?;
+        capacity::region_loss::report::write_metrics(&self.features.capacity, out)?;
         health::metrics::write_health(&state, out)
     }
 }

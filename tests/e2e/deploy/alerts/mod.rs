@@ -46,7 +46,7 @@ fn each_alert_fires_only_for_its_failure() {
     let recorded = threads.map(|thread| thread.join());
     let situations: Vec<Situation> = recorded.into_iter().flat_map(Result::unwrap).collect();
     let rules = rules();
-    promtool::assert_alerts(&rules, &situations);
+    promtool::check_alerts(&rules, &situations).unwrap_or_else(|output| panic!("{output}"));
     let provoked: BTreeSet<&str> =
         situations.iter().flat_map(|situation| &situation.firing).copied().collect();
     let all = values_of_key(&rules, "- alert:");

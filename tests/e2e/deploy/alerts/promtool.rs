@@ -14,8 +14,8 @@ const REPLAY_MINUTES: u32 = 62;
 /// The alert that may fire in any situation, because the test machine's disk may really be slow.
 const TOLERATED: &str = "GslbDiskSlow";
 
-/// Asserts that exactly the expected alerts fire in each situation.
-pub(super) fn assert_alerts(rules: &str, situations: &[Situation]) {
+/// Checks that exactly the expected alerts fire in each situation. The error is the output of `promtool`.
+pub(super) fn check_alerts(rules: &str, situations: &[Situation]) -> Result<(), String> {
     let input: Vec<Value> = situations.iter().flat_map(input_series).collect();
     let checks: Vec<Value> = situations.iter().map(check).collect();
     let test = json!({ "interval": "1m", "input_series": input, "promql_expr_test": checks });
@@ -29,7 +29,7 @@ pub(super) fn assert_alerts(rules: &str, situations: &[Situation]) {
     let out =
         promtool.current_dir(dir.path()).args(["test", "rules", "tests.yml"]).output().unwrap();
     let output = [out.stdout, out.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    assert!(out.status.success(), "{}", output.concat());
+    if out.status.success() { Ok(()) } else { Err(output.concat()) }
 }
 
 fn input_series(Situation { name, earlier, scrape, .. }: &Situation) -> Vec<Value> {

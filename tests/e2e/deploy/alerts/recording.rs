@@ -1,9 +1,11 @@
 //! Scrapes nodes as Prometheus does, and records the alerts that each situation must raise.
 
+use super::promtool::check_alerts;
 use gslb_tests::node::Node;
 use gslb_tests::wait;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpStream;
+use std::slice;
 use std::time::Instant;
 
 /// A metric's name, and its labels as they appear between the braces.
@@ -55,26 +57,8 @@ impl Scrape {
         self.has(metric, |value| value > 0.0)
     }
 
-    pub(super) fn cannot_lose_region(&self) -> bool {
-        self.has("gslb_region_loss_safe_seconds", |seconds| seconds < 86_400.0)
-    }
-
     pub(super) fn is_behind(&self) -> bool {
         self.values("gslb_revision_applied") > self.values("gslb_revision_served")
-    }
-
-    /// Returns whether the scrape is free of short-lived conditions that `firing` does not expect. The replay would
-    /// make such a condition permanent.
-    fn is_settled(&self, firing: &BTreeSet<&str>) -> bool {
-        [
-            ("GslbNodeDown", self.has("up", |up| up == 0.0)),
-            ("GslbChangeNotServed", self.is_behind()),
-            ("GslbAnswersOutdated", self.is_set("gslb_stale")),
-            ("GslbCannotLoseRegion", self.cannot_lose_region()),
-            ("GslbNoQuorum", !self.is_set("gslb_raft_leader_known")),
-        ]
-        .iter()
-        .all(|(alert, is_active)| !is_active || firing.contains(alert))
     }
 }
 
@@ -98,7 +82,10 @@ pub(super) struct Recording {
 }
 
 impl Recording {
-    /// Scrapes the nodes until `is_reached` returns true, and records a situation that raises `alerts`.
+    /// Scrapes the nodes until `is_reached` returns true and the scrape raises exactly `alerts`, and records it.
+    ///
+    /// A single scrape is not enough, because the replay makes a short-lived condition permanent, such as a node that
+    /// has not yet caught up after its start.
     #[track_caller]
     pub(super) fn record(
         &mut self,
@@ -108,12 +95,18 @@ impl Recording {
         mut is_reached: impl FnMut(&Scrape) -> bool,
     ) {
         let firing: BTreeSet<&str> = self.lasting.iter().chain(alerts).copied().collect();
-        let scrape = wait::until(name, || {
+        let start = self.start.take();
+        self.situations.push(wait::until(name, || {
             let scrape = Scrape::new(nodes);
-            if is_reached(&scrape) && scrape.is_settled(&firing) { Ok(scrape) } else { Err(scrape) }
-        });
-        let earlier = self.start.take().unwrap_or_else(|| scrape.clone());
-        self.situations.push(Situation { name, firing, earlier, scrape });
+            if !is_reached(&scrape) {
+                return Err(format!("{scrape:?}"));
+            }
+            let earlier = start.clone().unwrap_or_else(|| scrape.clone());
+            let situation = Situation { name, firing: firing.clone(), earlier, scrape };
+            check_alerts(&super::rules(), slice::from_ref(&situation))
+                .inspect_err(|output| println!("{name} has not settled: {output}"))?;
+            Ok(situation)
+        }));
     }
 
     /// Records a situation whose cause stays in place for the following situations.

@@ -164,7 +164,7 @@ fn load() -> Vec<Situation> {
     let queries = Load::start(&[cluster.nodes[0].dns()]);
     let alerts = ["GslbRegionNearCapacity", "GslbLoadShedding", "GslbCannotLoseRegion"];
     recording.record("overloaded region", &alerts, &cluster.nodes, |scrape| {
-        scrape.has("gslb_region_kept_ratio", |kept| kept < 1.0) && scrape.cannot_lose_region()
+        scrape.has("gslb_region_kept_ratio", |kept| kept < 1.0)
     });
     queries.finish();
     cluster.apply(&traffic::file(&[]));

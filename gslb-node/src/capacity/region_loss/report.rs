@@ -1,13 +1,20 @@
-//! The metrics of the region loss forecast.
+//! The API route and the metrics of the region loss forecast.
 
 use crate::capacity::Capacity;
 use crate::telemetry::{Exposition, by};
-use gslb_api::{LossVerdict, RegionLoss};
+use axum::Json;
+use gslb_api::{LossVerdict, RegionLoss, RegionLossReply};
 use gslb_data_path::demand::region_loss::DAY_S;
 use std::fmt;
+use std::sync::Arc;
+
+/// `GET /v1/region-loss`: returns the predicted effect of losing each region, now and over the next 24 hours.
+pub(crate) async fn region_loss(capacity: Arc<Capacity>) -> Json<RegionLossReply> {
+    Json(Arc::unwrap_or_clone(capacity.loss_reply(&capacity.context.cluster.effective_state())))
+}
 
 /// Writes the latest forecast even while a newer one is pending, so that a change does not reset the alert.
-pub(crate) fn write(capacity: &Capacity, out: &mut Exposition<'_>) -> fmt::Result {
+pub(crate) fn write_metrics(capacity: &Capacity, out: &mut Exposition<'_>) -> fmt::Result {
     let (latest, now_ms) = (capacity.latest_forecast(), gslb_clock::unix_ms());
     let sample = |loss: &RegionLoss| {
         let (cause, seconds) = match loss.verdict {
