@@ -189,11 +189,12 @@ fn load() -> Vec<Situation> {
 
     // No query is known to cause a panic. This situation therefore raises the counter in a real scrape, as if the node
     // had failed before its first scrape.
-    recording.record("panic", &["GslbQueryFailed"], &cluster.nodes, |_| true);
+    recording.record("panic", &[], &cluster.nodes, |_| true);
     let panicked = recording.situations.last_mut().unwrap();
     for ((metric, _), value) in &mut panicked.scrape.samples {
         *value += f64::from(metric == "gslb_dns_panics_total");
     }
+    panicked.firing.insert("GslbQueryFailed");
     panicked.earlier = panicked.scrape.clone();
 
     build_large_change(&mut cluster, &mut recording);
