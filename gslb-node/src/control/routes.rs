@@ -85,6 +85,7 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/status", get(overview::status))
         .route("/v1/names", get(names::names))
         .route("/v1/pools", get(names::pools))
+        .route("/v1/policies/{policy}", get(export::policy))
         .route("/v1/traffic", get(flows::traffic_flows))
         .route("/v1/load", get(capacity::history::load))
         .route("/v1/openapi.json", get(ready::openapi))

@@ -71,7 +71,7 @@ pub(crate) async fn records(
     Ok(Json(RecordsReply { revision: state.revision(), read, records }))
 }
 
-/// `GET /v1/secondaries`: returns the secondary servers, and the last transfer of each zone to each server.
+/// `GET /v1/secondaries`: returns the secondary servers, their lag, and the last transfer of each zone to each server.
 pub(crate) async fn secondaries(
     zones: Arc<Zones>,
     Params(params): Params<ReadParams>,
@@ -90,6 +90,7 @@ pub(crate) async fn secondaries(
             .collect(),
         transfers,
         serials: state.serials.iter().map(serial).collect(),
+        lags: zones.secondary_lags(),
     }))
 }
 

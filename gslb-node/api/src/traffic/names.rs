@@ -1,7 +1,7 @@
 //! The status of each steered name and pool, and the names that answer SERVFAIL.
 
 use crate::{Consistency, ReadLabel, revision};
-use gslb_model::DnsName;
+use gslb_model::{DnsName, RegionId};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -52,6 +52,22 @@ pub struct PoolsReply {
     pub pools: Vec<PoolLine>,
 }
 
+/// The response to `GET /v1/policies/{policy}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyReply {
+    /// The revision of the replicated state that was read.
+    #[serde(with = "revision")]
+    pub revision: Revision,
+    #[serde(flatten)]
+    pub read: ReadLabel,
+    /// The ID of the policy.
+    pub policy: String,
+    /// The kinds of the policy's filters, in order.
+    pub filters: Vec<String>,
+    /// The declaration of the policy, in the syntax of the traffic file.
+    pub text: String,
+}
+
 /// The status of a steered name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NameLine {
@@ -61,6 +77,16 @@ pub struct NameLine {
     pub pool: String,
     /// The ID of the name's policy; null if none is declared.
     pub policy: Option<String>,
+    /// The declared zone that contains the name. Absent if the traffic file declares no such zone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<DnsName>,
+    /// Each region's share of the name's queries under the current health and weights, from 0 to 1. The sum is below 1
+    /// if some clients get fallback addresses or no address.
+    #[serde(default)]
+    pub shares: BTreeMap<RegionId, f64>,
+    /// True if `shares` is based on the name's recent clients. If false, every country counts equally.
+    #[serde(default)]
+    pub shares_measured: bool,
     #[serde(flatten)]
     pub status: AnswerStatus,
 }

@@ -4,7 +4,7 @@ use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// The response to `GET /v1/secondaries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,9 @@ pub struct SecondariesReply {
     pub transfers: Vec<TransferLine>,
     /// The current serial of each zone.
     pub serials: BTreeMap<String, u32>,
+    /// The zones that a secondary server did not follow at the queried member's last check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lags: Vec<LagLine>,
 }
 
 /// A secondary server, with the settings that it was added with.
@@ -43,4 +46,32 @@ pub struct TransferLine {
     pub serial: u32,
     pub node: String,
     pub at_ms: u64,
+}
+
+/// A zone that a secondary server does not follow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LagLine {
+    /// The name of the secondary.
+    pub secondary: String,
+    /// The name of the zone.
+    pub zone: String,
+    /// The server's NOTIFY address; null if the secondary has none.
+    pub address: Option<SocketAddr>,
+    /// The server's serial, from an SOA query or else from its last transfer; null if unknown.
+    pub serial: Option<u32>,
+    /// The time for which the queried member has waited for the server to catch up, in ms.
+    pub lag_ms: u64,
+    /// `pending` (within the time allowed for a transfer), `behind` (overdue), `ahead` (the server has a newer serial)
+    /// or `key` (the server rejects the TSIG key).
+    pub state: LagState,
+}
+
+string_enum! {
+    /// The reason why a secondary server lags. See [`LagLine::state`].
+    pub enum LagState {
+        Pending = "pending",
+        Behind = "behind",
+        Ahead = "ahead",
+        Key = "key",
+    }
 }

@@ -28,6 +28,7 @@ mod geoip_diff;
 #[cfg(test)]
 mod host_name_tests;
 mod moved;
+mod name_shares;
 mod networks;
 mod possible_answers;
 mod projector;
@@ -48,6 +49,7 @@ pub use forecast::forecast;
 pub(crate) use forecast::region_loads_by_name;
 pub use geoip_diff::geoip_diff;
 pub use moved::{Moved, moved};
+pub use name_shares::{RegionShares, measured_name_shares};
 pub use possible_answers::{AnswerQuality, PossibleAnswers, possible_answers};
 pub use projector::Projector;
 pub use query_rates::QueryRates;

@@ -2,6 +2,7 @@
 
 use super::cells::Cells;
 use super::decider::{AnswerContent, Decider, Deciders};
+use super::name_shares::{RegionShares, ShareSum};
 use crate::compile::shortage::{cut_off_rules, fenced_answer};
 use crate::compile::{AllDownAnswer, AnswerSource, Group, Outcome, names_by_group};
 use crate::steer::Ranks;
@@ -15,6 +16,8 @@ pub struct PossibleAnswers<'s> {
     /// The names, which share a pool and a policy. Never empty.
     pub names: Vec<&'s SteeredName>,
     pub regions: BTreeSet<RegionId>,
+    /// The shares of the regions if every country sends equally many queries.
+    pub uniform_shares: RegionShares,
     /// The addresses and CNAME targets that some client gets.
     pub targets: BTreeSet<Target>,
     /// The worst kind of answer. A `fence` filter excludes some countries by design, so the substitute answer for such
@@ -54,6 +57,11 @@ pub fn possible_answers<'s>(
             let add = |(ranks, _): &(Ranks, f64)| answers.add(&source, decider, ranks, checks);
             classes.map(add).collect::<BTreeSet<AnswerQuality>>()
         });
+        let mut sum = ShareSum::default();
+        for (ranks, rate) in uniform.get(&group).copied().unwrap_or_default() {
+            sum.add(&decider.shares(ranks), *rate);
+        }
+        answers.uniform_shares = sum.shares();
         let failing = assumed.get(&AnswerQuality::Failing);
         let relevant = [assumed.first(), failing, seen.last()].into_iter().flatten();
         answers.worst = relevant.copied().chain(fence_outage(&source)).max().unwrap_or_default();

@@ -1,14 +1,16 @@
-//! API handler that exports the configuration as a traffic file.
+//! API handlers that export the configuration, or one policy, as a traffic file.
 
 use super::dynamic_records;
 use super::notes::runtime_notes;
-use crate::context::{Context, Params, Result};
+use crate::context::{ApiError, Context, Params, Result};
+use axum::Json;
+use axum::extract::Path;
 use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use gslb_api::{EXPORT_HEADER_PREFIX, ReadParams};
-use gslb_model::document;
+use gslb_api::{EXPORT_HEADER_PREFIX, PolicyReply, ReadParams};
 use gslb_model::text::sanitize;
+use gslb_model::{Config, document};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -35,4 +37,20 @@ pub(crate) async fn export(
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
     Ok((headers, text))
+}
+
+/// `GET /v1/policies/{policy}`: returns the declaration of one policy.
+pub(crate) async fn policy(
+    context: Arc<Context>,
+    Path(policy): Path<String>,
+    Params(params): Params<ReadParams>,
+) -> Result<Json<PolicyReply>> {
+    let (state, read) = context.read(params.consistency).await?;
+    let Some(declared) = state.config.policies.get(policy.as_str()) else {
+        return Err(ApiError::not_found(format!("there is no policy {policy}")));
+    };
+    let filters = declared.filters.iter().map(|filter| filter.keyword().to_owned()).collect();
+    let policies = [(declared.id.clone(), Arc::clone(declared))].into_iter().collect();
+    let text = document::write(&Config { policies, ..Config::default() });
+    Ok(Json(PolicyReply { revision: state.revision(), read, policy, filters, text }))
 }

@@ -83,6 +83,7 @@ impl FeatureMetrics {
              those of its upstream node";
         out.gauge("endpoints_subtracted", help, self.features.serving.subtracted().len() as f64)?;
         traffic_metrics::write(&state, out)?;
+        traffic_metrics::write_drains(&self.features.context.cluster.effective_state(), out)?;
         let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];
         let count_kind = |kind| state.overrides.values().filter(|set| set.kind == kind).count();
         let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));

@@ -2,7 +2,9 @@
 
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
 use gslb_api::{AnswerState, AnswerStatus, NameLine, PoolLine};
-use gslb_data_path::demand::{AnswerQuality, Cells, PossibleAnswers, QueryRates, possible_answers};
+use gslb_data_path::demand::{
+    AnswerQuality, Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers,
+};
 use gslb_data_path::wire::code::rcode;
 use gslb_model::{DnsName, Pool, PoolId, RegionId, Target};
 use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource};
@@ -17,6 +19,7 @@ pub(super) struct Inputs<'a> {
     pub(super) uniform: &'a Cells,
     pub(super) measured: &'a Cells,
     pub(super) rates: &'a QueryRates,
+    pub(super) measured_shares: &'a HashMap<&'a DnsName, RegionShares>,
     pub(super) servfail: &'a ClusterServfail,
 }
 
@@ -55,7 +58,8 @@ impl Inputs<'_> {
             let (shared, mut is_served) = (sum.status_of(&group), false);
             for steered in &group.names {
                 let (name, mut status) = (&steered.name, shared.clone());
-                let zone = config.zone_of(name).map_or(name, |zone| &zone.name);
+                let declared_zone = config.zone_of(name).map(|zone| &zone.name);
+                let zone = declared_zone.unwrap_or(name);
                 let seen = observed.get(&(true, zone)).or_else(|| observed.get(&(false, name)));
                 match zone_failures.entry(zone).or_insert_with(|| zone_failure(zone)) {
                     Some(reason) => {
@@ -76,7 +80,20 @@ impl Inputs<'_> {
                 sum.add_name(&status);
                 let (pool, policy) = (steered.pool.to_string(), steered.policy.as_ref());
                 let policy = policy.map(ToString::to_string);
-                names.push(NameLine { name: name.clone(), pool, policy, status });
+                let measured = self.measured_shares.get(name);
+                let shares = match status.regions.is_empty() {
+                    true => RegionShares::new(),
+                    false => measured.unwrap_or(&group.uniform_shares).clone(),
+                };
+                names.push(NameLine {
+                    name: name.clone(),
+                    pool,
+                    policy,
+                    zone: declared_zone.cloned(),
+                    shares,
+                    shares_measured: measured.is_some(),
+                    status,
+                });
             }
             if is_served {
                 sum.regions.extend(group.regions);
@@ -215,6 +232,7 @@ mod tests {
                 .into_iter()
                 .map(|(name, rate)| (name.parse().unwrap(), 1, rate))
                 .collect(),
+            measured_shares: &HashMap::new(),
             servfail: &ClusterServfail::default(),
         };
         inputs.statuses(|_| zone_failure.map(str::to_owned))

@@ -10,7 +10,7 @@ use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use axum::Json;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, ReadLabel};
-use gslb_data_path::demand::Cells;
+use gslb_data_path::demand::{Cells, measured_name_shares};
 use gslb_model::PoolId;
 use gslb_state::Revision;
 use std::cmp::Ordering;
@@ -88,6 +88,7 @@ impl Listing {
                 uniform: &features.capacity.uniform_demand.cells(state),
                 measured: if is_current { &demand.cells } else { &outdated },
                 rates: &demand.tally.query_rates(),
+                measured_shares: &measured_name_shares(&demand.tally, state),
                 servfail: &servfail,
             };
             let mut dry_run = features.dns.dry_run(None);

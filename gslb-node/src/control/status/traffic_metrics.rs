@@ -1,8 +1,8 @@
-//! Metrics of degraded pools, regions and failover tiers. A healthy pool, region or tier has no time series.
+//! Metrics of degraded or drained pools, regions and failover tiers. Healthy ones have no time series.
 
 use gslb_model::RegionId;
-use gslb_state::State;
-use std::collections::BTreeMap;
+use gslb_state::{OverrideKind, OverrideTarget, State};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::telemetry::{Exposition, Labels};
@@ -34,6 +34,27 @@ pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let help =
         "Failover tiers with too few endpoints up, and the share of their traffic that they keep";
     out.gauges("tier_kept_ratio", help, tiers)
+}
+
+/// Counts the drains by region, so that a drain of thousands of endpoints adds only a few time series.
+pub(crate) fn write_drains(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    let (mut drains, mut endpoints) = (Vec::new(), BTreeSet::new());
+    for (target, _) in state.overrides.iter().filter(|(_, set)| set.kind == OverrideKind::Drain) {
+        match target {
+            OverrideTarget::Region(region) => drains.push((region, "region")),
+            OverrideTarget::Pool(_, region) => drains.push((region, "pool")),
+            OverrideTarget::Endpoint(id) => endpoints.extend([id]),
+        }
+    }
+    let drained = state.config.endpoints().filter(|(_, endpoint)| endpoints.contains(&endpoint.id));
+    drains.extend(drained.map(|(_, endpoint)| (&endpoint.region, "endpoint")));
+    let mut counts: BTreeMap<Labels, f64> = BTreeMap::new();
+    for (region, scope) in drains {
+        let labels = vec![("region", region.to_string()), ("scope", scope.to_owned())];
+        *counts.entry(labels).or_default() += 1.0;
+    }
+    let help = "Active drains, including emergency changes, by region and by scope: region, pool or endpoint";
+    out.gauges("drains", help, counts)
 }
 
 #[cfg(test)]

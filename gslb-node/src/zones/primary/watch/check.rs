@@ -68,7 +68,8 @@ impl Checker<'_> {
     }
 
     fn publish(&self) {
-        lock(&self.zones.findings).set(self.server, self.progress.worst());
+        let (worst, lags) = (self.progress.worst(), self.progress.lags());
+        lock(&self.zones.findings).set(self.server, worst, lags);
     }
 
     async fn check_due(&mut self) {

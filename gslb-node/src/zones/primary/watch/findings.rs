@@ -1,13 +1,14 @@
-//! The warnings and the metric for secondary servers that do not follow.
+//! The warnings, the metric and the lag of secondary servers that do not follow.
 
 use super::Server;
-use super::progress::{Problem, ProblemKind};
+use super::progress::{Lag, Problem, ProblemKind};
 use super::requests::RefusedRequest;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::text::format_span;
 use crate::zones::primary::remote::Response;
 use crate::zones::refusals::Cause;
 use crate::zones::{Zones, lock};
+use gslb_api::{LagLine, LagState};
 use gslb_state::State;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
@@ -15,14 +16,18 @@ use tokio::time::Instant;
 const INSTALL_KEY: &str =
     "Install the current key on the secondary, or import its key with gslbctl key add --import";
 
-/// For each server with problems, the most specific problem and the number of other zones with a problem.
 #[derive(Default)]
-pub(in crate::zones) struct Findings(BTreeMap<Server, (Problem, usize)>);
+pub(in crate::zones) struct Findings {
+    /// For each server with problems, the most specific problem and the number of other zones with a problem.
+    worst: BTreeMap<Server, (Problem, usize)>,
+    lags: BTreeMap<Server, Vec<Lag>>,
+}
 
 impl Findings {
     /// Replaces the finding for a server, and logs when its kind changes.
-    pub(super) fn set(&mut self, server: &Server, worst: Option<(Problem, usize)>) {
-        let before = self.0.remove(server).map(|(problem, _)| problem.kind);
+    pub(super) fn set(&mut self, server: &Server, worst: Option<(Problem, usize)>, lags: Vec<Lag>) {
+        self.lags.insert(server.clone(), lags);
+        let before = self.worst.remove(server).map(|(problem, _)| problem.kind);
         let Some((problem, others)) = worst else {
             if before.is_some() {
                 tracing::info!(secondary = server.name, "the secondary follows again");
@@ -33,21 +38,46 @@ impl Findings {
             let reason = describe(server, &problem, others, None);
             tracing::warn!(secondary = server.name, reason, "the secondary does not follow");
         }
-        self.0.insert(server.clone(), (problem, others));
+        self.worst.insert(server.clone(), (problem, others));
     }
 
     pub(super) fn retain(&mut self, keep: impl Fn(&Server) -> bool) {
-        self.0.retain(|server, _| keep(server));
+        self.lags.retain(|server, _| keep(server));
+        self.worst.retain(|server, _| keep(server));
     }
 }
 
 impl Zones {
+    /// Returns the zones that the servers did not follow at their last check.
+    pub(in crate::zones) fn secondary_lags(&self) -> Vec<LagLine> {
+        let is_stale = has_lost_quorum(&self.context.cluster.status());
+        let mut lines = Vec::new();
+        for (server, lags) in &lock(&self.findings).lags {
+            lines.extend(lags.iter().map(|lag| LagLine {
+                secondary: server.name.clone(),
+                zone: lag.zone.to_string(),
+                address: server.address,
+                serial: lag.theirs,
+                lag_ms: u64::try_from(lag.since.elapsed().as_millis()).unwrap_or(u64::MAX),
+                state: match lag.problem {
+                    None => LagState::Pending,
+                    Some(ProblemKind::Behind) => LagState::Behind,
+                    Some(ProblemKind::Ahead) => LagState::Ahead,
+                    Some(ProblemKind::Key) => LagState::Key,
+                },
+            }));
+        }
+        // A node without a quorum may itself be behind.
+        lines.retain(|line| !(is_stale && line.state == LagState::Ahead));
+        lines
+    }
+
     /// Returns the kind and the warning for each server that does not follow. The warning is `None` if the warning
     /// about unanswered NOTIFY messages covers the problem.
     fn failing_secondaries(&self, state: &State) -> Vec<(ProblemKind, Option<String>)> {
         let (now, is_stale) = (Instant::now(), has_lost_quorum(&self.context.cluster.status()));
         let refused = |name: &str| lock(&self.secondary_requests).last_refused(name, now);
-        let (mut findings, silent) = (lock(&self.findings).0.clone(), self.silent().clone());
+        let (mut findings, silent) = (lock(&self.findings).worst.clone(), self.silent().clone());
         // A node without a quorum may itself be behind.
         findings.retain(|_, (problem, _)| !(is_stale && problem.kind == ProblemKind::Ahead));
         let mut failing = Vec::new();

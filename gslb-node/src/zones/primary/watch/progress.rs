@@ -76,6 +76,15 @@ pub(super) struct Problem {
     pub(super) since: Instant,
 }
 
+/// A zone that the secondary did not follow at its last check.
+pub(super) struct Lag {
+    pub(super) zone: DnsName,
+    pub(super) theirs: Option<u32>,
+    pub(super) since: Instant,
+    /// `None` during the grace period.
+    pub(super) problem: Option<ProblemKind>,
+}
+
 /// A zone that the secondary has not been seen to have at its current serial.
 struct Pending {
     /// The serial that the secondary has had to reach since `since`. Later changes do not restart the grace period.
@@ -83,12 +92,14 @@ struct Pending {
     since: Instant,
     due: Instant,
     trigger: Trigger,
+    /// `None` until the first check.
+    seen: Option<Observation>,
     problem: Option<Problem>,
 }
 
 impl Pending {
     fn new(wanted: u32, trigger: Trigger, now: Instant) -> Self {
-        Self { wanted, since: now, due: now + FIRST_CHECK, trigger, problem: None }
+        Self { wanted, since: now, due: now + FIRST_CHECK, trigger, seen: None, problem: None }
     }
 }
 
@@ -152,6 +163,7 @@ impl Progress {
             ProblemKind::Behind
         };
         let (since, waited) = (pending.since, now.duration_since(pending.since));
+        pending.seen = Some(seen);
         pending.problem = (kind == ProblemKind::Key || waited >= grace).then(|| Problem {
             kind,
             zone: apex.clone(),
@@ -164,6 +176,15 @@ impl Progress {
         pending.due = now + (waited / 2).clamp(FIRST_CHECK, longest);
         self.schedule.set(apex, pending.due);
         self.pending.insert(apex.clone(), pending);
+    }
+
+    pub(super) fn lags(&self) -> Vec<Lag> {
+        let lag = |(zone, pending): (&DnsName, &Pending)| {
+            let theirs = pending.seen?.serial();
+            let problem = pending.problem.as_ref().map(|problem| problem.kind);
+            Some(Lag { zone: zone.clone(), theirs, since: pending.since, problem })
+        };
+        self.pending.iter().filter_map(lag).collect()
     }
 
     /// Returns the most specific problem, and the number of other zones with a problem.
