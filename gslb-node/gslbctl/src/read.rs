@@ -33,13 +33,16 @@ impl Read {
 /// The age, in ms, above which a result is reported as stale.
 const STALE_AFTER_MS: u64 = 10_000;
 
+pub(crate) fn is_stale(read: &ReadLabel) -> bool {
+    read.age_ms.is_none_or(|age| age > STALE_AFTER_MS)
+}
+
 /// Prints a warning below a result if the result is stale. With `--wide`, always prints the result's revision and age
 /// instead.
 pub(crate) fn print_staleness(o: Output, revision: Revision, read: &ReadLabel) {
-    let is_stale = read.age_ms.is_none_or(|age| age > STALE_AFTER_MS);
     match read.consistency {
         _ if o.wide() => o.paragraph(Tone::Faint, &label(revision, read)),
-        Consistency::Local if is_stale => {
+        Consistency::Local if is_stale(read) => {
             let since = read
                 .age_ms
                 .map_or_else(|| "since it started".to_owned(), |age| format!("for {}", span(age)));

@@ -4,7 +4,9 @@ use super::delta::{SentPages, send_differences};
 use super::frame::Failure;
 use super::guard::{Guard, enter, guard as check};
 use super::live;
-use super::pages::{audit, change, drills, emergency, explain, nodes, overview, region, undo};
+use super::pages::{
+    audit, change, drills, emergency, explain, names, nodes, overview, region, undo, zones,
+};
 use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::{CtlError, Result};
@@ -93,6 +95,12 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/regions", get(region::first))
         .route("/regions/{region}", get(region::region))
         .route("/explain", get(explain::explain))
+        .route("/names", get(names::list::names))
+        .route("/names/{name}", get(names::name::name))
+        .route("/pools/{pool}", get(names::pool_and_policy::pool))
+        .route("/policies/{policy}", get(names::pool_and_policy::policy))
+        .route("/zones", get(zones::zones))
+        .route("/zones/{zone}", get(zones::zone))
         .route("/change", get(change::plan).post(change::submit))
         .route("/drills", get(drills::drills))
         .route("/drills/{id}", get(drills::drill))

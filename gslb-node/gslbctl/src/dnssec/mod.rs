@@ -5,9 +5,10 @@ mod ds;
 mod enable;
 mod hide_names;
 mod key_files;
+pub(crate) mod next_step;
 mod roll;
 mod signed_zone;
-mod status;
+pub(crate) mod status;
 mod zone_key;
 
 commands! {

@@ -1,10 +1,11 @@
 //! The `gslbctl dnssec status` command.
 
+use super::next_step::{NextStep, join_tags};
 use crate::print::{Cell, Table, Tone, ago, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{DnssecReply, RolloverStage, SignedZoneLine, ZoneKeyLine};
+use gslb_api::{DnssecReply, SignedZoneLine, ZoneKeyLine};
 
 /// Show which zones are signed, and which DS records their parents should have.
 #[derive(Debug, Args)]
@@ -56,7 +57,7 @@ impl Status {
 }
 
 /// Lists the tags of all keys of a zone, starting with the KSK that the parent's DS record refers to.
-fn tags(key: &ZoneKeyLine) -> String {
+pub(crate) fn tags(key: &ZoneKeyLine) -> String {
     let zsk_tags = key.zone_key.iter().flat_map(|zsk| [zsk.tag, zsk.next, zsk.previous]);
     let others = key.rollover.iter().map(|rollover| rollover.tag).chain(zsk_tags.flatten());
     let others = others.chain(key.kept_tags.iter().copied()).map(|tag| format!(" and {tag}"));
@@ -65,63 +66,40 @@ fn tags(key: &ZoneKeyLine) -> String {
 
 /// Builds the table cell that shows the DS record that the parent has or should have.
 fn parent_cell(line: &SignedZoneLine) -> Cell {
-    let seen =
-        line.parent.as_ref().filter(|parent| parent.seen_ms > 0).map(|parent| &parent.keys[..]);
-    let Some(key) = &line.key else {
-        return match seen {
-            None => "must have none".into(),
-            Some([]) => Cell::new(Tone::Good, "none, which is correct"),
-            Some(keys) => {
-                Cell::new(Tone::Bad, format!("remove key {}, or enable --import", join_tags(keys)))
-            }
-        };
+    let step = NextStep::of(line);
+    let ds = format!("gslbctl dnssec ds {}", line.zone.trim_end_matches('.'));
+    let text = match step {
+        NextStep::Unsigned { is_checked: false } => "must have none".to_owned(),
+        NextStep::Unsigned { is_checked: true } => "none, which is correct".to_owned(),
+        NextStep::RemoveStrayDs(keys) => {
+            format!("remove key {}, or enable --import", join_tags(keys))
+        }
+        NextStep::AwaitUnsigning { until_ms } => {
+            format!("must have none; signed until {}", utc(until_ms))
+        }
+        NextStep::AwaitDsExpiry => {
+            "none; signed until the DS record expires from caches".to_owned()
+        }
+        NextStep::RemoveDs { tag } => format!("remove key {tag}: the zone is being disabled"),
+        NextStep::AwaitSigning { tag, until_ms } => {
+            format!("keep it; key {tag} signs after {}", utc(until_ms))
+        }
+        NextStep::AwaitPublication { tag, until_ms } => {
+            format!("keep it; key {tag} is published after {}", utc(until_ms))
+        }
+        NextStep::ReplacePreviousDs { tag } => format!("replace key {tag}: {ds}"),
+        NextStep::NotServed => "must have none: the zone is not in the traffic file".to_owned(),
+        NextStep::Secure { tag } => format!("that of key {tag}"),
+        NextStep::CheckDs => ds,
+        NextStep::AddDs => format!("missing: {ds}"),
+        NextStep::ReplaceWrongDs(keys) => format!("replace key {}: {ds}", join_tags(keys)),
+        NextStep::AwaitCaches { until_ms } => format!("not before {}", utc(until_ms)),
     };
-    if let Some(disabling) = &key.disabling {
-        let text = match (disabling.until_ms, seen) {
-            (Some(until_ms), _) => format!("must have none; signed until {}", utc(until_ms)),
-            (None, Some([])) => "none; signed until the DS record expires from caches".to_owned(),
-            (None, _) => format!("remove key {}: the zone is being disabled", key.tag),
-        };
-        return Cell::new(Tone::Warn, text);
-    }
-    if let Some(rollover) = &key.rollover {
-        let until = utc(rollover.until_ms.unwrap_or(0));
-        let text = match rollover.stage {
-            RolloverStage::Next => {
-                Some(format!("keep it; key {} signs after {until}", rollover.tag))
-            }
-            RolloverStage::Signing => {
-                Some(format!("keep it; key {} is published after {until}", rollover.tag))
-            }
-            RolloverStage::Previous => Some(format!(
-                "replace key {}: gslbctl dnssec ds {}",
-                rollover.tag,
-                owner_name(&key.ds)
-            )),
-            _ => None,
-        };
-        if let Some(text) = text {
-            return Cell::new(Tone::Warn, text);
-        }
-    }
-    if !line.is_served {
-        Cell::new(Tone::Bad, "must have none: the zone is not in the traffic file")
-    } else if seen.is_some_and(|keys| keys.contains(&key.tag)) {
-        Cell::new(Tone::Good, format!("that of key {}", key.tag))
-    } else if key.ds_allowed {
-        let ds = format!("gslbctl dnssec ds {}", owner_name(&key.ds));
-        match seen {
-            None => Cell::new(Tone::Good, ds),
-            Some([]) => Cell::new(Tone::Warn, format!("missing: {ds}")),
-            Some(keys) => Cell::new(Tone::Bad, format!("replace key {}: {ds}", join_tags(keys))),
-        }
-    } else {
-        Cell::new(Tone::Warn, format!("not before {}", utc(key.ds_from_ms)))
-    }
+    Cell::new(step.tone(), text)
 }
 
 /// Returns the dates of the next automatic KSK and ZSK rollovers, or `None` if neither is scheduled.
-fn next_key(key: &ZoneKeyLine) -> Option<String> {
+pub(crate) fn next_key(key: &ZoneKeyLine) -> Option<String> {
     let zone_key = key.zone_key.as_ref().and_then(|zsk| zsk.next_ms);
     let ksk = key.next_rollover_ms.map(day);
     let parts: Vec<String> =
@@ -131,13 +109,4 @@ fn next_key(key: &ZoneKeyLine) -> Option<String> {
 
 fn day(ms: u64) -> String {
     utc(ms).split(' ').next().unwrap_or_default().to_owned()
-}
-
-fn join_tags(tags: &[u16]) -> String {
-    tags.iter().map(u16::to_string).collect::<Vec<_>>().join(" and ")
-}
-
-/// Returns the owner name of a record in presentation format, without the trailing dot.
-fn owner_name(record: &str) -> &str {
-    record.split(' ').next().unwrap_or_default().trim_end_matches('.')
 }

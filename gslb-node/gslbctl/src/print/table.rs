@@ -75,6 +75,14 @@ const CELL_LINES_MAX: usize = 4;
 const PAD_MAX: usize = 60;
 
 impl Cell {
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn tone(&self) -> Tone {
+        self.tone
+    }
+
     /// Creates a cell with the colour of `tone`. Control characters in `text` are escaped.
     pub fn new(tone: Tone, text: impl Into<String>) -> Self {
         let text: String = text.into();
@@ -96,7 +104,7 @@ impl Cell {
     }
 
     /// Returns the sort rank of the cell: errors first, then warnings, then everything else.
-    fn rank(&self) -> u8 {
+    pub(crate) fn rank(&self) -> u8 {
         match self.tone {
             Tone::Bad => 0,
             Tone::Warn => 1,

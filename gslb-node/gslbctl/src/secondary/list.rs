@@ -1,10 +1,11 @@
 //! The `gslbctl secondary list` command.
 
+use super::lag::{describe_lag, newer_serial};
 use crate::print::{Table, ago, now_ms};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{SecondariesReply, TransferLine};
+use gslb_api::SecondariesReply;
 
 /// List the secondary servers, and the serials that they last transferred.
 #[derive(Debug, Args)]
@@ -27,6 +28,10 @@ impl List {
             if !reply.secondaries.is_empty() {
                 o.line("");
                 o.table(&transfers(&reply));
+            }
+            if !reply.lags.is_empty() {
+                o.line("");
+                o.table(&lags(&reply));
             }
             if reply.transfers.iter().any(|transfer| newer_serial(&reply, transfer).is_some()) {
                 o.line("If a secondary stays behind, gslbctl status shows the cause.");
@@ -78,7 +83,10 @@ fn transfers(reply: &SecondariesReply) -> Table {
     table
 }
 
-/// Returns the current serial of the zone, or `None` if `transfer` had that serial.
-fn newer_serial(reply: &SecondariesReply, transfer: &TransferLine) -> Option<u32> {
-    reply.serials.get(&transfer.zone).copied().filter(|now| *now != transfer.serial)
+fn lags(reply: &SecondariesReply) -> Table {
+    let mut table = Table::new(&["SECONDARY", "ZONE", "LAG"]);
+    for lag in &reply.lags {
+        table.row(&[&lag.secondary, &lag.zone, &describe_lag(lag)]);
+    }
+    table
 }

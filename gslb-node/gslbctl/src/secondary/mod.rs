@@ -1,6 +1,7 @@
 //! The `gslbctl secondary` commands, which manage the servers that transfer zones from the nodes.
 
 mod add;
+pub(crate) mod lag;
 mod list;
 mod remove;
 

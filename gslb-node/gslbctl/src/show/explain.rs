@@ -111,7 +111,7 @@ impl Explain {
 
 /// Describes the response code for this client and the codes of recent queries. Returns `None` if the node reports no
 /// response code.
-fn describe_response(reply: &ExplainReply) -> Option<String> {
+pub(crate) fn describe_response(reply: &ExplainReply) -> Option<String> {
     let mut text = format!("response code {}", reply.rcode.as_ref()?);
     if !reply.recent_rcodes.is_empty() {
         let rate = format_rate(reply.recent_rcodes.values().sum());
@@ -268,7 +268,7 @@ fn skip_reason(region: &ExplainedRegion) -> Option<&'static str> {
 }
 
 /// Returns whether one answer combines the endpoints of several regions.
-fn answers_all(decision: &Explanation) -> bool {
+pub(crate) fn answers_all(decision: &Explanation) -> bool {
     decision.steps.iter().any(|step| step.filter.as_str() == "all")
 }
 
@@ -277,13 +277,8 @@ fn answers_all(decision: &Explanation) -> bool {
 fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined: bool) -> Table {
     let headings = ["REGION", "SHARE", "WEIGHT", "STATE", "ENDPOINT", "TARGET", "IN ANSWER"];
     let mut table = Table::new(&headings).optional(&["WEIGHT"]);
-    let mut regions: Vec<&ExplainedRegion> = regions.iter().collect();
-    regions.sort_by(|a, b| b.share.total_cmp(&a.share));
-    for region in &regions {
-        let share = match is_combined && region.share > 0.0 && region.share < 1.0 {
-            true => "combined".to_owned(),
-            false => format!("{:.1} %", region.share * 100.0),
-        };
+    for region in by_share(regions) {
+        let share = format_share(region, is_combined);
         let mut given = region.endpoints.iter().filter(|endpoint| endpoint.given).peekable();
         let fails = given.peek().is_some() && given.all(released_text::is_failing);
         let state = match region.up {
@@ -293,25 +288,10 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
             false => Cell::new(Tone::Bad, "down"),
         };
         table.row(&[&region.id, &share, &region.weight, &state]);
-        let other_type = |endpoint: &ExplainedEndpoint| match endpoint.target.parse() {
-            Ok(IpAddr::V4(_)) if rtype == "AAAA" => Some("for A"),
-            Ok(IpAddr::V6(_)) if rtype == "A" => Some("for AAAA"),
-            _ => None,
-        };
-        let together = regions.iter().filter(|other| is_combined || other.id == region.id);
-        let mut given: Vec<&ExplainedEndpoint> =
-            together.flat_map(|other| &other.endpoints).collect();
-        given.retain(|endpoint| endpoint.given && other_type(endpoint).is_none());
-        // An answer has at most one CNAME record.
-        let has_alias = given.iter().any(|endpoint| endpoint.target.parse::<IpAddr>().is_err());
-        let (given, max_answers) =
-            (given.len(), if has_alias { 1 } else { usize::from(max_answers) });
-        let yes = match max_answers > 0 && given > max_answers {
-            true => format!("{max_answers} of {given} at a time"),
-            false => "yes".to_owned(),
-        };
+        let yes = rotation(regions, region, rtype, max_answers, is_combined)
+            .unwrap_or_else(|| "yes".to_owned());
         for endpoint in &region.endpoints {
-            let given = match (endpoint.given, other_type(endpoint)) {
+            let given = match (endpoint.given, other_type(&endpoint.target, rtype)) {
                 (false, _) => "no".into(),
                 (true, Some(other)) => other.into(),
                 (true, None) => Cell::new(Tone::Good, yes.clone()),
@@ -328,6 +308,56 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
         }
     }
     table
+}
+
+/// Sorts the regions by their share, largest first.
+pub(crate) fn by_share(regions: &[ExplainedRegion]) -> Vec<&ExplainedRegion> {
+    let mut regions: Vec<&ExplainedRegion> = regions.iter().collect();
+    regions.sort_by(|a, b| b.share.total_cmp(&a.share));
+    regions
+}
+
+pub(crate) fn format_share(region: &ExplainedRegion, is_combined: bool) -> String {
+    match is_combined && region.share > 0.0 && region.share < 1.0 {
+        true => "combined".to_owned(),
+        false => format!("{:.1} %", region.share * 100.0),
+    }
+}
+
+/// Returns a note if the target is an address of the other family than `rtype`.
+pub(crate) fn other_type(target: &str, rtype: &str) -> Option<&'static str> {
+    match target.parse() {
+        Ok(IpAddr::V4(_)) if rtype == "AAAA" => Some("for A"),
+        Ok(IpAddr::V6(_)) if rtype == "A" => Some("for AAAA"),
+        _ => None,
+    }
+}
+
+/// Returns the endpoints of a region that an answer of type `rtype` can contain.
+pub(crate) fn eligible<'r>(
+    region: &'r ExplainedRegion,
+    rtype: &str,
+) -> impl Iterator<Item = &'r ExplainedEndpoint> {
+    region
+        .endpoints
+        .iter()
+        .filter(|endpoint| endpoint.given && other_type(&endpoint.target, rtype).is_none())
+}
+
+/// Describes how the eligible endpoints of `region` rotate. Returns `None` if one answer contains all of them.
+pub(crate) fn rotation(
+    regions: &[ExplainedRegion],
+    region: &ExplainedRegion,
+    rtype: &str,
+    max_answers: u8,
+    is_combined: bool,
+) -> Option<String> {
+    let together = regions.iter().filter(|other| is_combined || other.id == region.id);
+    let given: Vec<_> = together.flat_map(|other| eligible(other, rtype)).collect();
+    // An answer has at most one CNAME record.
+    let has_alias = given.iter().any(|endpoint| endpoint.target.parse::<IpAddr>().is_err());
+    let (given, max_answers) = (given.len(), if has_alias { 1 } else { usize::from(max_answers) });
+    (max_answers > 0 && given > max_answers).then(|| format!("{max_answers} of {given} at a time"))
 }
 
 #[cfg(test)]

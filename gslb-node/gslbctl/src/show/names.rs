@@ -1,6 +1,7 @@
 //! The `gslbctl names` and `gslbctl pools` commands.
 
 use super::watch::Watch;
+use crate::client::Client;
 use crate::print::{Cell, Output, Table, Tone, count};
 use crate::read::{Read, print_staleness};
 use crate::unsupported::explain;
@@ -80,10 +81,7 @@ impl Names {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply: NamesReply = match client.get("/v1/names", &params).await {
-                Ok(reply) => reply,
-                Err(error) => return Err(explain(&client, Some("`names`"), error).await),
-            };
+            let reply = fetch_names(&client, &params).await?;
             output.show(&reply, |o| {
                 let mut table = table(&["NAME", "POOL"]).if_empty("no matching steered names");
                 for line in &reply.names {
@@ -134,27 +132,45 @@ fn print_table(o: Output, table: &Table, is_complete: bool) {
     }
 }
 
+/// Fetches the steered names, and explains the error of a node that is too old to list them.
+pub(crate) async fn fetch_names(client: &Client, params: &NamesParams) -> Result<NamesReply> {
+    match client.get("/v1/names", params).await {
+        Ok(reply) => Ok(reply),
+        Err(error) => Err(explain(client, Some("`names`"), error).await),
+    }
+}
+
 fn status_cells(status: &AnswerStatus) -> [Cell; 6] {
+    [
+        state_cell(status),
+        Cell::from(format_rate(status.queries)),
+        Cell::from(or_dash(format_rcodes(&status.rcodes))),
+        Cell::from(or_dash(status.regions.join(" "))),
+        Cell::from(format_answers(status, usize::MAX)).or_short(short_answers(status)),
+        Cell::from(status.problem.as_deref().unwrap_or_default()),
+    ]
+}
+
+pub(crate) fn state_cell(status: &AnswerStatus) -> Cell {
     let tone = match status.state {
         AnswerState::Ok => Tone::Good,
         AnswerState::Degraded | AnswerState::Other(_) => Tone::Warn,
         _ => Tone::Bad,
     };
-    let answers = |listed_max: usize| {
-        let listed = status.answers.get(..listed_max).unwrap_or(&status.answers);
-        match status.answers.len() - listed.len() + status.more_answers {
-            0 => or_dash(listed.join(" ")),
-            more => format!("{} +{}", listed.join(" "), count(more)),
-        }
-    };
-    [
-        Cell::new(tone, status.state.as_str()),
-        Cell::from(format_rate(status.queries)),
-        Cell::from(or_dash(format_rcodes(&status.rcodes))),
-        Cell::from(or_dash(status.regions.join(" "))),
-        Cell::from(answers(usize::MAX)).or_short(answers(SHORT_ANSWERS_MAX)),
-        Cell::from(status.problem.as_deref().unwrap_or_default()),
-    ]
+    Cell::new(tone, status.state.as_str())
+}
+
+/// Formats the first answers and the number of other answers, for a narrow table cell.
+pub(crate) fn short_answers(status: &AnswerStatus) -> String {
+    format_answers(status, SHORT_ANSWERS_MAX)
+}
+
+fn format_answers(status: &AnswerStatus, listed_max: usize) -> String {
+    let listed = status.answers.get(..listed_max).unwrap_or(&status.answers);
+    match status.answers.len() - listed.len() + status.more_answers {
+        0 => or_dash(listed.join(" ")),
+        more => format!("{} +{}", listed.join(" "), count(more)),
+    }
 }
 
 fn or_dash(text: String) -> String {
@@ -162,7 +178,7 @@ fn or_dash(text: String) -> String {
 }
 
 /// Formats queries per second. Only a rate of zero is shown as `0`.
-pub(super) fn format_rate(rate: f64) -> String {
+pub(crate) fn format_rate(rate: f64) -> String {
     match rate {
         ..=0.0 => "0".to_owned(),
         ..0.1 => "<0.1".to_owned(),
@@ -172,7 +188,7 @@ pub(super) fn format_rate(rate: f64) -> String {
 }
 
 /// Formats the response codes, the most frequent first. Adds their shares if there are several.
-pub(super) fn format_rcodes(rcodes: &BTreeMap<String, f64>) -> String {
+pub(crate) fn format_rcodes(rcodes: &BTreeMap<String, f64>) -> String {
     let total: f64 = rcodes.values().sum();
     let mut codes: Vec<(&String, &f64)> = rcodes.iter().collect();
     codes.sort_by(|a, b| b.1.total_cmp(a.1));

@@ -4,7 +4,7 @@ use crate::print::{Output, Table, Tone, ago, now_ms, span};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{PrimaryLine, ZonesReply};
+use gslb_api::{PrimaryLine, ZoneLine, ZonesReply};
 use gslb_model::DnsName;
 use gslb_state::secondary_zones::accept_command;
 
@@ -25,14 +25,12 @@ impl List {
             let mut table =
                 Table::new(&["ZONE", "SERIAL", "SIGNED", "FROM", "STATE"]).if_empty("no zones");
             for zone in &reply.zones {
-                let serial =
-                    zone.serial.map_or_else(|| "-".to_owned(), |serial| serial.to_string());
                 let signed = if zone.is_signed { "yes" } else { "no" }.to_owned();
-                let (from, state) = match &zone.primary {
-                    Some(primary) => (source(primary), state(primary)),
-                    None => ("traffic file".to_owned(), "-".to_owned()),
-                };
-                table.row(&[&zone.zone, &serial, &signed, &from, &state]);
+                let state = zone
+                    .primary
+                    .as_ref()
+                    .map_or_else(|| "-".to_owned(), |primary| transfer_state(primary, now_ms()));
+                table.row(&[&zone.zone, &format_serial(zone), &signed, &source(zone), &state]);
             }
             o.table(&table);
             print_held(&reply, o);
@@ -58,7 +56,13 @@ fn print_held(reply: &ZonesReply, o: Output) {
     }
 }
 
-fn source(primary: &PrimaryLine) -> String {
+pub(crate) fn format_serial(zone: &ZoneLine) -> String {
+    zone.serial.map_or_else(|| "-".to_owned(), |serial| serial.to_string())
+}
+
+/// Describes where the records of a zone come from.
+pub(crate) fn source(zone: &ZoneLine) -> String {
+    let Some(primary) = &zone.primary else { return "traffic file".to_owned() };
     let addresses =
         primary.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     match &primary.listed_by {
@@ -68,8 +72,7 @@ fn source(primary: &PrimaryLine) -> String {
     }
 }
 
-fn state(primary: &PrimaryLine) -> String {
-    let now_ms = now_ms();
+pub(crate) fn transfer_state(primary: &PrimaryLine, now_ms: u64) -> String {
     let mut state = match (primary.serial, primary.transferred_ms) {
         (Some(serial), Some(at_ms)) => {
             format!("serial {serial} transferred {}", ago(at_ms, now_ms))

@@ -2,7 +2,7 @@
 
 mod accept;
 pub(crate) mod export;
-mod list;
+pub(crate) mod list;
 mod retransfer;
 
 use crate::delegation::CheckDelegation;

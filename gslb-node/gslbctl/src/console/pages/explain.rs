@@ -4,11 +4,20 @@ use crate::change::quoted;
 use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
+use crate::console::widgets::addresses::{AddressRow, address_rows};
+use crate::console::widgets::link::{label, segment};
+use crate::console::widgets::paged::Paged;
+use crate::show::explain;
 use askama::Template;
 use axum::extract::{Query, State};
-use gslb_api::{ErrorCode, ExplainParams, ExplainReply};
+use gslb_api::{ErrorCode, ExplainParams, ExplainReply, ExplainedRegion};
 use serde::Deserialize;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Maximum number of regions in each step of the decision.
+const LANES_MAX: usize = 12;
+const WHAT_IF_BUTTONS_MAX: usize = 4;
 
 #[derive(Template)]
 #[template(path = "explain.html")]
@@ -32,6 +41,40 @@ pub(in crate::console) struct ExplainForm {
 struct Answer {
     reply: ExplainReply,
     command: String,
+}
+
+impl Answer {
+    /// Returns the addresses that the client gets. The filter does not apply, because a partial answer would mislead.
+    fn addresses(&self, filter: &Filter) -> Paged<AddressRow<'_>> {
+        Paged::new(address_rows(&self.reply), "page", filter)
+    }
+
+    /// Returns the regions that match the filter, or all regions if none matches. The client's regions come first, and
+    /// the others follow by their rank.
+    fn regions(&self, filter: &Filter) -> Vec<&ExplainedRegion> {
+        let Some(decision) = &self.reply.decision else { return Vec::new() };
+        let mut regions = explain::by_share(&decision.regions);
+        if filter.matches(regions.iter().map(|region| &region.id)) {
+            regions.retain(|region| filter.matches([&region.id]));
+        }
+        let tiers = decision.steps.last().map_or(&[][..], |step| &step.tiers);
+        regions.sort_by_cached_key(|region| {
+            let is_assigned =
+                decision.sticky.as_ref().is_some_and(|sticky| sticky.region == region.id);
+            let rank = tiers.iter().position(|tier| tier.contains(&region.id));
+            (!is_assigned, region.share <= 0.0, rank.unwrap_or(usize::MAX))
+        });
+        regions
+    }
+
+    fn lane_regions(&self, filter: &Filter) -> BTreeSet<&str> {
+        self.regions(filter).into_iter().take(LANES_MAX).map(|region| &*region.id).collect()
+    }
+
+    fn what_if_regions(&self, filter: &Filter) -> Vec<&str> {
+        let used = self.regions(filter).into_iter().filter(|region| region.share > 0.0);
+        used.take(WHAT_IF_BUTTONS_MAX).map(|region| &*region.id).collect()
+    }
 }
 
 pub(in crate::console) async fn explain(

@@ -1,5 +1,6 @@
 //! Status icons. A state is always shown with a shape, a colour and a word, never with a colour alone.
 
+use crate::print::Tone;
 use gslb_api::HealthState;
 
 /// The status icon for a state.
@@ -31,6 +32,17 @@ impl Mark {
             HealthState::Drained | HealthState::ForcedDown | HealthState::Drill => Self::Hand,
             HealthState::Unknown => Self::Unknown,
             HealthState::Unused => Self::Plain,
+        }
+    }
+
+    /// Returns the icon for a text that a command prints in `tone`.
+    pub(in crate::console) fn of_tone(tone: Tone) -> Self {
+        match tone {
+            Tone::Good => Self::Up,
+            Tone::Warn => Self::Warn,
+            Tone::Bad => Self::Down,
+            Tone::Faint => Self::Unknown,
+            Tone::Plain | Tone::Strong => Self::Plain,
         }
     }
 

@@ -1,0 +1,77 @@
+//! The list of steered names, with their problems first.
+
+use super::table;
+use crate::console::filter::Filter;
+use crate::console::frame::{Frame, Page, render, status};
+use crate::console::serve::Console;
+use crate::console::widgets::link::{label, segment};
+use crate::console::widgets::paged::Paged;
+use crate::print::{count, plural};
+use crate::show::names::fetch_names;
+use askama::Template;
+use axum::extract::State;
+use gslb_api::{AnswerState, NameLine, NamesParams, NamesReply};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const PROBLEMS_LISTED_MAX: usize = 5;
+const BUSIEST_LISTED_MAX: usize = 3;
+
+#[derive(Template)]
+#[template(path = "names/list.html")]
+struct NamesPage<'s> {
+    frame: Frame<'s>,
+    reply: &'s NamesReply,
+    headline: String,
+    busiest: Vec<&'s NameLine>,
+    problems: Vec<Problem<'s>>,
+    /// The number of names with a problem that `problems` omits.
+    more_problems: usize,
+    names: Paged<&'s NameLine>,
+}
+
+/// The names of one pool that have the same problem.
+struct Problem<'s> {
+    busiest: &'s NameLine,
+    names: usize,
+}
+
+pub(in crate::console) async fn names(State(console): State<Arc<Console>>, filter: Filter) -> Page {
+    let params = NamesParams::default();
+    let (status, reply) = tokio::join!(status(&console), fetch_names(&console.client, &params));
+    let (status, reply) = (status?, reply?);
+    let matching = reply.names.iter().filter(|line| table::matches(line, &filter));
+    let mut problems = problems(matching.clone());
+    let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
+    let mut busiest: Vec<&NameLine> = matching.filter(|line| line.status.queries > 0.0).collect();
+    busiest.sort_by(|a, b| b.status.queries.total_cmp(&a.status.queries));
+    busiest.truncate(BUSIEST_LISTED_MAX);
+    render(&NamesPage {
+        frame: Frame { console: &console, page: "names", status: &status, filter: &filter },
+        reply: &reply,
+        headline: headline(&reply.names),
+        busiest,
+        problems,
+        more_problems: omitted.iter().map(|problem| problem.names).sum(),
+        names: table::rows(&reply.names, &filter),
+    })
+}
+
+fn headline(names: &[NameLine]) -> String {
+    let all = plural(names.len(), "steered name");
+    match names.iter().filter(|line| line.status.state != AnswerState::Ok).count() {
+        0 if names.is_empty() => "No steered name is declared".to_owned(),
+        0 => format!("{all}, no problems"),
+        affected => format!("Problems with {} of {all}", count(affected)),
+    }
+}
+
+/// Groups the names with problems, worst first. `names` must have the order of the API.
+fn problems<'s>(names: impl Iterator<Item = &'s NameLine>) -> Vec<Problem<'s>> {
+    let mut groups = BTreeMap::new();
+    for line in names.filter(|line| line.status.state != AnswerState::Ok) {
+        let key = (line.status.state.rank(), &line.pool, &line.status.problem);
+        groups.entry(key).or_insert(Problem { busiest: line, names: 0 }).names += 1;
+    }
+    groups.into_values().collect()
+}

@@ -1,0 +1,8 @@
+//! The pages of steered names, and of the pools and policies that they use.
+//!
+//! Every page reads `GET /v1/names`, like `gslbctl names`. `table` filters and formats the lines of the reply.
+
+pub(in crate::console) mod list;
+pub(in crate::console) mod name;
+pub(in crate::console) mod pool_and_policy;
+mod table;

@@ -1,0 +1,59 @@
+//! The table of steered names, which `names/table.html` renders.
+
+use crate::console::filter::Filter;
+use crate::console::widgets::mark::Mark;
+use crate::console::widgets::paged::Paged;
+use crate::show::names::state_cell;
+use gslb_api::{AnswerState, NameLine, percent};
+
+/// Maximum number of regions in a table cell.
+const CELL_REGIONS_MAX: usize = 3;
+
+pub(super) struct Share<'r> {
+    pub(super) region: &'r str,
+    pub(super) percent: f64,
+}
+
+/// Returns one page of the matching names. The order is alphabetical, so that live updates move no row.
+pub(super) fn rows<'r>(names: &'r [NameLine], filter: &Filter) -> Paged<&'r NameLine> {
+    let mut names: Vec<&NameLine> = names.iter().filter(|line| matches(line, filter)).collect();
+    names.sort_by_cached_key(|line| line.name.to_string());
+    Paged::new(names, "page", filter)
+}
+
+pub(super) fn matches(line: &NameLine, filter: &Filter) -> bool {
+    let (name, status) = (line.name.to_string(), &line.status);
+    let fields = [&name, &line.pool].into_iter().chain(&line.policy).chain(&status.regions);
+    let fields = fields.chain(&status.answers).chain(status.rcodes.keys());
+    filter.matches(fields.map(String::as_str).chain([status.state.as_str()]))
+}
+
+pub(super) fn mark(line: &NameLine) -> Mark {
+    match line.status.state {
+        AnswerState::Failing => Mark::Failing,
+        _ => Mark::of_tone(state_cell(&line.status).tone()),
+    }
+}
+
+/// Returns the shares of the regions, largest first.
+pub(super) fn shares(line: &NameLine) -> Vec<Share<'_>> {
+    let mut shares: Vec<Share<'_>> = (line.shares.iter())
+        .map(|(region, share)| Share {
+            region: region.as_str(),
+            percent: (share * 1e6).round() / 1e4,
+        })
+        .collect();
+    shares.sort_by(|a, b| b.percent.total_cmp(&a.percent));
+    shares
+}
+
+/// Formats the largest shares, followed by the number of other regions.
+pub(super) fn short_shares(line: &NameLine) -> String {
+    let all = shares(line);
+    let describe = |share: &Share<'_>| format!("{} {}", share.region, percent(share.percent));
+    let mut parts: Vec<String> = all.iter().take(CELL_REGIONS_MAX).map(describe).collect();
+    if all.len() > CELL_REGIONS_MAX {
+        parts.push(format!("{} more", all.len() - CELL_REGIONS_MAX));
+    }
+    parts.join(", ") + if line.shares_measured || all.is_empty() { "" } else { " (estimate)" }
+}

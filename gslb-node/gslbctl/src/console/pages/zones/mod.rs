@@ -1,0 +1,124 @@
+//! The list of zones, and the page of one zone.
+//!
+//! `summary` joins the replies behind `gslbctl zone list`, `dnssec status`, `secondary list` and `record list` by zone.
+//! `signing` words the DNSSEC state and the next step.
+
+mod signing;
+mod summary;
+
+use crate::console::filter::Filter;
+use crate::console::frame::{Failure, Frame, Page, render, status};
+use crate::console::serve::Console;
+use crate::console::widgets::link::{label, parse_segment, segment};
+use crate::console::widgets::mark::Mark;
+use crate::console::widgets::paged::Paged;
+use crate::print::{Tone, count, plural};
+use crate::zone::list::{format_serial, source};
+use askama::Template;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use gslb_api::{RecordLine, StatusReply, WarningCode, ZonesReply};
+use gslb_state::secondary_zones::accept_command;
+use std::sync::Arc;
+use summary::{Replies, ZoneSummary};
+
+const PROBLEMS_LISTED_MAX: usize = 5;
+
+/// The warnings about zones that report more than the problems of [`ZoneSummary`].
+const WARNINGS: [WarningCode; 6] = [
+    WarningCode::Servfail,
+    WarningCode::TransferLoss,
+    WarningCode::SteeredHidden,
+    WarningCode::ParentDs,
+    WarningCode::ZoneKeys,
+    WarningCode::Secondary,
+];
+
+#[derive(Template)]
+#[template(path = "zones/list.html")]
+struct ZonesPage<'s> {
+    frame: Frame<'s>,
+    reply: &'s ZonesReply,
+    headline: String,
+    problems: Vec<&'s ZoneSummary<'s>>,
+    /// The number of zones with a problem that `problems` omits.
+    more_problems: usize,
+    warnings: Vec<&'s str>,
+    zones: Paged<&'s ZoneSummary<'s>>,
+}
+
+#[derive(Template)]
+#[template(path = "zones/zone.html")]
+struct ZonePage<'s> {
+    frame: Frame<'s>,
+    reply: &'s ZonesReply,
+    zone: &'s ZoneSummary<'s>,
+    /// The command that accepts a held transfer.
+    accept: Option<String>,
+    rollovers_paused: bool,
+    records: Paged<&'s RecordLine>,
+}
+
+pub(in crate::console) async fn zones(State(console): State<Arc<Console>>, filter: Filter) -> Page {
+    let (status, replies) = tokio::try_join!(status(&console), Replies::fetch(&console.client))?;
+    let (mut all, mut warnings) = (replies.summaries(), warnings(&status));
+    let headline = headline(&all, warnings.len());
+    all.retain(|zone| zone.matches(&filter));
+    warnings.retain(|warning| filter.matches([warning]));
+    let mut problems: Vec<_> = all.iter().filter(|zone| !zone.problems.is_empty()).collect();
+    problems.sort_by_key(|zone| zone.tone() != Tone::Bad);
+    let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
+    render(&ZonesPage {
+        frame: Frame { console: &console, page: "zones", status: &status, filter: &filter },
+        reply: &replies.zones,
+        headline,
+        problems,
+        more_problems: omitted.len(),
+        warnings,
+        zones: Paged::new(&all, "page", &filter),
+    })
+}
+
+pub(in crate::console) async fn zone(
+    State(console): State<Arc<Console>>,
+    Path(apex): Path<String>,
+    filter: Filter,
+) -> Page {
+    let apex = parse_segment(&apex)?;
+    let (status, mut replies) =
+        tokio::try_join!(status(&console), Replies::fetch(&console.client))?;
+    let name = apex.to_string();
+    replies.zones.zones.retain(|line| line.zone == name);
+    let Some(zone) = replies.summaries().pop() else {
+        return Err(Failure::new(
+            StatusCode::NOT_FOUND,
+            format!("there is no zone {}", label(name)),
+        ));
+    };
+    let held = zone.line.primary.as_ref().and_then(|primary| primary.held.as_ref());
+    let records =
+        zone.records.iter().copied().filter(|line| summary::record_matches(line, &filter));
+    render(&ZonePage {
+        frame: Frame { console: &console, page: "zones", status: &status, filter: &filter },
+        reply: &replies.zones,
+        zone: &zone,
+        accept: held.map(|held| accept_command(&apex, held.serial)),
+        rollovers_paused: replies.dnssec.rollovers_paused,
+        records: Paged::new(records, "page", &filter),
+    })
+}
+
+fn headline(zones: &[ZoneSummary<'_>], warnings: usize) -> String {
+    let all = plural(zones.len(), "zone");
+    match zones.iter().filter(|zone| !zone.problems.is_empty()).count() {
+        0 if warnings > 0 => format!("{all}, {}", plural(warnings, "warning")),
+        0 if zones.is_empty() => "No zone is declared".to_owned(),
+        0 => format!("{all}, no problems"),
+        affected => format!("Problems with {} of {all}", count(affected)),
+    }
+}
+
+fn warnings(status: &StatusReply) -> Vec<&str> {
+    let coded = status.codes.iter().zip(&status.warnings);
+    coded.filter(|(code, _)| WARNINGS.contains(code)).map(|(_, text)| text.as_str()).collect()
+}
