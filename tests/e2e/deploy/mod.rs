@@ -5,6 +5,7 @@
 mod alerts;
 mod commit;
 mod containers;
+mod dashboards;
 mod monitoring;
 mod package;
 mod pipelines;

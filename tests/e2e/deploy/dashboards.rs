@@ -1,0 +1,181 @@
+//! Runs the queries of the Grafana dashboards in a real Prometheus, which scrapes a node with 3,000 endpoints.
+
+use super::monitoring::Prometheus;
+use gslb_slowdown::scaled_count;
+use gslb_test_traffic::TrafficFile;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::operator::{find, list};
+use gslb_tests::{loopback, programs, traffic, tree, wait};
+use serde_json::Value;
+use std::time::UNIX_EPOCH;
+
+const REGIONS: usize = 60;
+const POOLS: usize = 50;
+/// The endpoints whose region and pool both have a lower number fail.
+const FAILING: usize = 12;
+const LINES_MAX: usize = 10;
+const RANGE_S: u64 = 300;
+
+/// The values of the dashboard variables.
+#[derive(Clone, Copy)]
+struct Selection {
+    cluster: &'static str,
+    region: &'static str,
+    pool: &'static str,
+}
+
+const ALL: Selection = Selection { cluster: ".*", region: ".*", pool: ".*" };
+
+impl Selection {
+    fn expand(self, query: &Value) -> String {
+        (query.as_str().unwrap())
+            .replace("$cluster", self.cluster)
+            .replace("$region", self.region)
+            .replace("$pool", self.pool)
+            .replace("$__range", &format!("{RANGE_S}s"))
+            .replace("$__interval", "2s")
+    }
+
+    /// Runs the range query of a panel target or an annotation, and returns its time series.
+    fn series(self, prometheus: &Prometheus, target: &Value) -> Result<Vec<Value>, String> {
+        let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let query = format!("query={}", self.expand(&target["expr"]));
+        let (start, end) = (format!("start={}", now - RANGE_S), format!("end={now}"));
+        let data = prometheus.get("query_range", &[&query, &start, &end, "step=2"])?;
+        Ok(list(&data["result"]).to_vec())
+    }
+}
+
+/// Fills a template such as `{{region}}` with the labels of each series, and sorts the results.
+fn legends(series: &[Value], template: &str) -> Vec<String> {
+    let fill = |series: &Value| {
+        let labels = series["metric"].as_object().unwrap().iter();
+        labels.fold(template.to_owned(), |text, (name, value)| {
+            text.replace(&format!("{{{{{name}}}}}"), value.as_str().unwrap())
+        })
+    };
+    let mut legends: Vec<String> = series.iter().map(fill).collect();
+    legends.sort();
+    legends
+}
+
+fn traffic_file(healthy: &Endpoint, failing: &Endpoint) -> String {
+    let mut file = TrafficFile::extending(traffic::ZONE);
+    for region in 0..REGIONS {
+        file.region(format!("r{region}")).value("capacity", 1_000);
+    }
+    file.monitor("http", "http").path("/").interval("20s").timeout("10s").fall(1);
+    for pool in 0..POOLS {
+        file.pool(format!("p{pool}")).monitor("http");
+        for region in 0..REGIONS {
+            let server = if pool.max(region) < FAILING { failing } else { healthy };
+            file.endpoint(format!("p{pool}-r{region}"), format!("r{region}"))
+                .address(format!("198.18.{region}.{}", pool + 1))
+                .probe(server.address());
+        }
+    }
+    file.name("www.shop.example.", "p20");
+    file.finish()
+}
+
+#[test]
+fn dashboards_stay_readable_and_mark_drains_and_drills() {
+    let Some(()) = programs::need(&["prometheus", "curl"]) else { return };
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let [healthy, failing] = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
+    failing.answer_with(503);
+    cluster.apply(&traffic_file(&healthy, &failing));
+    let prometheus = Prometheus::start(&cluster, &format!("{}s", scaled_count(2)));
+    for change in [
+        "drill start r30 --pool p20",
+        "drain r31",
+        "drain r32 --pool p30",
+        "drain 198.18.33.0/28",
+        "force r34 down",
+    ] {
+        cluster.operator.run(&format!("{change} --for 1h --reason test"), &[]);
+    }
+    let boards = ["traffic", "nodes"].map(|name| {
+        let path = tree::root().join(format!("deploy/monitoring/grafana-{name}.json"));
+        serde_json::from_slice::<Value>(&std::fs::read(path).unwrap()).unwrap()
+    });
+    let totals = find(&boards[0]["panels"], "title", "Endpoints up and down");
+    let failed = || {
+        (0..20).for_each(|_| drop(traffic::www().ask(cluster.nodes[0].dns())));
+        let series = ALL.series(&prometheus, &totals["targets"][1]).ok()?;
+        list(&series.first()?["values"]).last()?[1].as_str()?.parse::<usize>().ok()
+    };
+    wait::until_matches("the failed endpoints", failed, |count| *count == Some(FAILING * FAILING));
+    for board in &boards {
+        for panel in board["panels"].as_array().unwrap() {
+            panel_has_few_lines(&prometheus, &cluster, panel);
+        }
+        let drains = [
+            "Drain in r31. Scope: region",
+            "Drain in r32. Scope: pool",
+            "Drain in r33. Scope: endpoint",
+        ];
+        annotation_shows(&prometheus, board, "Drains", &drains);
+        annotation_shows(&prometheus, board, "Drills", &["Drill 1 in r30. gslbctl drill report 1"]);
+    }
+    variables_select_endpoints(&prometheus, &boards[0]);
+}
+
+fn panel_has_few_lines(prometheus: &Prometheus, cluster: &Cluster, panel: &Value) {
+    let title = panel["title"].as_str().unwrap();
+    for target in panel["targets"].as_array().unwrap() {
+        let series = wait::until(title, || {
+            // The rate panels need traffic.
+            traffic::www().ask(cluster.nodes[0].dns());
+            let series = ALL.series(prometheus, target)?;
+            if series.is_empty() { Err("no data".to_owned()) } else { Ok(series) }
+        });
+        let lines = legends(&series, target["legendFormat"].as_str().unwrap());
+        assert!(lines.len() <= LINES_MAX, "{title} has {} lines", lines.len());
+        assert!(!lines.concat().contains("{{"), "{title}: {lines:?}");
+        let foreign = Selection { cluster: "other", ..ALL }.series(prometheus, target).unwrap();
+        let mut points = foreign.iter().flat_map(|series| list(&series["values"]));
+        assert!(points.all(|point| point[1] == "0"), "{title} ignores the cluster");
+    }
+}
+
+fn annotation_shows(prometheus: &Prometheus, board: &Value, name: &str, expected: &[&str]) {
+    let annotation = find(&board["annotations"]["list"], "name", name);
+    let template =
+        ["titleFormat", "textFormat"].map(|key| annotation[key].as_str().unwrap()).join(". ");
+    let shown = || {
+        let mut series = ALL.series(prometheus, annotation).unwrap();
+        // Grafana draws no annotation for the value 0.
+        series.retain(|series| list(&series["values"]).iter().all(|point| point[1] != "0"));
+        legends(&series, &template)
+    };
+    wait::until_matches(name, shown, |shown| shown == expected);
+}
+
+fn variables_select_endpoints(prometheus: &Prometheus, board: &Value) {
+    for (name, count) in [("cluster", 1), ("region", REGIONS), ("pool", POOLS)] {
+        let query = ALL.expand(&find(&board["templating"]["list"], "name", name)["query"]);
+        let selector = query
+            .strip_prefix("label_values(")
+            .unwrap()
+            .strip_suffix(&format!(", {name})"))
+            .unwrap();
+        let values = prometheus
+            .get(&format!("label/{name}/values"), &[&format!("match[]={selector}")])
+            .unwrap();
+        assert_eq!(list(&values).len(), count, "{values}");
+    }
+    let selection = Selection { cluster: "prod", region: "(r3|r40)", pool: "p5" };
+    for (title, expected) in [
+        ("Response time of endpoints, top 10", "p5-r3 p5-r40"),
+        ("Failed checks, top 10", "p5-r3"),
+        ("Endpoints down by region, top 10", "r3"),
+        ("Endpoints down by pool, top 10", "p5"),
+    ] {
+        let target = &find(&board["panels"], "title", title)["targets"][0];
+        let template = target["legendFormat"].as_str().unwrap();
+        let lines = || legends(&selection.series(prometheus, target).unwrap(), template).join(" ");
+        wait::until_matches(title, lines, |lines| lines == expected);
+    }
+}
