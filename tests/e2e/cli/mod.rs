@@ -4,6 +4,8 @@
 
 mod compare;
 pub(crate) mod console;
+mod console_accessibility;
+mod console_names_and_zones;
 mod console_overview;
 mod console_proxy;
 mod console_scene;

@@ -106,6 +106,19 @@ pub fn python_environment() -> PathBuf {
     target().0.join("python")
 }
 
+/// The version of axe-core that checks the console. It is pinned, because a new version adds rules.
+pub const AXE_VERSION: &str = "4.14.1";
+
+/// Returns the directory in which `cargo verify` installs the npm package of axe-core.
+pub fn axe_directory() -> PathBuf {
+    target().0.join(format!("axe-core-{AXE_VERSION}"))
+}
+
+/// Returns the absolute path of the axe-core script. [`need`] accepts it in place of a program.
+pub fn axe_script() -> String {
+    axe_directory().join("node_modules/axe-core/axe.min.js").display().to_string()
+}
+
 /// A file that shows whether Knot's geoip module is installed. That package contains no program to search for.
 pub const KNOT_GEOIP: &str = "/usr/share/doc/knot-module-geoip/copyright";
 pub const POWERDNS_GEOIP: &str = "/usr/share/doc/pdns-backend-geoip/copyright";

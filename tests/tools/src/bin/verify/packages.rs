@@ -53,6 +53,28 @@ const NEEDED: &[(&str, &str, &str)] = &[
 pub(crate) fn set_up(install: bool) {
     set_up_debian(install);
     set_up_python(install);
+    set_up_axe(install);
+}
+
+/// Installs axe-core from its npm package, because Debian does not package it.
+fn set_up_axe(install: bool) {
+    let is_missing = || programs::find(&programs::axe_script()).is_none();
+    let (package, directory) =
+        (format!("axe-core@{}", programs::AXE_VERSION), programs::axe_directory());
+    if install && is_missing() {
+        println!("installing {package} in {}", directory.display());
+        if programs::find("npm").is_none() && may_install() {
+            install_packages(&["npm"]);
+        }
+        let options = ["--loglevel=error", "--ignore-scripts", "--no-audit", "--no-fund"];
+        let mut npm = Command::new("npm");
+        let _ =
+            npm.args(["install", &package]).args(options).arg("--prefix").arg(&directory).status();
+    }
+    if is_missing() {
+        println!("axe-core is missing: its tests are SKIPPED (the accessibility of the console)");
+        println!("  to run them: npm install {package} --prefix {}", directory.display());
+    }
 }
 
 /// The test programs that are installed from PyPI.
