@@ -5,6 +5,7 @@
 //! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads
 //! probes of all nodes -> balancers ------------+-> leader: sheds load
 //!                                              `-> history -> history_files: each minute, for eight days
+//! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
 pub(crate) mod balancers;
@@ -15,6 +16,7 @@ pub(crate) mod leader;
 pub(crate) mod loads;
 pub(crate) mod metrics;
 pub(crate) mod projection;
+pub(crate) mod region_loss;
 pub(crate) mod uniform;
 pub(crate) mod warnings;
 
@@ -35,6 +37,7 @@ pub(crate) struct Capacity {
     member_demand: demand::MemberDemandCache,
     cached_demand: loads::DemandCache,
     cached_probes: balancers::ProbeCache,
+    losses: region_loss::LossForecasts,
     /// The demand that is assumed while there are no queries.
     pub(crate) uniform_demand: Arc<uniform::UniformDemand>,
 }
@@ -56,6 +59,7 @@ impl Capacity {
             member_demand: demand::MemberDemandCache::default(),
             cached_demand: loads::DemandCache::default(),
             cached_probes: balancers::ProbeCache::default(),
+            losses: region_loss::LossForecasts::default(),
             uniform_demand: Arc::default(),
         }
     }
