@@ -23,7 +23,7 @@ const PAGES: [&str; 15] = [
     "/zones",
     "/zones/shop.example",
     "/explain?name=www.shop.example&client=10.60.0.1",
-    "/change?region=ams&action=drain",
+    "/change?region=sin&action=drain",
     "/drills",
     "/drills/1",
     "/nodes",
@@ -31,13 +31,12 @@ const PAGES: [&str; 15] = [
 ];
 
 /// Pages with other forms, error messages or empty lists.
-const VARIANTS: [&str; 6] = [
+const VARIANTS: [&str; 5] = [
     "/?q=nothing",
     "/explain",
     "/explain?name=www.shop.example&client=nowhere",
-    "/change?region=ams&action=weight&weight=5",
-    "/change?region=ams&action=drill",
-    "/drills/2",
+    "/change?region=sin&action=weight&weight=5",
+    "/change?region=sin&action=drill",
 ];
 
 /// Opens a page and returns its HTTP status. Retries if a request to the node times out, as it can on a busy machine.
@@ -108,25 +107,26 @@ fn every_page_is_accessible_and_fits_a_phone() {
     else {
         return;
     };
-    let mut scene = Scene::start(Size::Large, 1);
+    let mut scene = Scene::start(Size::Small, 1);
     let (operator, site) = (&scene.cluster.operator, &scene.visitor.site);
-    operator.run("drill start akl --pool img --for 1h --reason test", &[]);
+    operator.run("drill start sin --pool img --for 1h --reason test", &[]);
+    let mut checker = Checker::new(&scene.browser);
+    checker.check(site, "/drills");
+    checker.check(site, "/drills/1");
     operator.run("drill stop 1 --reason test", &[]);
     operator.run(
-        "drill schedule add weekly mel --pool img --for 30m --reason test --at",
+        "drill schedule add weekly sin --pool img --for 30m --reason test --at",
         &["tue 10:00"],
     );
-    operator.run("set-weight syd 90 --reason test", &[]);
+    operator.run("set-weight sin 90 --reason test", &[]);
     let audit = operator.json("audit");
     let change = list(&audit["entries"]).iter().rfind(|entry| entry["reason"] == "test");
     let undo = format!("/undo/{}", change.unwrap()["revision"].as_str().unwrap());
     scene.wait_for_queries();
-    let mut checker = Checker::new(&scene.browser);
     for path in PAGES.into_iter().chain([&*undo]) {
         checker.check(site, path);
     }
 
-    operator.run("drill start akl --pool img --for 1h --reason test", &[]);
     scene.start_incident();
     checker.dark_px = DESKTOP_PX;
     for path in PAGES.into_iter().chain(VARIANTS).chain([&*undo]) {
@@ -143,5 +143,23 @@ fn every_page_is_accessible_and_fits_a_phone() {
     scene.cluster.nodes[0].kill();
     scene.browser.wait_for("#lost:not([hidden])", "No data");
     checker.check_open_page("the team console without a cluster");
+    checker.finish();
+}
+
+#[test]
+fn pages_with_60_regions_are_accessible_during_an_incident() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
+    else {
+        return;
+    };
+    let scene = Scene::start(Size::Large, 1);
+    scene.start_incident();
+    let mut checker = Checker::new(&scene.browser);
+    let lists_regions = ["/regions/", "/names", "/pools/", "/explain", "/change"];
+    for path in PAGES {
+        if path == "/" || lists_regions.iter().any(|start| path.starts_with(start)) {
+            checker.check(&scene.visitor.site, path);
+        }
+    }
     checker.finish();
 }
