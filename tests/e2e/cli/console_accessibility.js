@@ -7,6 +7,8 @@ const scrolls = (element) =>
   element !== null && (getComputedStyle(element).overflowX === "auto" || scrolls(element.parentElement));
 
 if (document.documentElement.scrollWidth > width) errors.push("the page scrolls sideways");
+const columns = getComputedStyle(document.querySelector("main")).gridTemplateColumns;
+if (columns.includes(" ")) errors.push(`a misplaced part splits the page into the columns ${columns}`);
 for (const element of document.querySelectorAll("a:not(.skip), button, input, select, h1, h2, h3, p, th, td, dd")) {
   // The map crops its contents on purpose.
   if (!element.checkVisibility() || element.closest("svg")) continue;

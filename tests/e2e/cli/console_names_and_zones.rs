@@ -109,7 +109,7 @@ fn console_of(cluster: &Cluster, user: &str, role: &str) -> Visitor {
 fn names_are_paged_with_problems_first(viewer: &Viewer, cluster: &Cluster) {
     let browser = viewer.open("/names");
     assert_eq!(browser.text("h1"), "Problems with 1 of 2,005 steered names");
-    assert_eq!(browser.texts("#problems h3"), ["www.zz.example: servfail"]);
+    assert_eq!(browser.texts("#affected h3"), ["www.zz.example: servfail"]);
     let (order, idle) =
         (browser.texts("#names tbody th"), browser.text("[id='name-shares.shop.example']"));
     assert!(
@@ -162,7 +162,7 @@ fn zones_are_paged_with_problems_first(viewer: &Viewer) {
     let browser = viewer.open("/zones");
     assert_eq!(browser.text("h1"), "Problems with 1 of 2,003 zones");
     assert_eq!(browser.texts("#zones tbody th").len(), 25);
-    browser.click("#problems a");
+    browser.click("#affected a");
     browser.wait_for("#facts", "not transferred yet");
     browser.wait_for("#facts", "127.0.0.1:");
     viewer.open("/zones?q=arpa").click("#zones tbody a");
