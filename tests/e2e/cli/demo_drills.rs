@@ -49,44 +49,51 @@ impl Clients {
     }
 }
 
-#[test]
-fn predicted_shares_are_within_5_points_of_real_drills() {
-    let (_lock, temp) = (lock_demo(), tempfile::tempdir().unwrap());
-    let mut process = Process::start("demo", &mut demo(temp.path()), &temp.path().join("log.txt"));
-    process.wait_for("Ctrl-C ends the demo.");
-    let directory = temp.path().join("gslb-demo");
-    let (operator, clients) =
-        (Operator::new(&directory.join("ctl.toml")), Clients::new(&directory));
-    let set_capacity = |capacity: u32| {
-        let text = fs::read_to_string(directory.join("traffic.toml")).unwrap();
-        let path = directory.join("larger.toml");
-        fs::write(&path, text.replace("capacity = 40", &format!("capacity = {capacity}"))).unwrap();
-        operator.run("apply --wait -f", &[path.to_str().unwrap()]);
-    };
-    // The test's queries must outnumber those of the demo's own clients, without causing load shedding.
-    set_capacity(100_000);
-    operator.until("enough sampled queries", "set-weight eu 50 --plan", |plan| {
-        clients.query(30);
-        plan["forecast"]["sightings"].as_u64() > Some(5_000)
-    });
-    // A change discards the forecast that predates these queries.
-    set_capacity(200_000);
-    let forecast =
-        operator.until("a new forecast", "region-loss", |it| list(&it["regions"]).len() == 3);
-    for lost in ["eu", "na", "as"] {
-        operator.run(&format!("drill start {lost} --for 10m --reason test --wait"), &[]);
-        let measured = clients.query(30);
-        assert!(!measured.contains_key(lost), "{measured:?}");
-        let loads = &find(&forecast["regions"], "region", lost)["loads"];
-        for (region, measured) in measured {
-            let predicted = find(loads, "region", region)["share_percent"].as_f64().unwrap();
-            println!(
-                "without {lost}, {region}: predicted {predicted:.1} %, measured {measured:.1} %"
-            );
-            assert!((predicted - measured).abs() <= 5.0);
+/// The demo's timers do not scale with the slowdown factor.
+mod run_alone {
+    use super::*;
+
+    #[test]
+    fn predicted_shares_are_within_5_points_of_real_drills() {
+        let (_lock, temp) = (lock_demo(), tempfile::tempdir().unwrap());
+        let mut process =
+            Process::start("demo", &mut demo(temp.path()), &temp.path().join("log.txt"));
+        process.wait_for("Ctrl-C ends the demo.");
+        let directory = temp.path().join("gslb-demo");
+        let (operator, clients) =
+            (Operator::new(&directory.join("ctl.toml")), Clients::new(&directory));
+        let set_capacity = |capacity: u32| {
+            let text = fs::read_to_string(directory.join("traffic.toml")).unwrap();
+            let path = directory.join("larger.toml");
+            fs::write(&path, text.replace("capacity = 40", &format!("capacity = {capacity}")))
+                .unwrap();
+            operator.run("apply --wait -f", &[path.to_str().unwrap()]);
+        };
+        // The test's queries must outnumber those of the demo's own clients, without causing load shedding.
+        set_capacity(100_000);
+        operator.until("enough sampled queries", "set-weight eu 50 --plan", |plan| {
+            clients.query(30);
+            plan["forecast"]["sightings"].as_u64() > Some(5_000)
+        });
+        // A change discards the forecast that predates these queries.
+        set_capacity(200_000);
+        let forecast =
+            operator.until("a new forecast", "region-loss", |it| list(&it["regions"]).len() == 3);
+        for lost in ["eu", "na", "as"] {
+            operator.run(&format!("drill start {lost} --for 10m --reason test --wait"), &[]);
+            let measured = clients.query(30);
+            assert!(!measured.contains_key(lost), "{measured:?}");
+            let loads = &find(&forecast["regions"], "region", lost)["loads"];
+            for (region, measured) in measured {
+                let predicted = find(loads, "region", region)["share_percent"].as_f64().unwrap();
+                println!(
+                    "without {lost}, {region}: predicted {predicted:.1} %, measured {measured:.1} %"
+                );
+                assert!((predicted - measured).abs() <= 5.0);
+            }
+            operator.run("drill stop --wait", &[]);
         }
-        operator.run("drill stop --wait", &[]);
+        process.signal("INT");
+        assert!(process.wait().success(), "{}", process.log());
     }
-    process.signal("INT");
-    assert!(process.wait().success(), "{}", process.log());
 }
