@@ -103,14 +103,26 @@ pub struct UnservedName {
     /// A description of the fenced clients that are affected. Absent if all clients are affected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fenced_clients: Option<String>,
+    /// The address family that is affected. Absent if both are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub family: Option<AddressFamily>,
+}
+
+string_enum! {
+    /// The address family of an answer.
+    pub enum AddressFamily {
+        V4 = "IPv4",
+        V6 = "IPv6",
+    }
 }
 
 impl fmt::Display for UnservedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self.name.trim_end_matches('.');
-        match &self.fenced_clients {
-            Some(clients) => write!(f, "fenced clients of {name} in {clients}"),
-            None => f.write_str(name),
+        match (&self.fenced_clients, &self.family) {
+            (Some(clients), _) => write!(f, "fenced clients of {name} in {clients}"),
+            (None, Some(family)) => write!(f, "{family} clients of {name}"),
+            (None, None) => f.write_str(name),
         }
     }
 }

@@ -8,6 +8,8 @@ use std::collections::VecDeque;
 pub const SAMPLE_MAX: usize = 65_536;
 /// Maximum age of a sampled query, in seconds.
 pub const WINDOW_S: u64 = 600;
+/// Length of the period that determines the current query rate, in seconds.
+pub(super) const CURRENT_S: u64 = 60;
 
 #[derive(Clone, Debug, Default)]
 pub struct Sample {
@@ -58,6 +60,17 @@ impl Sample {
     pub fn rates(&self) -> impl Iterator<Item = (SampledQuery, f64)> {
         let seconds = self.covers_s().max(1) as f64;
         self.entries.iter().map(move |entry| (entry.sampled, f64::from(entry.queries) / seconds))
+    }
+
+    /// Returns the queries per second of the last [`CURRENT_S`] seconds, minus the average of the whole sample.
+    pub(super) fn rise(&self) -> f64 {
+        if self.covers_s() <= CURRENT_S {
+            return 0.0;
+        }
+        let current =
+            self.entries.iter().rev().take_while(|entry| entry.at_s + CURRENT_S > self.until_s);
+        let queries: f64 = current.map(|entry| f64::from(entry.queries)).sum();
+        queries / CURRENT_S as f64 - self.represented_queries() as f64 / self.covers_s() as f64
     }
 
     /// Returns the total number of queries that the sample represents.

@@ -38,6 +38,7 @@ impl ShowRegionLoss {
         session.output.show(&reply, |o| {
             match reply.regions.first().filter(|_| self.region.is_some()) {
                 Some(loss) => print_case(loss, reply.summary.at_ms, o),
+                None if self.region.is_some() && !reply.out_of_service.is_empty() => {}
                 None => print_cases(&reply, o),
             }
             print_exclusions(&reply, o);

@@ -8,9 +8,10 @@ use crate::demand::Cells;
 use crate::demand::decider::{Decider, Deciders, Shares};
 use crate::demand::moved::baseline_state;
 use crate::steer::Ranks;
-use gslb_api::{SingleRegionPool, UnservedName};
-use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
+use gslb_api::{AddressFamily, SingleRegionPool, UnservedName};
+use gslb_model::{Endpoint, RegionId, SteeredName, Target};
 use gslb_state::{EndpointState, Override, OverrideKind, OverrideTarget, Revision, State};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -72,7 +73,13 @@ impl<'s> Cases<'s> {
         let after: Vec<State> = cases.regions.iter().map(|id| without_region(state, id)).collect();
         let (baseline, demand) = (baseline_state(state), BTreeMap::from_iter(cells.classes()));
         let (mut current, mut usual) = (Deciders::new(state), Deciders::new(&baseline));
-        for (group, names) in names_by_group(&state.config) {
+        // Start with the busiest names, because a case lists only its first unserved names.
+        let mut groups = Vec::from_iter(names_by_group(&state.config));
+        groups.sort_by_cached_key(|(group, _)| {
+            let rates = demand.get(group).copied().unwrap_or_default().iter().map(|(_, rate)| rate);
+            Reverse((rates.sum::<f64>() * 1_000.0) as u64)
+        });
+        for (group, names) in groups {
             let Some(source) = AnswerSource::for_group(state, group) else { continue };
             let mut classes = Vec::new();
             if let Some(cells) = demand.get(&group)
@@ -88,6 +95,7 @@ impl<'s> Cases<'s> {
             }
             cases.add(&Service { group, names, source, classes }, &after);
         }
+        cases.single_region_pools.sort_by(|a, b| a.pool.cmp(&b.pool));
         cases.single_region_pools.dedup();
         cases
     }
@@ -98,19 +106,28 @@ impl<'s> Cases<'s> {
         for class in classes {
             add_load(&mut self.loads, class.home, &class.shares, class.rate);
         }
-        if let Some(region) = only_region(&source.view.pool) {
+        if let Some(region) = only_region(source.view.pool.endpoints.iter()) {
             let (pool, region) = (service.group.pool.to_string(), region.to_string());
             self.single_region_pools.push(SingleRegionPool { pool, region });
         }
         let survivors = Survivors::new(source, &self.regions);
+        let last_regions = [AddressFamily::V4, AddressFamily::V6].map(|family| {
+            (last_region_of(&source.view, &family).and_then(|id| self.index(id)), family)
+        });
         for lost in self.register_regions(source) {
-            if let Some(remaining) = survivors.as_ref().and_then(|all| all.without(lost)) {
+            let family = last_regions
+                .iter()
+                .find(|(last, _)| *last == Some(lost))
+                .map(|(_, family)| family.clone());
+            if family.is_none()
+                && let Some(remaining) = survivors.as_ref().and_then(|all| all.without(lost))
+            {
                 let case = self.by_region.entry(lost).or_default();
                 for class in classes.iter().filter(|class| remaining.may_move(&class.shares)) {
                     case.move_class(class, &remaining.shares(class.ranks));
                 }
             } else if let Some(after) = after.get(lost) {
-                self.add_from_state(service, lost, after);
+                self.add_from_state(service, lost, after, family);
             }
         }
     }
@@ -131,17 +148,35 @@ impl<'s> Cases<'s> {
         serving
     }
 
-    /// Adds a service to one case by evaluating its pool in `after`, the state without the region.
-    fn add_from_state(&mut self, service: &Service<'_>, lost: usize, after: &State) {
+    /// Adds a service to one case by evaluating its pool in `after`, the state without the region. `family` is an
+    /// address family for which no other region has an endpoint that is up.
+    fn add_from_state(
+        &mut self,
+        service: &Service<'_>,
+        lost: usize,
+        after: &State,
+        family: Option<AddressFamily>,
+    ) {
         let Some(source) = AnswerSource::for_group(after, service.group) else { return };
         let mut case = self.by_region.remove(&lost).unwrap_or_default();
         let is_served = has_healthy_endpoint(&source);
-        if only_region(&source.view.pool).is_none() && has_healthy_endpoint(&service.source) {
+        if only_region(source.view.pool.endpoints.iter()).is_none()
+            && has_healthy_endpoint(&service.source)
+        {
             let mut fenced = cut_off_clients(&source);
             let already = cut_off_clients(&service.source);
             fenced.retain(|clients| !already.contains(clients));
             if !(is_served && fenced.is_empty()) {
-                case.add_unserved(&service.names, is_served.then(|| fenced.join(", ")));
+                let fenced_clients = is_served.then(|| fenced.join(", "));
+                case.add_unserved(
+                    &service.names,
+                    &UnservedName { fenced_clients, ..UnservedName::default() },
+                );
+            } else if family.is_some() && source.view.is_up() {
+                case.add_unserved(
+                    &service.names,
+                    &UnservedName { family, ..UnservedName::default() },
+                );
             }
         }
         let mut decider = Decider::for_source(after, source);
@@ -173,13 +208,13 @@ impl Case {
         add_load(&mut self.moved, class.home, new_shares, class.rate);
     }
 
-    fn add_unserved(&mut self, names: &[&SteeredName], fenced_clients: Option<String>) {
+    fn add_unserved(&mut self, names: &[&SteeredName], clients: &UnservedName) {
         self.unserved_names += names.len();
         let listed = names.iter().take(LISTED_NAMES_MAX - self.unserved.len());
         self.unserved.extend(listed.map(|name| UnservedName {
             name: name.name.to_string(),
             pool: name.pool.to_string(),
-            fenced_clients: fenced_clients.clone(),
+            ..clients.clone()
         }));
     }
 }
@@ -213,10 +248,21 @@ fn home_of<'s>(ranks: &Ranks, usual: &'s Shares) -> Option<&'s RegionId> {
     (depends_on_location || *share > 0.5).then_some(region)
 }
 
-/// Returns the region in which all endpoints of a pool physically are, if there is one.
-fn only_region(pool: &Pool) -> Option<&RegionId> {
-    let mut regions = pool.endpoints.iter().map(Endpoint::physical_region);
+/// Returns the region in which all `endpoints` physically are, if there is one.
+fn only_region<'e>(endpoints: impl Iterator<Item = &'e Endpoint>) -> Option<&'e RegionId> {
+    let mut regions = endpoints.map(Endpoint::physical_region);
     regions.next().filter(|first| regions.all(|region| region == *first))
+}
+
+/// Returns the region that has all of a pool's healthy endpoints for one address family, if there is one.
+fn last_region_of<'v>(view: &'v PoolView, family: &AddressFamily) -> Option<&'v RegionId> {
+    let serves = |endpoint: &Endpoint| match &endpoint.target {
+        Target::Address(address) => address.is_ipv4() == (*family == AddressFamily::V4),
+        Target::Alias(_) => true,
+    };
+    let endpoints = view.pool.endpoints.iter().zip(&view.states);
+    let up = endpoints.filter(|(endpoint, state)| **state == EndpointState::Up && serves(endpoint));
+    only_region(up.map(|(endpoint, _)| endpoint))
 }
 
 fn has_healthy_endpoint(source: &AnswerSource) -> bool {

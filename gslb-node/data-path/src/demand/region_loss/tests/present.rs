@@ -189,3 +189,14 @@ fn only_a_worse_case_is_reported() {
         assert_eq!(worse(now, after), None);
     }
 }
+
+#[test]
+fn last_region_of_an_address_family_cannot_be_lost() {
+    let mut file = world([900; 3]);
+    file.endpoint("web-v6", "iad").address("2001:db8::1");
+    file.name("idle.g.example", "web");
+    let reply = losses(&state(&file.finish()));
+    let cause = "without iad, IPv6 clients of www.g.example would have no healthy endpoint (and 1 more name)";
+    assert_eq!(reply.summary.cause, cause);
+    assert_eq!(case(&reply, "fra").verdict, LossVerdict::Yes);
+}
