@@ -210,6 +210,7 @@ fn three_regions_are_shown_correctly_without_a_quorum() {
     assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
     assert_eq!(browser.texts(LABELS), ["fra"]);
     assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
+    browser.wait_for("#critical", "changes are refused");
     browser.wait_for("#figures", "2 of 3");
     browser.wait_for("#figures", "on 1 of 3 nodes");
     browser.wait_for("#warnings", "2 similar warnings for n2, n3");

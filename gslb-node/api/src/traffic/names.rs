@@ -87,6 +87,9 @@ pub struct NameLine {
     /// True if `shares` is based on the name's recent clients. If false, every country counts equally.
     #[serde(default)]
     pub shares_measured: bool,
+    /// The regions of the pool that no client gets, for example because they are down.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unused_regions: Vec<String>,
     #[serde(flatten)]
     pub status: AnswerStatus,
 }

@@ -13,7 +13,7 @@ use serde::Serialize;
 /// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The warning codes that are critical and should page an operator.
-const CRITICAL: [WarningCode; 8] = [
+pub(crate) const CRITICAL: [WarningCode; 8] = [
     WarningCode::ClusterSplit,
     WarningCode::UnconfirmedLoss,
     WarningCode::AllDown,

@@ -1,5 +1,6 @@
 //! Computes the state, answers and query rates of every steered name and pool.
 
+use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
 use gslb_api::{AnswerState, AnswerStatus, NameLine, PoolLine};
 use gslb_data_path::demand::{
@@ -34,6 +35,7 @@ struct PoolSum {
     line: PoolLine,
     /// The state and problem that the pool's endpoints alone give to a name.
     base: (AnswerState, Option<String>),
+    declared_regions: BTreeSet<RegionId>,
     regions: BTreeSet<RegionId>,
     targets: BTreeSet<Target>,
 }
@@ -51,11 +53,14 @@ impl Inputs<'_> {
             .map(|failure| ((failure.line.whole_zone, &failure.line.name), failure))
             .collect();
         let (mut zone_failures, mut names) = (HashMap::new(), Vec::new());
+        let fence_problems = fences::problems_by_name(self.state);
         for group in possible_answers(self.state, self.checks, self.uniform, self.measured) {
             let Some(sum) = group.names.first().and_then(|name| pools.get_mut(&name.pool)) else {
                 continue;
             };
-            let (shared, mut is_served) = (sum.status_of(&group), false);
+            let (shared, mut is_served) = (sum.status_of(&group, &fence_problems), false);
+            let unused = sum.declared_regions.difference(&group.regions);
+            let unused_regions: Vec<String> = unused.map(ToString::to_string).collect();
             for steered in &group.names {
                 let (name, mut status) = (&steered.name, shared.clone());
                 let declared_zone = config.zone_of(name).map(|zone| &zone.name);
@@ -92,6 +97,7 @@ impl Inputs<'_> {
                     zone: declared_zone.cloned(),
                     shares,
                     shares_measured: measured.is_some(),
+                    unused_regions: unused_regions.clone(),
                     status,
                 });
             }
@@ -127,7 +133,9 @@ impl Inputs<'_> {
         let base = (state.clone(), problem.clone());
         let status = AnswerStatus { state, problem, ..AnswerStatus::default() };
         let line = PoolLine { pool: pool.id.to_string(), names: 0, up, endpoints, status };
-        PoolSum { line, base, regions: BTreeSet::new(), targets: BTreeSet::new() }
+        let declared_regions =
+            pool.endpoints.iter().map(|endpoint| endpoint.region.clone()).collect();
+        PoolSum { line, base, declared_regions, regions: BTreeSet::new(), targets: BTreeSet::new() }
     }
 
     /// Counts the endpoints that an operator or a drill took out of service, as in `, 2 drained`.
@@ -167,7 +175,12 @@ fn with_answers(
 
 impl PoolSum {
     /// Returns the status that the names of a group share, without queries.
-    fn status_of(&self, group: &PossibleAnswers<'_>) -> AnswerStatus {
+    fn status_of(
+        &self,
+        group: &PossibleAnswers<'_>,
+        fence_problems: &HashMap<DnsName, String>,
+    ) -> AnswerStatus {
+        let fenced = group.names.first().and_then(|first| fence_problems.get(&first.name));
         let problem = |state, answer: &str| {
             let cause = self.base.1.as_ref().map_or_else(String::new, |cause| format!(": {cause}"));
             (state, Some(format!("clients get {answer}{cause}")))
@@ -179,6 +192,7 @@ impl PoolSum {
             AnswerQuality::Nodata => problem(AnswerState::Nodata, "no address"),
             AnswerQuality::Servfail => problem(AnswerState::Servfail, "SERVFAIL"),
         };
+        let problem = problem.map(|general| fenced.cloned().unwrap_or(general));
         let status = AnswerStatus { state, problem, ..AnswerStatus::default() };
         with_answers(status, &group.regions, &group.targets)
     }
@@ -236,6 +250,25 @@ mod tests {
             servfail: &ClusterServfail::default(),
         };
         inputs.statuses(|_| zone_failure.map(str::to_owned))
+    }
+
+    #[test]
+    fn name_reports_its_fence_and_its_unused_regions() {
+        let mut file = TrafficFile::extending(
+            traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n"),
+        );
+        file.monitor("m", "icmp");
+        file.policy("eu").string("all_down", "servfail");
+        file.filter("fence").value("rules", r#"[{ country = "DE", regions = ["fra"] }]"#);
+        file.name("pay.g.example", "web").policy("eu");
+        let mut state = declared(&file.finish());
+        let down = Health { up: false, since_ms: 1 };
+        Arc::make_mut(&mut state.health).agreed.insert("web-fra-1".parse().unwrap(), down);
+        let names = statuses_in(&state, None).names;
+        let pay = names.iter().find(|line| line.policy.as_deref() == Some("eu")).unwrap();
+        let problem = "fenced clients of policy eu in country DE get SERVFAIL: no region in their fence is up (fra)";
+        assert_eq!(pay.status.problem.as_deref(), Some(problem));
+        assert_eq!(pay.unused_regions, ["fra"]);
     }
 
     #[test]

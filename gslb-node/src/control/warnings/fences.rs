@@ -4,14 +4,14 @@ use crate::context::text::first_and_more;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::compile::shortage::{FencedClients, fenced_clients};
-use gslb_model::RegionId;
+use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
+use std::collections::HashMap;
 
 /// Returns a warning for each pool and policy with a fence in which no region is up.
 pub(crate) fn warnings(state: &State) -> Vec<String> {
     let fenced = fenced_clients(state);
-    let groups = fenced.chunk_by(|a, b| a.pool == b.pool && a.policy.id == b.policy.id);
-    let warnings = groups.filter_map(|group| {
+    let warnings = fenced.chunk_by(is_same_group).filter_map(|group| {
         let FencedClients { pool, policy, names, .. } = group.first()?;
         let names = format_names(&names.iter().map(|name| &name.name).collect::<Vec<_>>());
         let (id, all_down) = (&policy.id, policy.all_down.keyword());
@@ -19,6 +19,21 @@ pub(crate) fn warnings(state: &State) -> Vec<String> {
         Some(format!("fenced {problem}; pool {pool}, policy {id}, all_down = {all_down:?}"))
     });
     warnings.collect()
+}
+
+/// Describes the fences in which no region is up, for each affected name.
+pub(crate) fn problems_by_name(state: &State) -> HashMap<DnsName, String> {
+    let mut problems = HashMap::new();
+    for group in fenced_clients(state).chunk_by(is_same_group) {
+        let Some(FencedClients { policy, names, .. }) = group.first() else { continue };
+        let problem = format!("fenced {}", describe(group, &format!("policy {}", policy.id)));
+        problems.extend(names.iter().map(|name| (name.name.clone(), problem.clone())));
+    }
+    problems
+}
+
+fn is_same_group(a: &FencedClients<'_>, b: &FencedClients<'_>) -> bool {
+    a.pool == b.pool && a.policy.id == b.policy.id
 }
 
 /// Describes the answers that fenced clients of `names` get, as a clause that starts with "clients".

@@ -34,6 +34,9 @@ pub(in crate::console) struct ExplainForm {
     name: String,
     #[serde(default)]
     client: String,
+    /// The query type. If empty, it follows the family of the client's address.
+    #[serde(default, rename = "type")]
+    rtype: String,
     /// A region to treat as down.
     without: Option<String>,
 }
@@ -104,7 +107,11 @@ async fn fetch_explanation(
     if let Some(region) = &without {
         command.push_str(&format!(" --without {}", quoted(region)));
     }
-    let params = ExplainParams { name, client, resolver: None, rtype: None, without };
+    let rtype = Some(form.rtype.clone()).filter(|rtype| !rtype.is_empty());
+    if let Some(rtype) = &rtype {
+        command.push_str(&format!(" --type {}", quoted(rtype)));
+    }
+    let params = ExplainParams { name, client, resolver: None, rtype, without };
     match console.client.get::<ExplainReply>("/v1/explain", &params).await {
         Ok(reply) => Ok(Ok(Answer { reply, command })),
         Err(error) => match error.body() {

@@ -28,11 +28,19 @@ impl Headline {
             return Self { effect, ..Self::plain(mark, cause) };
         }
         let is_failing = |regions: &Self| matches!(regions.mark, Mark::Failing | Mark::Down);
+        // Failing regions explain only failed endpoints in answers. Other harm can have its cause in any region.
+        let explains_harm = |regions: &Self| {
+            matches!(regions.mark, Mark::Failing)
+                && status
+                    .clients
+                    .as_ref()
+                    .is_some_and(|clients| clients.fallback + clients.unanswered <= 0.0)
+        };
         match (regions, harm) {
             _ if has(WarningCode::UnconfirmedLoss) => {
                 Self::plain(mark, "An apply broke answers that clients use")
             }
-            (Some(regions), effect @ Some(_)) if is_failing(&regions) => {
+            (Some(regions), effect @ Some(_)) if explains_harm(&regions) => {
                 Self { mark, effect, ..regions }
             }
             (_, Some(harm)) => Self::plain(mark, harm),
@@ -147,7 +155,10 @@ mod tests {
             json!({ "clients": { "state": state, "healthy": 80, "failing": 0, "unchecked": 0, "fallback": 0,
                 "unanswered": 20, "away": 0, "measured": true } })
         };
+        let mut unrelated = clients("failing");
+        unrelated["regions"] = json!([region("sin", "down", 0)]);
         for (changed, expected) in [
+            (unrelated, "20 % of clients get no address."),
             (json!({}), "All 2 regions are up."),
             (json!({ "warnings": ["disk"] }), "All 2 regions are up, and there is 1 warning."),
             (json!({ "leader": null }), "No quorum."),

@@ -1,4 +1,4 @@
-//! The problem list: the regions that need attention, worst first, and then the warnings.
+//! The problem list: the critical warnings, the regions that need attention, worst first, and the other warnings.
 
 use super::warnings::{self, Warning};
 use crate::console::filter::Filter;
@@ -13,6 +13,7 @@ const WARNINGS_SHOWN: usize = 3;
 const DAY_MS: u64 = 86_400_000;
 
 pub(super) struct Problems<'s> {
+    pub(super) critical: Vec<Warning>,
     pub(super) regions: Folded<RegionProblem<'s>>,
     pub(super) warnings: Folded<Warning>,
     /// Number of problems that the filter excludes.
@@ -51,7 +52,10 @@ impl<'s> Problems<'s> {
         regions.sort_by_key(|condition| condition.level);
         let filtered_out = total - regions.len() - warnings.len();
         let regions = regions.into_iter().map(|condition| describe(condition, status)).collect();
+        let critical =
+            warnings.extract_if(.., |warning| warning.is_critical).take(WARNINGS_SHOWN).collect();
         Self {
+            critical,
             regions: Folded::new(regions, REGIONS_SHOWN),
             warnings: Folded::new(warnings, WARNINGS_SHOWN),
             filtered_out,
@@ -59,7 +63,10 @@ impl<'s> Problems<'s> {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.regions.shown.is_empty() && self.warnings.shown.is_empty() && self.filtered_out == 0
+        self.critical.is_empty()
+            && self.regions.shown.is_empty()
+            && self.warnings.shown.is_empty()
+            && self.filtered_out == 0
     }
 }
 
@@ -68,8 +75,8 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
     let sum = |count: fn(&RegionPool) -> usize| region.pools.iter().map(count).sum::<usize>();
     let (all, sound, unknown) = (sum(|p| p.of), sum(|p| p.sound), sum(|p| p.unknown));
     let failed = || status.down.iter().filter(|endpoint| endpoint.region == region.id);
-    let mut starts: Vec<u64> = failed().filter_map(|endpoint| endpoint.since_ms).collect();
-    let mut details = Vec::new();
+    let failed_ms = failed().filter_map(|endpoint| endpoint.since_ms).min();
+    let (mut starts, mut details) = (Vec::new(), Vec::new());
     if sound < all {
         let reason = failed().find(|endpoint| !endpoint.reason.is_empty());
         let reason = reason.map(|endpoint| format!(": {}", endpoint.reason)).unwrap_or_default();
@@ -98,9 +105,10 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
         details.push(format!("drill {} by {}: {}", drill.id, drill.owner, drill.reason));
         starts.push(drill.started_ms);
     }
-    let since = starts.into_iter().min().map(|ms| match status.now_ms.saturating_sub(ms) {
-        ..DAY_MS => minute(ms),
-        _ => utc(ms).chars().take(10).collect(),
-    });
+    let since =
+        failed_ms.or(starts.into_iter().min()).map(|ms| match status.now_ms.saturating_sub(ms) {
+            ..DAY_MS => minute(ms),
+            _ => utc(ms).chars().take(10).collect(),
+        });
     RegionProblem { condition, details, since }
 }

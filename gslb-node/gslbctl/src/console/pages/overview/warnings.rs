@@ -1,6 +1,8 @@
 //! Merges the warnings that differ only in their node and in figures.
 
+use crate::console::widgets::mark::Mark;
 use crate::show::events::stable_text;
+use crate::show::status_check::{CRITICAL, has_quorum};
 use gslb_api::released_text::{NodeWarning, split_command, split_node};
 use gslb_api::{StatusReply, WarningCode};
 use std::collections::{BTreeSet, HashMap};
@@ -18,9 +20,15 @@ pub(super) struct Warning {
     pub(super) variants: Vec<String>,
     /// The commands that resolve the warning.
     pub(super) commands: Vec<String>,
+    /// Whether the warning makes `status --check` critical.
+    pub(super) is_critical: bool,
 }
 
 impl Warning {
+    pub(super) fn mark(&self) -> Mark {
+        if self.is_critical { Mark::Failing } else { Mark::Warn }
+    }
+
     /// Returns the start of a long text, up to the end of a word.
     pub(super) fn lead(&self) -> &str {
         let end = self.text.match_indices(' ').find(|(index, _)| *index >= LEAD_BYTES);
@@ -57,7 +65,7 @@ impl Group<'_> {
                 variants.extend(self.texts.into_iter().map(str::to_owned));
             }
         }
-        Warning { key, text, nodes, variants, commands: self.commands }
+        Warning { key, text, nodes, variants, commands: self.commands, is_critical: false }
     }
 }
 
@@ -67,7 +75,16 @@ pub(super) fn merged(status: &StatusReply) -> Vec<Warning> {
     let indexed = status.warnings.iter().enumerate();
     let kept =
         indexed.filter(|(index, _)| status.codes.get(*index) != Some(&WarningCode::RegionOut));
-    merge(kept.map(|(_, text)| text.as_str()), &names)
+    let mut warnings = merge(kept.map(|(_, text)| text.as_str()), &names);
+    // Without a quorum, the first warning about nodes reports the loss of the quorum.
+    let coded = || status.codes.iter().zip(&status.warnings);
+    let quorum = coded().find(|(code, _)| **code == WarningCode::Node && !has_quorum(status));
+    let critical = coded().filter(|(code, _)| CRITICAL.contains(code)).chain(quorum);
+    let critical: BTreeSet<&str> = critical.map(|(_, text)| split_command(text).0).collect();
+    for warning in &mut warnings {
+        warning.is_critical = critical.contains(warning.text.as_str());
+    }
+    warnings
 }
 
 fn merge<'s>(warnings: impl IntoIterator<Item = &'s str>, names: &[&str]) -> Vec<Warning> {
