@@ -87,9 +87,6 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
     failing.answer_with(503);
     cluster.apply(&traffic_file(&healthy, &failing));
     let prometheus = Prometheus::start(&cluster, &format!("{}s", scaled_count(2)));
-    for change in ["drain r31", "drain r32 --pool p30", "drain 198.18.33.0/28", "force r34 down"] {
-        cluster.operator.run(&format!("{change} --for 1h --reason test"), &[]);
-    }
     let boards = ["traffic", "nodes"].map(|name| {
         let path = tree::root().join(format!("deploy/monitoring/grafana-{name}.json"));
         serde_json::from_slice::<Value>(&std::fs::read(path).unwrap()).unwrap()
@@ -101,8 +98,14 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
         list(&series.first()?["values"]).last()?[1].as_str()?.parse::<usize>().ok()
     };
     wait::until_matches("the failed endpoints", failed, |count| *count == Some(FAILING * FAILING));
-    // The drill starts last, because the loss of another region would abort it.
     cluster.operator.run("drill start r30 --pool p20 --for 1h --reason test", &[]);
+    for board in &boards {
+        annotation_shows(&prometheus, board, "Drills", &["Drill 1 in r30. gslbctl drill report 1"]);
+    }
+    // The drains come second, because they abort the drill.
+    for change in ["drain r31", "drain r32 --pool p30", "drain 198.18.33.0/28", "force r34 down"] {
+        cluster.operator.run(&format!("{change} --for 1h --reason test"), &[]);
+    }
     for board in &boards {
         for panel in board["panels"].as_array().unwrap() {
             panel_has_few_lines(&prometheus, &cluster, panel);
@@ -113,7 +116,6 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
             "Drain in r33. Scope: endpoint",
         ];
         annotation_shows(&prometheus, board, "Drains", &drains);
-        annotation_shows(&prometheus, board, "Drills", &["Drill 1 in r30. gslbctl drill report 1"]);
     }
     variables_select_endpoints(&prometheus, &boards[0]);
 }
