@@ -106,7 +106,6 @@ mod tests {
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
         assert_released(AnswerState::KNOWN, "servfail, nodata, failing, fallback, degraded, ok");
         assert_released(EmergencyState::KNOWN, "active, expired, superseded, conflicting, dropped");
-        assert_released(crate::AddressFamily::KNOWN, "IPv4, IPv6");
         assert_released(crate::LossVerdict::KNOWN, "yes, until, no, unknown");
         assert_released(
             crate::LossUnknown::KNOWN,

@@ -1,5 +1,6 @@
 //! The forecast of what the loss of each region would do, now and over the next 24 hours.
 
+use crate::AddressFamily;
 use gslb_model::moment::utc;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -108,21 +109,14 @@ pub struct UnservedName {
     pub family: Option<AddressFamily>,
 }
 
-string_enum! {
-    /// The address family of an answer.
-    pub enum AddressFamily {
-        V4 = "IPv4",
-        V6 = "IPv6",
-    }
-}
-
 impl fmt::Display for UnservedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self.name.trim_end_matches('.');
         match (&self.fenced_clients, &self.family) {
             (Some(clients), _) => write!(f, "fenced clients of {name} in {clients}"),
-            (None, Some(family)) => write!(f, "{family} clients of {name}"),
-            (None, None) => f.write_str(name),
+            (None, Some(AddressFamily::Ipv4)) => write!(f, "IPv4 clients of {name}"),
+            (None, Some(AddressFamily::Ipv6)) => write!(f, "IPv6 clients of {name}"),
+            (None, _) => f.write_str(name),
         }
     }
 }

@@ -111,7 +111,7 @@ impl<'s> Cases<'s> {
             self.single_region_pools.push(SingleRegionPool { pool, region });
         }
         let survivors = Survivors::new(source, &self.regions);
-        let last_regions = [AddressFamily::V4, AddressFamily::V6].map(|family| {
+        let last_regions = [AddressFamily::Ipv4, AddressFamily::Ipv6].map(|family| {
             (last_region_of(&source.view, &family).and_then(|id| self.index(id)), family)
         });
         for lost in self.register_regions(source) {
@@ -257,7 +257,7 @@ fn only_region<'e>(endpoints: impl Iterator<Item = &'e Endpoint>) -> Option<&'e 
 /// Returns the region that has all of a pool's healthy endpoints for one address family, if there is one.
 fn last_region_of<'v>(view: &'v PoolView, family: &AddressFamily) -> Option<&'v RegionId> {
     let serves = |endpoint: &Endpoint| match &endpoint.target {
-        Target::Address(address) => address.is_ipv4() == (*family == AddressFamily::V4),
+        Target::Address(address) => address.is_ipv4() == (*family == AddressFamily::Ipv4),
         Target::Alias(_) => true,
     };
     let endpoints = view.pool.endpoints.iter().zip(&view.states);
