@@ -144,16 +144,16 @@ fn every_page_is_accessible_and_fits_a_phone() {
     scene.browser.wait_for("#lost:not([hidden])", "No data");
     checker.check_open_page("the team console without a cluster");
     checker.finish();
+
+    // A field without a label shows that axe-core can fail.
+    scene.browser.run("document.querySelector('main').append(document.createElement('input'))");
+    let mut checker = Checker::new(&scene.browser);
+    checker.check_open_page("a damaged page");
+    assert!(checker.violations.concat().contains("label: <input>"), "{:?}", checker.violations);
 }
 
-#[test]
-fn pages_with_60_regions_are_accessible_during_an_incident() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
-    else {
-        return;
-    };
-    let scene = Scene::start(Size::Large, 1);
-    scene.start_incident();
+/// Checks the pages whose layout depends on the number of regions.
+pub(super) fn check_region_lists(scene: &Scene) {
     let mut checker = Checker::new(&scene.browser);
     let lists_regions = ["/regions/", "/names", "/pools/", "/explain", "/change"];
     for path in PAGES {

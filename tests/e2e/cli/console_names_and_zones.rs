@@ -151,6 +151,7 @@ fn name_links_to_pool_policy_and_explanation(viewer: &Viewer) {
     for (query, addresses) in [
         ("www.shop.example&client=2001:db8:1::1&without=fra", "2001:db8::2"),
         ("shares.shop.example&client=10.3.0.1", "198.51.100.1 198.51.100.2 198.51.100.3"),
+        ("www.shop.example&client=10.3.0.1&type=AAAA", "2001:db8::1"),
         ("www.zz.example&client=10.3.0.1", ""),
     ] {
         viewer.open(&format!("/explain?name={query}")).wait_for("#addresses", "response code");

@@ -2,6 +2,7 @@
 //!
 //! With `GSLB_WRITE_PICTURES=1`, the tests also write the pictures in `docs/`.
 
+use super::console_accessibility::check_region_lists;
 use super::console_scene::{Scene, Size};
 use gslb_tests::browser::Browser;
 use gslb_tests::{programs, traffic, wait};
@@ -35,67 +36,80 @@ fn number(browser: &Browser, expression: &str) -> f64 {
 
 fn write_picture(browser: &Browser, name: &str) {
     if std::env::var_os("GSLB_WRITE_PICTURES").is_some() {
+        wait::until_true("the forecast", || !browser.text("#figures").contains("being computed"));
         browser.screenshot(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name));
     }
 }
 
-#[test]
-fn sixty_regions_stay_readable_during_an_incident() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
-    let scene = Scene::start(Size::Large, 1);
-    let browser = &scene.browser;
-    browser.resize(1440, 1196);
-    scene.wait_for_queries();
-    wait_for_texts(browser, "h1", &["All 60 regions are up."]);
-    assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
-    let grouped: usize =
-        browser.texts("#map .count").iter().map(|n| n.parse::<usize>().unwrap()).sum();
-    assert!(grouped > 20, "{grouped}");
-    assert_eq!(grouped + browser.texts("#map .marker:not(.group)").len(), 60);
-    let rows = browser.texts(ROWS);
-    assert_eq!(rows.len(), 60);
-    browser.run("document.querySelector('#region-fra a').focus()");
+/// This test prints the load time of the page, and its 3,000 probes would slow down other tests.
+mod run_alone {
+    use super::*;
 
-    scene.start_incident();
-    let problems = [
-        "gru is forced up and failing",
-        "fra is down",
-        "iad is drained and down",
-        "sin is partly up",
-        "nrt is drained",
-    ];
-    wait_for_texts(browser, PROBLEMS, &problems);
-    browser.wait_for("h1", "gru is failing, and ");
-    let height = || number(browser, "document.querySelector('h1').offsetHeight");
-    wait::until_matches("a headline of one line", height, |px| *px < 40.0);
-    assert_eq!(browser.texts(ROWS), rows);
-    assert_eq!(browser.texts(":focus"), ["fra"]);
-    assert_eq!(browser.texts(LABELS), ["gru", "fra", "iad", "sin", "nrt"]);
-    let arcs = || browser.texts("#map a:has(.arc.dead)").concat();
-    wait::until_matches("a red arc", arcs, |all| all.starts_with("Brazil to gru"));
-    browser.hover("h1");
-    browser.run("document.activeElement.blur()");
-    wait_for_texts(browser, "#region-fra .load", &["0 %"]);
-    write_picture(browser, "console.png");
+    #[test]
+    fn sixty_regions_stay_readable_during_an_incident() {
+        let Some(()) =
+            programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
+        else {
+            return;
+        };
+        let scene = Scene::start(Size::Large, 1);
+        let browser = &scene.browser;
+        browser.resize(1440, 1196);
+        scene.wait_for_queries();
+        wait_for_texts(browser, "h1", &["All 60 regions are up."]);
+        assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
+        let grouped: usize =
+            browser.texts("#map .count").iter().map(|n| n.parse::<usize>().unwrap()).sum();
+        assert!(grouped > 20, "{grouped}");
+        assert_eq!(grouped + browser.texts("#map .marker:not(.group)").len(), 60);
+        let rows = browser.texts(ROWS);
+        assert_eq!(rows.len(), 60);
+        browser.run("document.querySelector('#region-fra a').focus()");
 
-    updates_are_small(browser);
-    layout_fits_every_screen(browser);
-    browser.resize(390, 1150);
-    write_picture(browser, "console-phone.png");
-    browser.resize(1440, 1196);
-    group_opens_on_click(browser);
-    filter_applies_to_all_pages(&scene);
+        scene.start_incident();
+        let problems = [
+            "gru is forced up and failing",
+            "fra is down",
+            "iad is drained and down",
+            "sin is partly up",
+            "nrt is drained",
+        ];
+        wait_for_texts(browser, PROBLEMS, &problems);
+        browser.wait_for("h1", "gru is failing, and ");
+        let height = || number(browser, "document.querySelector('h1').offsetHeight");
+        wait::until_matches("a headline of one line", height, |px| *px < 40.0);
+        assert_eq!(browser.texts(ROWS), rows);
+        assert_eq!(browser.texts(":focus"), ["fra"]);
+        assert_eq!(browser.texts(LABELS), ["gru", "fra", "iad", "sin", "nrt"]);
+        let arcs = || browser.texts("#map a:has(.arc.dead)").concat();
+        wait::until_matches("a red arc", arcs, |all| all.starts_with("Brazil to gru"));
+        browser.hover("h1");
+        browser.run("document.activeElement.blur()");
+        wait_for_texts(browser, "#region-fra .load", &["0 %"]);
+        write_picture(browser, "console.png");
 
-    // Neighbours with problems compete for the room for labels.
-    for id in ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"] {
-        scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
+        updates_are_small(browser);
+        layout_fits_every_screen(browser);
+        browser.resize(390, 1150);
+        write_picture(browser, "console-phone.png");
+        browser.resize(1440, 1196);
+        group_opens_on_click(browser);
+        filter_applies_to_all_pages(&scene);
+
+        // Neighbours with problems compete for the room for labels.
+        for id in
+            ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"]
+        {
+            scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
+        }
+        scene.open("/");
+        let load_ms = number(browser, "performance.getEntriesByType('navigation')[0].duration");
+        println!("the page was loaded and its map was drawn after {load_ms:.0} ms");
+        browser.wait_for("#more-regions", "11 more regions");
+        assert!(browser.texts(LABELS).len() > 10);
+        layout_fits_every_screen(browser);
+        check_region_lists(&scene);
     }
-    scene.open("/");
-    let load_ms = number(browser, "performance.getEntriesByType('navigation')[0].duration");
-    println!("the page was loaded and its map was drawn after {load_ms:.0} ms");
-    browser.wait_for("#more-regions", "11 more regions");
-    assert!(browser.texts(LABELS).len() > 10);
-    layout_fits_every_screen(browser);
 }
 
 fn updates_are_small(browser: &Browser) {
