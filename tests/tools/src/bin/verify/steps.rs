@@ -77,6 +77,6 @@ pub(crate) const FIXES: [Step; 3] = [
     step("format", "fmt --all"),
     Step {
         flag: Some("GSLB_WRITE_REFERENCE"),
-        ..step("reference pages", "test --workspace --test e2e reference::")
+        ..step("reference pages", "test --workspace --test e2e -- reference:: openapi::")
     },
 ];
