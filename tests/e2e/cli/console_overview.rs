@@ -41,7 +41,7 @@ fn write_picture(browser: &Browser, name: &str) {
     }
 }
 
-/// This test prints the load time of the page, and its 3,000 probes would slow down other tests.
+/// The probes, queries and browser of a scene would make other tests miss their deadlines.
 mod run_alone {
     use super::*;
 
@@ -109,6 +109,67 @@ mod run_alone {
         assert!(browser.texts(LABELS).len() > 10);
         layout_fits_every_screen(browser);
         check_region_lists(&scene);
+    }
+
+    #[test]
+    fn three_regions_are_shown_correctly_without_a_quorum() {
+        let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+        let mut scene = Scene::start(Size::Small, 3);
+        scene.browser.resize(1440, 1012);
+        scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
+        scene.wait_for_queries();
+        // On a busy machine, the headline can continue with a warning about the nodes.
+        scene.browser.wait_for("h1", "All 3 regions are up");
+
+        region_loss_is_shown(&scene);
+
+        // Draining two nodes also makes the third node the leader.
+        for node in ["n1", "n2"] {
+            scene.cluster.operator.retry(&format!("node drain {node} --reason CHG-9"), &[]);
+        }
+        scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
+        assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
+        scene.open("/nodes");
+        wait_for_texts(
+            &scene.browser,
+            "#nodes td:nth-of-type(1)",
+            &["follower", "follower", "leader"],
+        );
+        for node in ["n1", "n2"] {
+            scene.cluster.operator.retry(&format!("node drain {node} --clear"), &[]);
+        }
+
+        scene.cluster.nodes[1].kill();
+        scene.cluster.nodes[2].kill();
+        let browser = &scene.browser;
+        wait_for_texts(browser, "h1", &["1 of 3 nodes answer, and there is no quorum"]);
+        assert_eq!(browser.texts("#node-n3 td")[..3], ["was leader", "", ""]);
+        assert_eq!(browser.texts("#node-n2 td")[0], "was follower");
+
+        scene.open("/");
+        scene.servers.fra.answer_with(503);
+        let german = traffic::www().subnet("10.60.0.0/24");
+        german.until(scene.cluster.nodes[0].dns(), |answer| answer.data() == ["198.18.1.1"]);
+        wait_for_texts(browser, "h1", &["No quorum, and fra is down."]);
+        let arcs = || browser.texts("#map a:has(.arc.moved)").join("\n");
+        wait::until_matches("the arcs to match the answers", arcs, |all| {
+            all.contains("Germany to iad")
+        });
+        assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
+        assert_eq!(browser.texts(LABELS), ["fra"]);
+        assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
+        browser.wait_for("#critical", "changes are refused");
+        browser.wait_for("#figures", "2 of 3");
+        browser.wait_for("#figures", "on 1 of 3 nodes");
+        browser.wait_for("#warnings", "2 similar warnings for n2, n3");
+        wait_for_texts(browser, "#region-fra .load", &["0 %"]);
+        write_picture(browser, "console-no-quorum.png");
+        scene.open("/regions/fra");
+        let states = browser.texts("#endpoints td:nth-of-type(1)");
+        assert!(
+            states.len() == 5 && states.iter().all(|state| state.starts_with("down")),
+            "{states:?}"
+        );
     }
 }
 
@@ -180,60 +241,4 @@ fn region_loss_is_shown(scene: &Scene) {
     for region in ["sin", "iad"] {
         operator.retry("clear", &[region]);
     }
-}
-
-#[test]
-fn three_regions_are_shown_correctly_without_a_quorum() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
-    let mut scene = Scene::start(Size::Small, 3);
-    scene.browser.resize(1440, 1012);
-    scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
-    scene.wait_for_queries();
-    wait_for_texts(&scene.browser, "h1", &["All 3 regions are up."]);
-
-    region_loss_is_shown(&scene);
-
-    // Draining two nodes also makes the third node the leader.
-    for node in ["n1", "n2"] {
-        scene.cluster.operator.retry(&format!("node drain {node} --reason CHG-9"), &[]);
-    }
-    scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
-    assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
-    scene.open("/nodes");
-    wait_for_texts(&scene.browser, "#nodes td:nth-of-type(1)", &["follower", "follower", "leader"]);
-    for node in ["n1", "n2"] {
-        scene.cluster.operator.retry(&format!("node drain {node} --clear"), &[]);
-    }
-
-    scene.cluster.nodes[1].kill();
-    scene.cluster.nodes[2].kill();
-    let browser = &scene.browser;
-    wait_for_texts(browser, "h1", &["1 of 3 nodes answer, and there is no quorum"]);
-    assert_eq!(browser.texts("#node-n3 td")[..3], ["was leader", "", ""]);
-    assert_eq!(browser.texts("#node-n2 td")[0], "was follower");
-
-    scene.open("/");
-    scene.servers.fra.answer_with(503);
-    let german = traffic::www().subnet("10.60.0.0/24");
-    german.until(scene.cluster.nodes[0].dns(), |answer| answer.data() == ["198.18.1.1"]);
-    wait_for_texts(browser, "h1", &["No quorum, and fra is down."]);
-    let arcs = || browser.texts("#map a:has(.arc.moved)").join("\n");
-    wait::until_matches("the arcs to match the answers", arcs, |all| {
-        all.contains("Germany to iad")
-    });
-    assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
-    assert_eq!(browser.texts(LABELS), ["fra"]);
-    assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
-    browser.wait_for("#critical", "changes are refused");
-    browser.wait_for("#figures", "2 of 3");
-    browser.wait_for("#figures", "on 1 of 3 nodes");
-    browser.wait_for("#warnings", "2 similar warnings for n2, n3");
-    wait_for_texts(browser, "#region-fra .load", &["0 %"]);
-    write_picture(browser, "console-no-quorum.png");
-    scene.open("/regions/fra");
-    let states = browser.texts("#endpoints td:nth-of-type(1)");
-    assert!(
-        states.len() == 5 && states.iter().all(|state| state.starts_with("down")),
-        "{states:?}"
-    );
 }

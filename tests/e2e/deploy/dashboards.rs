@@ -87,8 +87,8 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
     failing.answer_with(503);
     cluster.apply(&traffic_file(&healthy, &failing));
     let prometheus = Prometheus::start(&cluster, &format!("{}s", scaled_count(2)));
-    let boards = ["traffic", "nodes"].map(|name| {
-        let path = tree::root().join(format!("deploy/monitoring/grafana-{name}.json"));
+    let boards = ["grafana-traffic.json", "grafana-nodes.json"].map(|name| {
+        let path = tree::root().join(format!("deploy/monitoring/{name}"));
         serde_json::from_slice::<Value>(&std::fs::read(path).unwrap()).unwrap()
     });
     let totals = find(&boards[0]["panels"], "title", "Endpoints up and down");

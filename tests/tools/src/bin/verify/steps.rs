@@ -46,7 +46,7 @@ pub(crate) const BACKGROUND: [&[Step]; 2] = [
     ],
 ];
 
-/// Steps that measure a rate or a start time. They run one at a time, after all other steps.
+/// Steps that measure a rate or a start time, or keep the CPU busy. They run one at a time, after all other steps.
 ///
 /// An end-to-end test belongs here if it is in a module named `run_alone`.
 pub(crate) const ALONE: [Step; 2] = [
