@@ -338,12 +338,17 @@ fn replicated_state_has_no_hash_maps_or_floats() {
 
 #[test]
 fn openraft_and_unsafe_stay_in_their_modules() {
-    // `unsafe` is allowed only for batched system calls, socket options and the counting allocators.
+    // `unsafe` is allowed only for system calls, the AF_XDP rings and the counting allocators.
     let allowed = [
         "gslb-node/budget/src/sys.rs",
         "gslb-node/serve/src/sys/batch.rs",
         "gslb-node/serve/src/sys/options.rs",
+        "gslb-node/serve/src/sys/poll.rs",
         "gslb-node/serve/src/sys/process.rs",
+        "gslb-node/xdp/src/sys/bpf.rs",
+        "gslb-node/xdp/src/sys/ioctl.rs",
+        "gslb-node/xdp/src/sys/ring.rs",
+        "gslb-node/xdp/src/sys/socket.rs",
         "gslb-node/data-path/tests/allocation.rs",
     ];
     for source in Source::all() {

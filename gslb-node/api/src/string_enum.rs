@@ -112,6 +112,7 @@ mod tests {
             crate::LossUnknown::KNOWN,
             "pending, stale, not_member, no_quorum, no_regions, no_capacity, few_queries, missing_nodes, no_history",
         );
+        assert_released(crate::XdpState::KNOWN, "zero_copy, copy, starting, off, failed");
         assert_released(StepFilter::KNOWN, "failover, weighted");
         assert_released(TimerProfile::KNOWN, "region, continent, global, patient");
     }
@@ -129,7 +130,7 @@ mod tests {
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
-             secondary, zone_keys, certificate",
+             secondary, zone_keys, certificate, xdp",
         );
         assert_released(
             ErrorCode::KNOWN,

@@ -4,6 +4,7 @@ use super::operations::Operations;
 use super::proxy::Proxies;
 use super::tap::Tap;
 use super::tcp::Tls;
+use super::xdp::Xdp;
 use gslb_data_path::answer::Identity;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -22,6 +23,8 @@ pub struct ServeConfig {
     pub steer_by_cpu: bool,
     /// Anycast addresses, which other sites also serve. Queries to these addresses are counted separately.
     pub anycast: Vec<IpAddr>,
+    /// The interfaces whose UDP queries are answered with AF_XDP, if any.
+    pub xdp: Option<Arc<Xdp>>,
     pub identity: Identity,
     /// Connection limits, shared by TCP and TLS.
     pub tcp: TcpLimits,
@@ -80,6 +83,7 @@ impl ServeConfig {
             pin_workers: false,
             steer_by_cpu: false,
             anycast: Vec::new(),
+            xdp: None,
             identity: Identity::default(),
             tcp: TcpLimits::default(),
             tls: None,

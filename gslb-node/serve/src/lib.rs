@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! server  bind, start, stop
-//!   udp     one thread per worker: recvmmsg 32 -> parse all, answer each -> sendmmsg   (sys: system calls)
+//!   udp     one thread per worker: receive 64 -> parse all, answer each -> send   (sys: system calls)
+//!   xdp     gives AF_XDP queues to the UDP workers, and falls back to the sockets
 //!   tcp     one thread, for TLS too: accept within limits -> read, answer(), write
 //!   proxy   the client address behind a trusted proxy, for UDP and TCP
 //!   tap     copies of queries and answers, for logs
@@ -21,6 +22,7 @@ mod cut_networks;
 mod error;
 mod handler;
 mod operations;
+mod own_addresses;
 mod protocol;
 mod proxy;
 mod publication;
@@ -32,19 +34,23 @@ mod sys;
 mod tap;
 mod tcp;
 mod udp;
+mod xdp;
 mod zone_version;
 
 pub use config::{RateLimit, ServeConfig, TcpLimits};
 pub use cut_networks::LimitedNetwork;
 pub use error::ServeError;
+pub use gslb_xdp::{Device as XdpDevice, Mode as XdpMode};
 pub use operations::{ListenerRefusal, Operations, ResponseFuture, SignAnswer};
+pub use own_addresses::absent_addresses;
 pub use protocol::Protocol;
 pub use proxy::{Proxies, ProxyHeader};
 pub use publication::Publication;
 pub use server::Running;
-pub use sys::{limit_malloc_thresholds, release_free_memory, set_option};
+pub use sys::{leave_real_time_class, limit_malloc_thresholds, release_free_memory, set_option};
 pub use tap::{Exchange, Tap};
 pub use tcp::{StreamCounters, Tls};
+pub use xdp::{InterfaceReport, InterfaceState, Xdp};
 
 #[cfg(test)]
 mod sys_tests;

@@ -38,6 +38,10 @@ pub(super) enum RateAction {
 pub(super) struct RateLimiter {
     seed: u64,
     slots: Box<[Slot]>,
+    /// The limit of the whole node.
+    node_answers: u32,
+    /// The number of workers that share the limit.
+    workers: usize,
     /// Number of identical answers per second that this worker sends in full.
     max_answers: u32,
     is_enforced: bool,
@@ -66,16 +70,28 @@ impl RateLimiter {
         workers: usize,
         limited_networks: &Arc<LimitedNetworks>,
     ) -> Self {
-        let workers = u32::try_from(workers.max(1)).unwrap_or(u32::MAX);
-        Self {
+        let mut limiter = Self {
             seed: RandomState::new().hash_one(0),
             slots: vec![Slot::default(); SLOTS].into(),
-            max_answers: limit.answers.div_ceil(workers),
+            node_answers: limit.answers,
+            workers: 1,
+            max_answers: limit.answers,
             is_enforced: limit.is_enforced,
             total: (0, 0),
             last_count: 0,
             last_cost: 1,
             limited_networks: Arc::clone(limited_networks),
+        };
+        limiter.share_among(workers);
+        limiter
+    }
+
+    /// Sets the number of workers that share the limit. An AF_XDP device with few queues uses only some of the workers.
+    #[inline]
+    pub(super) fn share_among(&mut self, workers: usize) {
+        if std::mem::replace(&mut self.workers, workers) != workers {
+            let workers = u32::try_from(workers.max(1)).unwrap_or(u32::MAX);
+            self.max_answers = self.node_answers.div_ceil(workers);
         }
     }
 

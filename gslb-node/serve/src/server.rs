@@ -5,25 +5,29 @@ use super::cut_networks::{LimitedNetwork, LimitedNetworks};
 use super::error::ServeError;
 use super::handler::Handler;
 use super::rate_limit::RateLimiter;
-use super::slow::{self, SlowReceiver};
+use super::slow::{self, SlowReceiver, SlowSender};
 use super::socket::{self, Bound};
-use super::sys::{self, WIDTH};
-use super::tap::{BatchTaps, Taps};
+use super::sys;
+use super::tap::Taps;
 use super::tcp::{Handshakes, Shared, StreamCounters, Streams};
-use super::udp::UdpWorker;
+use super::udp::{Answerer, UdpWorker};
+use super::xdp::Supervisor;
 use crate::publication::Publication;
 use gslb_data_path::answer::{Counters, Identity, QuestionRing, SampleRing, Worker};
 use std::io;
-use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::AsFd;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Weak, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 use tokio::runtime;
 use tokio::sync::oneshot;
 use tokio::task::LocalSet;
+
+/// Maximum number of listen addresses.
+const ADDRESSES_MAX: usize = 32;
 
 /// A running data path. Dropping this handle stops the data path.
 #[derive(Debug)]
@@ -41,6 +45,7 @@ pub struct Running {
     questions: Vec<Arc<QuestionRing>>,
     streams: Arc<StreamCounters>,
     limited_networks: Arc<LimitedNetworks>,
+    xdp: Option<Supervisor>,
     stop: Arc<AtomicBool>,
     stop_streams: Option<oneshot::Sender<()>>,
     threads: Vec<JoinHandle<()>>,
@@ -59,8 +64,8 @@ impl Running {
         if config.addresses.is_empty() {
             return Err(ServeError::NoAddress);
         }
-        if config.addresses.len() > WIDTH {
-            return Err(ServeError::TooManyAddresses(WIDTH));
+        if config.addresses.len() > ADDRESSES_MAX {
+            return Err(ServeError::TooManyAddresses(ADDRESSES_MAX));
         }
         let bound: Vec<Bound> = config
             .addresses
@@ -70,7 +75,6 @@ impl Running {
         let tls = config.tls.iter().flat_map(|tls| &tls.addresses);
         let tls: Vec<_> =
             tls.map(|address| socket::bind_tls(*address)).collect::<Result<_, _>>()?;
-        let anycast: Arc<[IpAddr]> = config.anycast.as_slice().into();
         let (sender, jobs) = slow::channel();
         let mut running = Self {
             addresses: bound.iter().map(|bound| bound.address).collect(),
@@ -83,37 +87,54 @@ impl Running {
             questions: Vec::new(),
             streams: Arc::default(),
             limited_networks: Arc::default(),
+            xdp: None,
             stop: Arc::default(),
             stop_streams: None,
             threads: Vec::new(),
         };
         let (tcp, udp): (Vec<_>, Vec<_>) =
             bound.into_iter().map(|bound| (bound.tcp, bound.udp)).unzip();
-        let by_worker = by_worker(udp);
-        let workers = by_worker.len();
-        let sequences = Arc::default();
+        running.start_udp(&config, &publication, by_worker(udp), &sender)?;
+        running.start_streams(config, publication, Listeners { tcp, tls }, jobs)?;
+        Ok(running)
+    }
+
+    /// Starts one UDP worker for each list of sockets, and the AF_XDP supervisor if it is configured.
+    fn start_udp(
+        &mut self,
+        config: &ServeConfig,
+        publication: &Arc<Publication>,
+        by_worker: Vec<Vec<Arc<UdpSocket>>>,
+        slow: &SlowSender,
+    ) -> Result<(), ServeError> {
+        let (workers, sequences, mut order_senders) = (by_worker.len(), Arc::default(), Vec::new());
         for (number, sockets) in by_worker.into_iter().enumerate() {
-            running.sockets.extend(sockets.iter().map(Arc::downgrade));
-            let mut worker = running.worker("udp");
+            self.sockets.extend(sockets.iter().map(Arc::downgrade));
+            let mut worker = self.worker("udp");
             if workers > 1 {
                 worker.share_sequences(&sequences);
             }
+            let limiter = RateLimiter::new(config.rate_limit, workers, &self.limited_networks);
+            let (order_sender, orders) = config.xdp.as_ref().map(|_| mpsc::channel()).unzip();
+            order_senders.extend(order_sender);
             let worker = UdpWorker {
-                worker,
+                answerer: Answerer::new(config, publication, worker, limiter, slow.clone()),
                 sockets,
-                publication: Arc::clone(&publication),
-                slow: sender.clone(),
-                stop: Arc::clone(&running.stop),
+                workers,
+                orders,
+                stop: Arc::clone(&self.stop),
                 cpu: config.pin_workers.then_some(number),
-                limiter: RateLimiter::new(config.rate_limit, workers, &running.limited_networks),
-                anycast: Arc::clone(&anycast),
-                proxies: config.proxies.clone(),
-                taps: BatchTaps::new(&config.taps),
             };
-            running.spawn(format!("dns-udp-{number}"), move || worker.run())?;
+            self.spawn(format!("dns-udp-{number}"), move || worker.run())?;
         }
-        running.start_streams(config, publication, Listeners { tcp, tls }, jobs)?;
-        Ok(running)
+        if let Some(xdp) = &config.xdp {
+            let supervisor =
+                Supervisor::start(xdp, &self.addresses, &config.anycast, &order_senders);
+            let supervisor = self.xdp.insert(supervisor.map_err(ServeError::Thread)?);
+            self.transports.push("udp");
+            self.counters.push(Arc::clone(&supervisor.counters));
+        }
+        Ok(())
     }
 
     /// Starts the thread that serves TCP, TLS and the slow path.
@@ -195,7 +216,8 @@ impl Running {
     /// Returns the number of UDP datagrams that the kernel dropped because a worker did not keep up.
     pub fn receive_drops(&self) -> u64 {
         let alive = self.sockets.iter().filter_map(Weak::upgrade);
-        alive.map(|socket| u64::from(sys::drops(socket.as_fd()))).sum()
+        let sockets: u64 = alive.map(|socket| u64::from(sys::drops(socket.as_fd()))).sum();
+        sockets + self.xdp.as_ref().map_or(0, Supervisor::receive_drops)
     }
 
     pub fn stream_counters(&self) -> &Arc<StreamCounters> {
@@ -207,7 +229,7 @@ impl Running {
         self.limited_networks.report(Instant::now())
     }
 
-    /// Stops the data path and waits for its threads, which takes at most 200 ms.
+    /// Stops the data path and waits for its threads, which takes at most 200 ms once AF_XDP is detached.
     pub fn stop(mut self) {
         self.halt();
     }
@@ -232,6 +254,7 @@ impl Running {
     }
 
     fn halt(&mut self) {
+        self.xdp = None;
         self.stop.store(true, Ordering::Relaxed);
         self.stop_streams = None;
         for thread in self.threads.drain(..) {

@@ -5,7 +5,7 @@ use super::drain::{Drain, QueryRates, SAMPLE_INTERVAL};
 use super::health::{Health, OwnHealth};
 use super::levels::{ByFamily, Levels};
 use super::other_sites::{self, PROMISE_DURATION, Promises};
-use super::{own_addresses, own_answers, reporting, routing};
+use super::{own_answers, reporting, routing};
 use crate::config::{AnycastConfig, Family, RouterConfig};
 use gslb_api::{AnycastReport, FamilyLine, RouteState, RouterLine, SiteCondition};
 use gslb_clock as clock;
@@ -102,7 +102,7 @@ impl Announcer {
             if *served.borrow() >= state.config_revision() {
                 zone = state.apexes().find(|apex| state.zone(apex).is_some()).cloned();
             }
-            let absent = own_addresses::absent(&config.addresses);
+            let absent = gslb_serve::absent_addresses(&config.addresses);
             let present = ByFamily::from_fn(|family| -> Vec<SocketAddr> {
                 let is_present = |address: &&SocketAddr| {
                     Family::from_address(address.ip()) == family && !absent.contains(&address.ip())

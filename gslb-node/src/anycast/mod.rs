@@ -27,7 +27,6 @@ mod health;
 pub(crate) mod leader;
 mod levels;
 mod other_sites;
-mod own_addresses;
 mod own_answers;
 mod reporting;
 mod routing;

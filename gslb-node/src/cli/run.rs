@@ -121,6 +121,12 @@ fn check(file: &Path) -> ExitCode {
             for warning in config.anycast.iter().flat_map(AnycastConfig::warnings) {
                 let _ = writeln!(io::stderr(), "{}: warning: {warning}", file.display());
             }
+            for interface in &config.dns.xdp {
+                if let Err(error) = gslb_serve::XdpDevice::find(interface) {
+                    let message = format!("cannot use AF_XDP on {interface}: {error}");
+                    let _ = writeln!(io::stderr(), "{}: warning: {message}", file.display());
+                }
+            }
             // Observers and witnesses run no health checks.
             let is_witness =
                 Identity::load(&config.identity).is_ok_and(|identity| identity.witness);
@@ -175,6 +181,8 @@ fn block_on<T, E: Display>(
     exit_code: impl Fn(&E) -> u8,
 ) -> Result<T, ExitCode> {
     let mut builder = Builder::new_multi_thread();
+    // The DNS threads are started by the main thread, so they keep the scheduling class of the process.
+    builder.on_thread_start(gslb_serve::leave_real_time_class);
     let runtime = builder.worker_threads(2).thread_name("gslb").enable_all().build();
     let runtime = runtime.map_err(|error| fail(error, EXIT_FAILED))?;
     let task: Pin<Box<dyn Future<Output = _> + '_>> = Box::pin(task);

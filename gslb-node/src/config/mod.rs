@@ -18,6 +18,7 @@ mod query_logs;
 mod read;
 mod routers;
 mod world;
+mod xdp;
 
 pub use anycast::{AnycastCheck, AnycastConfig};
 pub use cookie_secret::CookieSecret;

@@ -71,6 +71,7 @@ impl NodeConfig {
             ("[anycast]", self.anycast.is_some()),
             ("[backup]", self.backup.is_some()),
             ("[dns.tls]", self.dns.tls.is_some()),
+            ("dns.xdp", !self.dns.xdp.is_empty()),
             ("[dnstap]", self.dnstap.is_some()),
             ("[place]", !self.databases.is_empty()),
             ("[query_log]", self.query_log.is_some()),
@@ -130,6 +131,10 @@ pub struct DnsConfig {
     pub workers: usize,
     /// Whether a query is handled by the thread of the CPU that received it, instead of a thread chosen by hash.
     pub steer_by_cpu: bool,
+    /// The network interfaces whose UDP queries are answered with AF_XDP.
+    pub xdp: Vec<String>,
+    /// Whether AF_XDP uses zero copy if the driver supports it.
+    pub xdp_zero_copy: bool,
     pub tcp_connections: usize,
     pub tcp_per_source: usize,
     /// Idle time after which a TCP connection is closed.

@@ -16,7 +16,7 @@ use crate::hosts::HostNames;
 use crate::latency::LatencyTables;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
 use crate::{
-    anycast, audit, backups, capacity, certificates, dnssec, drills, emergency, geoip, health,
+    anycast, audit, backups, capacity, certificates, dns, dnssec, drills, emergency, geoip, health,
     hosts, latency, probe_first, query_log, takeover, tsig, zones,
 };
 use axum::extract::{DefaultBodyLimit, Request};
@@ -91,6 +91,7 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/region-loss", get(capacity::region_loss::report::region_loss))
         .route("/v1/openapi.json", get(ready::openapi))
         .route("/v1/node", get(wait::node))
+        .route("/v1/node/xdp", put(dns::xdp::switch_xdp))
         .route("/v1/wait", get(wait::wait))
         .route("/v1/health", get(endpoints::health))
         .route("/v1/turns", get(health::routes::transitions))

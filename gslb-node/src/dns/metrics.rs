@@ -66,6 +66,7 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     let help = "Sampled queries that were not logged, because the log was too slow or could not be written";
     out.counters("dns_log_dropped", help, dropped)?;
     write_servfail(dns, out)?;
+    super::xdp::write_metrics(dns, out)?;
     write_streams(dns, out)
 }
 

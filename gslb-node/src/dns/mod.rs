@@ -1,7 +1,7 @@
 //! The DNS listeners of this node, and the statistics of the queries that they answer.
 //!
 //! ```text
-//! serving set, cookies -> server (gslb-serve) -> counters -> answer_rates, metrics, warnings
+//! serving set, cookies -> server (gslb-serve) -> counters -> answer_rates, metrics, warnings, xdp
 //!                                            `-> sampled queries -> sampler -> capacity, signing order
 //!                                                                      `-> servfail -> node reports -> cluster_servfail
 //! ```
@@ -14,3 +14,4 @@ pub(crate) mod sampler;
 pub(crate) mod server;
 mod servfail;
 pub(crate) mod warnings;
+pub(crate) mod xdp;

@@ -13,7 +13,7 @@ use gslb_api::{CutNetworkLine, ServfailLine};
 use gslb_data_path::answer::{Counters, DryRun, Identity, QuestionRing, SampleRing};
 use gslb_serve::{
     LimitedNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
-    StreamCounters, TcpLimits, Tls,
+    StreamCounters, TcpLimits, Tls, Xdp, XdpMode,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -52,10 +52,12 @@ impl Dns {
         };
         let default = RateLimit::default();
         let answers = config.rate_limit.unwrap_or(default.answers);
+        let xdp_mode = if config.xdp_zero_copy { XdpMode::ZeroCopy } else { XdpMode::Copy };
         let config = ServeConfig {
             workers,
             pin_workers: config.workers == 0,
             steer_by_cpu: config.steer_by_cpu,
+            xdp: Xdp::new(&config.xdp, xdp_mode),
             tcp,
             tls,
             taps: logs.taps(),
@@ -86,6 +88,10 @@ impl Dns {
     /// Returns the configured listen addresses.
     pub(crate) fn addresses(&self) -> &[SocketAddr] {
         &self.config.addresses
+    }
+
+    pub(super) fn xdp(&self) -> Option<&Arc<Xdp>> {
+        self.config.xdp.as_ref()
     }
 
     /// Returns the number of steered answers since the start, by region ID.

@@ -61,7 +61,10 @@ impl Log {
     ) -> io::Result<Arc<Self>> {
         let log = Self::new(sample);
         let writer = Writer { name, log: Arc::clone(&log), format, output, failed_at: None };
-        thread::Builder::new().name(name.to_owned()).spawn(move || writer.run())?;
+        thread::Builder::new().name(name.to_owned()).spawn(move || {
+            gslb_serve::leave_real_time_class();
+            writer.run();
+        })?;
         Ok(log)
     }
 

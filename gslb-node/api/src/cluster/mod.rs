@@ -13,6 +13,7 @@ mod old_meaning;
 mod sites;
 mod status;
 mod takeover;
+mod xdp;
 
 pub use access::*;
 pub use anycast::*;
@@ -24,3 +25,4 @@ pub use old_meaning::*;
 pub use sites::*;
 pub use status::*;
 pub use takeover::*;
+pub use xdp::*;

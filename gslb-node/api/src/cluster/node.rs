@@ -2,7 +2,7 @@
 
 use crate::{
     AnycastReport, CertificateReport, DiskPace, FeedLine, NodeStatus, PendingChange, ReadLabel,
-    ServfailLine, Space, revision,
+    ServfailLine, Space, XdpLine, revision,
 };
 use gslb_model::DnsName;
 use gslb_state::{Generation, Revision};
@@ -100,6 +100,9 @@ pub struct NodeReport {
     pub recent_queries: Option<u64>,
     /// The addresses on which the node listens for DNS queries.
     pub dns: Vec<SocketAddr>,
+    /// The network interfaces that are configured for AF_XDP. Absent if the node uses only sockets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub xdp: Vec<XdpLine>,
     /// Observers only: the interval between reports, in ms. Absent for older releases, which report every 5 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every_ms: Option<u64>,

@@ -255,5 +255,6 @@ string_enum! {
         Secondary = "secondary",
         ZoneKeys = "zone_keys",
         Certificate = "certificate",
+        Xdp = "xdp",
     }
 }

@@ -12,6 +12,7 @@ mod remove;
 mod renew;
 mod replace;
 pub(crate) mod versions;
+pub(crate) mod xdp;
 
 pub(crate) use new_node::add_founders;
 pub use new_node::{NewNode, NodeKind, add, add_founder};
@@ -35,6 +36,7 @@ commands! {
         Drain(drain::Drain),
         Clear(drain::Clear),
         Autopilot(autopilot::Autopilot),
+        Xdp(xdp::Xdp),
         Remove(remove::Remove),
     }
 }

@@ -6,6 +6,7 @@ use super::status_tables::{LIST_ROWS_MAX, balancers, down, nodes, regions};
 use super::watch::Watch;
 use crate::config::rollback::{print_blocked, print_pending};
 use crate::latency::status as latency;
+use crate::node::xdp;
 use crate::print::{Output, Tone, count, plural};
 use crate::read::{Read, print_staleness};
 use crate::traffic::{describe_override, target};
@@ -117,6 +118,13 @@ fn print_status(reply: &StatusReply, o: Output) {
     o.table(&nodes(&reply.nodes));
     if let Some(note) = CriticalSite::note(&reply.critical_sites) {
         o.paragraph(Tone::Plain, &format!("Note: {note}"));
+    }
+    let reports = reply.nodes.iter().filter(|node| node.heard).flat_map(|node| &node.report);
+    let interfaces =
+        reports.flat_map(|report| report.xdp.iter().map(|line| (report.name.as_str(), line)));
+    if let Some(table) = xdp::table(interfaces) {
+        o.line("");
+        o.table(&table);
     }
     print_staleness(o, reply.revision, &reply.read);
 }

@@ -10,15 +10,17 @@
               right before a kernel call"
 )]
 
+use super::poll::wait_writable;
 use gslb_data_path::answer::Incoming;
 use std::io;
-use std::mem::{MaybeUninit, size_of, zeroed};
+use std::mem::{size_of, zeroed};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr::NonNull;
+use std::time::Duration;
 
 /// Maximum number of datagrams per system call.
-pub(crate) const WIDTH: usize = 32;
+pub(crate) const WIDTH: usize = 64;
 
 /// Buffer size for one datagram, in bytes. It exceeds both the size that a query needs and the maximum size of a UDP
 /// answer.
@@ -39,6 +41,24 @@ pub(crate) struct Control {
 }
 
 impl Control {
+    /// Creates a control message that makes `local` the source address of a datagram.
+    pub(crate) fn with_local(local: IpAddr) -> Self {
+        const HEADER: usize = size_of::<libc::cmsghdr>();
+        // The layouts are those of `in_pktinfo` and `in6_pktinfo`. Interface index 0 leaves the route to the kernel.
+        let (level, kind, info) = match local {
+            IpAddr::V4(v4) => {
+                (libc::IPPROTO_IP, libc::IP_PKTINFO, [[0; 4], v4.octets(), v4.octets()].concat())
+            }
+            IpAddr::V6(v6) => {
+                (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, [&v6.octets()[..], &[0; 4]].concat())
+            }
+        };
+        let mut control = Self { bytes: [0; CONTROL_SIZE], length: HEADER + info.len() };
+        let header = [&control.length.to_ne_bytes()[..], &level.to_ne_bytes(), &kind.to_ne_bytes()];
+        control.bytes[..control.length].copy_from_slice(&[header.concat(), info].concat());
+        control
+    }
+
     /// Returns the local address, or `None` if the socket is bound to a specific address.
     pub(crate) fn local(&self) -> Option<IpAddr> {
         let info = self.bytes.get(size_of::<libc::cmsghdr>()..self.length)?;
@@ -86,7 +106,7 @@ pub(crate) struct Batch {
 
 pub(crate) struct Datagram<'a> {
     /// Buffer that contains the datagram and receives its answer.
-    pub(crate) buffer: &'a mut [u8; BUFFER_SIZE],
+    pub(crate) buffer: &'a mut [u8],
     pub(crate) length: usize,
     pub(crate) source: SocketAddr,
 }
@@ -105,10 +125,10 @@ impl Batch {
         batch
     }
 
-    /// Points every header at its own I/O vector, source address and control buffer.
+    /// Points every header of the last batch at its own I/O vector, source address and control buffer.
     fn link_headers(&mut self) {
         let raw = self.storage.as_ptr();
-        for n in 0..WIDTH {
+        for n in 0..self.received {
             // SAFETY: n is below the length of each array. The pointers are derived from the raw pointer to the whole
             // storage and stay valid as long as the batch exists.
             unsafe {
@@ -306,7 +326,7 @@ impl Batch {
             if full && !waited {
                 // The send buffer is full. Wait briefly for the network card, at most once per batch.
                 waited = true;
-                wait(&[socket], libc::POLLOUT, 5, |_| {});
+                wait_writable(socket, Duration::from_millis(5));
                 continue;
             }
             // Skip the datagram that cannot be sent, and try the next one.
@@ -321,7 +341,6 @@ impl Batch {
     fn reset(&mut self) {
         if std::mem::take(&mut self.moved) {
             self.link_headers();
-            self.received = WIDTH;
         }
         for n in 0..self.received {
             // SAFETY: n is below WIDTH, and each length matches the buffer that its pointer refers to.
@@ -398,31 +417,6 @@ pub(crate) fn send_one(
         libc::sendmsg(socket.as_raw_fd(), &raw const header, libc::MSG_DONTWAIT)
     };
     if sent < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
-}
-
-/// Waits up to `timeout_ms` for a socket to become readable, and calls `ready` with the index of each readable socket.
-pub(crate) fn wait_readable(sockets: &[BorrowedFd<'_>], timeout_ms: i32, ready: impl FnMut(usize)) {
-    wait(sockets, libc::POLLIN, timeout_ms, ready);
-}
-
-fn wait(sockets: &[BorrowedFd<'_>], events: i16, timeout_ms: i32, mut ready: impl FnMut(usize)) {
-    let mut polled = [const { MaybeUninit::<libc::pollfd>::zeroed() }; WIDTH];
-    let count = sockets.len().min(WIDTH);
-    for (slot, socket) in polled.iter_mut().zip(sockets) {
-        slot.write(libc::pollfd { fd: socket.as_raw_fd(), events, revents: 0 });
-    }
-    // SAFETY: `poll` accesses only the first `count` entries, which were just written. All entries were also zeroed,
-    // which is a valid `pollfd`.
-    let found = unsafe { libc::poll(polled.as_mut_ptr().cast(), count as _, timeout_ms) };
-    if found <= 0 {
-        return;
-    }
-    for (n, slot) in polled.iter().take(count).enumerate() {
-        // SAFETY: the first `count` entries were initialized before the call to `poll`.
-        if unsafe { slot.assume_init_ref() }.revents != 0 {
-            ready(n);
-        }
-    }
 }
 
 /// Converts a socket address that the kernel wrote. Returns `None` if it is neither IPv4 nor IPv6.

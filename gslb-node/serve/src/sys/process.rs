@@ -27,14 +27,42 @@ pub(crate) fn pin_to_cpu(n: usize) {
     }
 }
 
-/// Raises the priority of the calling thread above the other threads of the process, if permitted (CAP_SYS_NICE).
+/// The nice value of the DNS workers, if the process may use it (`LimitNICE` or CAP_SYS_NICE).
+const WORKER_NICE: i32 = -10;
+/// The time slice that the DNS workers request, which is the shortest that Linux allows.
+const WORKER_SLICE_NS: u64 = 100_000;
+
+/// Lets the calling thread take precedence over the other threads of the process, as far as that is permitted.
+///
+/// Since Linux 6.12, a waking thread can preempt a thread with a longer time slice. A short slice needs no privilege,
+/// and does not increase the thread's share of the CPU. Older kernels ignore it.
 pub(crate) fn raise_priority() {
-    set_nice(-10);
+    // SAFETY: the calls take integers, and a `sched_attr` of the stated size. Thread 0 is the calling thread.
+    unsafe {
+        libc::setpriority(libc::PRIO_PROCESS, 0, WORKER_NICE);
+        if libc::sched_getscheduler(0) == libc::SCHED_OTHER {
+            let attributes = libc::sched_attr {
+                size: size_of::<libc::sched_attr>() as u32,
+                sched_nice: libc::getpriority(libc::PRIO_PROCESS, 0),
+                sched_runtime: WORKER_SLICE_NS,
+                ..zeroed()
+            };
+            libc::syscall(libc::SYS_sched_setattr, 0, &raw const attributes, 0);
+        }
+    }
 }
 
-fn set_nice(nice: i32) {
-    // SAFETY: the call takes three integers; 0 means the calling thread.
-    unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) };
+/// Moves the calling thread, and the threads that it starts, from a real-time scheduling class to the normal class.
+///
+/// If the node is started in a real-time class, only the DNS threads keep it. Real-time threads of equal priority do not
+/// preempt each other, so a query could otherwise wait 100 ms for a build.
+pub fn leave_real_time_class() {
+    // SAFETY: the calls take integers, and a `sched_param`, for which zero is valid. Thread 0 is the calling thread.
+    unsafe {
+        if [libc::SCHED_FIFO, libc::SCHED_RR].contains(&libc::sched_getscheduler(0)) {
+            libc::sched_setscheduler(0, libc::SCHED_OTHER, &zeroed());
+        }
+    }
 }
 
 /// Makes glibc return large memory blocks to the system as soon as they are freed. Call this function once, before the

@@ -3,7 +3,8 @@
 
 use super::{Exchange, Tap, Writer, is_query};
 use crate::protocol::Protocol;
-use crate::sys::{BUFFER_SIZE, Batch, WIDTH};
+use crate::sys::{BUFFER_SIZE, WIDTH};
+use crate::udp::Lane;
 use gslb_clock as clock;
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -35,7 +36,7 @@ impl BatchTaps {
 
     /// Copies the sampled queries. Must be called before any of the `count` datagrams is answered.
     #[inline(never)]
-    pub(crate) fn copy_queries(&mut self, batch: &mut Batch, count: usize) {
+    pub(crate) fn copy_queries(&mut self, batch: &mut impl Lane, count: usize) {
         self.queries.clear();
         for (number, writer) in self.writers.iter_mut().enumerate() {
             for n in (0..count).filter(|_| writer.is_due()) {
@@ -57,7 +58,7 @@ impl BatchTaps {
 
     /// Writes the sampled queries with their answers to the taps. Must be called after the answers were sent.
     #[inline(never)]
-    pub(crate) fn write_samples(&mut self, batch: &Batch) {
+    pub(crate) fn write_samples(&mut self, batch: &impl Lane) {
         if self.sampled.is_empty() {
             return;
         }

@@ -71,6 +71,7 @@ impl Handshakes {
     /// Starts the handshake thread, which runs until the returned runtime is dropped.
     pub(crate) fn start(tls: &Tls) -> io::Result<(Runtime, Self)> {
         let mut builder = runtime::Builder::new_multi_thread();
+        builder.on_thread_start(crate::sys::leave_real_time_class);
         let runtime = builder.worker_threads(1).thread_name("dns-tls").build()?;
         let (acceptor, thread) = (Arc::clone(&tls.settings).into(), runtime.handle().clone());
         Ok((runtime, Self { acceptor, thread }))

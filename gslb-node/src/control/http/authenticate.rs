@@ -48,6 +48,9 @@ const OBSERVER_PATHS: [&str; 10] = [
 /// The only path that an observer serves for POST. The request changes nothing, and needs the observer's own queries.
 const GEOIP_DIFF_PATH: &str = "/v1/place-data/diff";
 
+/// The only path that an observer serves for PUT. The request changes nothing but the observer itself.
+const XDP_PATH: &str = "/v1/node/xdp";
+
 /// The paths that a witness serves, for GET only. All other requests need GeoIP data, probes or a serving set.
 const WITNESS_PATHS: [&str; 5] =
     ["/v1/node", "/v1/nodes", "/v1/whoami", "/v1/audit/verify", "/metrics"];
@@ -168,7 +171,8 @@ fn observer_refusal(context: &Context, request: &Request, peer: Option<&Peer>) -
         !request.headers().contains_key(AUTHORIZATION) && !matches!(peer, Some(Peer::User(_)));
     let (method, path) = (request.method(), request.uri().path());
     let is_supported = (method == Method::GET && OBSERVER_PATHS.contains(&path))
-        || (method == Method::POST && path == GEOIP_DIFF_PATH);
+        || (method == Method::POST && path == GEOIP_DIFF_PATH)
+        || (method == Method::PUT && path == XDP_PATH);
     if can_authenticate && is_supported {
         return None;
     }

@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::context::budget::own_budget;
 use crate::context::reports::OBSERVER_REPORT_INTERVAL;
+use crate::dns::xdp;
 use crate::dnssec::cluster_key::decryption_error;
 use crate::features::Features;
 use gslb_api::{
@@ -61,6 +62,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         servfail: features.dns.servfail(),
         recent_queries: Some(features.dns.recent_queries()),
         dns: features.dns.addresses().to_vec(),
+        xdp: xdp::lines(&features.dns),
         every_ms: features
             .context
             .cluster

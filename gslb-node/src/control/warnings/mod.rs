@@ -149,6 +149,7 @@ impl ClusterView<'_> {
             (WarningCode::OverBudget, trial::admission::refusal_warnings(nodes)),
             (WarningCode::Observer, members::observers::warnings(self.observers, at)),
             (WarningCode::Secondary, zones::warnings::secondary_warnings(&features.zones, state)),
+            (WarningCode::Xdp, dns::xdp::warnings(nodes)),
             (WarningCode::RecordsHidden, hidden_records),
             (
                 WarningCode::ZoneKeys,

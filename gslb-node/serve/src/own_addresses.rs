@@ -1,5 +1,5 @@
-//! Finds out which anycast addresses are currently assigned to this machine. Programs such as keepalived move addresses
-//! at run time.
+//! Finds out which addresses are currently assigned to this machine. Programs such as keepalived move addresses at
+//! run time.
 
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ const ROUTE_TYPE_OFFSET: usize = 16 + 7;
 const NETLINK_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Returns the addresses that are not assigned to this machine.
-pub(super) fn absent(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
+pub fn absent_addresses(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
     let addresses = addresses.iter().map(SocketAddr::ip);
     addresses.filter(|ip| !is_local(*ip)).collect()
 }
@@ -30,7 +30,7 @@ pub(super) fn absent(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
 /// Queries the routing table, and falls back to binding a socket if that fails. Binding is less reliable, because
 /// `ip_nonlocal_bind` allows binding to any address. Listing the interface addresses would miss the networks that `ip
 /// route add local` makes local.
-fn is_local(ip: IpAddr) -> bool {
+pub(crate) fn is_local(ip: IpAddr) -> bool {
     has_local_route(ip).unwrap_or_else(|_| UdpSocket::bind((ip, 0)).is_ok())
 }
 
@@ -75,7 +75,7 @@ mod tests {
         let at = ["127.0.0.1:53", "127.9.9.9:53", "192.0.2.53:53", "[2001:db8:53::53]:53"];
         let at = at.map(|text| text.parse::<SocketAddr>().unwrap());
         let [_, _, v4, v6] = at.map(|at| at.ip());
-        assert_eq!(absent(&at), BTreeSet::from([v4, v6]));
+        assert_eq!(absent_addresses(&at), BTreeSet::from([v4, v6]));
         assert!(has_local_route("127.0.0.1".parse().unwrap()).unwrap());
     }
 }
