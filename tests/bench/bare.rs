@@ -2,6 +2,7 @@
 //! benchmarks.
 
 use crate::batch::{BATCH, DATAGRAM_BYTES_MAX, inbox, is_transient, slices};
+use gslb_tests::hosts::Hosts;
 use gslb_tests::load::reply::reply;
 use nix::sys::socket::{ControlMessage, MsgFlags, MultiHeaders, SockaddrIn, recvmmsg, sendmmsg};
 use nix::sys::socket::{setsockopt, sockopt};
@@ -15,7 +16,10 @@ const RECEIVE_BUFFER: usize = 4 << 20;
 
 /// Answers queries on `listen` until stdin is closed, which happens however the benchmark process exits.
 pub(crate) fn serve(listen: SocketAddr) -> ExitCode {
-    assert!(listen.ip().is_loopback(), "{listen}: loopback only");
+    assert!(
+        listen.ip().is_loopback() || Hosts::is_inside(),
+        "{listen} may be reachable from outside"
+    );
     let udp = match UdpSocket::bind(listen) {
         Ok(udp) => udp,
         Err(error) => {

@@ -13,9 +13,13 @@ pub(crate) fn allowed() -> Vec<usize> {
 
 /// Pins the current thread to a core. Threads and processes that it starts later inherit the affinity.
 pub(crate) fn pin(core: usize) {
+    pin_thread(Pid::from_raw(0), core);
+}
+
+pub(crate) fn pin_thread(thread: Pid, core: usize) {
     let mut set = CpuSet::new();
     set.set(core).expect("the core number fits into a CPU set");
-    sched_setaffinity(Pid::from_raw(0), &set).expect("the process may run on this core");
+    sched_setaffinity(thread, &set).expect("the process may run on this core");
 }
 
 /// Returns the total CPU time of all exited child processes, in ns.

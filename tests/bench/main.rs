@@ -17,6 +17,7 @@
 //! region_sets  cost of many region sets
 //! limits     each documented limit at a tenth and in full
 //! storm      three nodes under simultaneous disruptions    ---> weather   the disruptions
+//! xdp        AF_XDP against sockets, over veth
 //! report     results as a table and as JSON
 //! ```
 
@@ -46,8 +47,10 @@ mod storm;
 mod tally;
 mod weather;
 mod world;
+mod xdp;
 
 use clap::Parser as _;
+use gslb_tests::{programs, standalone};
 use options::{Options, Role};
 use std::process::ExitCode;
 
@@ -64,17 +67,27 @@ fn main() -> ExitCode {
         eprintln!("load: {reason}");
         return ExitCode::from(2);
     }
+    if options.xdp {
+        // Build the binaries first, because the namespaces have no network.
+        let _ = programs::gslb_node();
+        return standalone::run("load --xdp", || measure(&options));
+    }
+    if measure(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Runs the selected benchmark and prints its results. Returns `false` after a wrong or missing answer. Poor speed is
+/// only reported, except for the limits that `--size` enforces.
+fn measure(options: &Options) -> bool {
     let (table, json, passed) = match (options.storm, options.size, options.endpoints) {
-        _ if options.limits => limits::run(&options),
-        (true, ..) => storm::run(&options),
-        (_, true, _) => size::run(&options),
-        (.., true) => size::run_endpoints(&options),
-        _ if options.region_sets => region_sets::run(&options),
-        _ => rounds::run(&options),
+        _ if options.xdp => xdp::run(options),
+        _ if options.limits => limits::run(options),
+        (true, ..) => storm::run(options),
+        (_, true, _) => size::run(options),
+        (.., true) => size::run_endpoints(options),
+        _ if options.region_sets => region_sets::run(options),
+        _ => rounds::run(options),
     };
     print!("{table}");
     report::write(&options.json_file(), &json);
-    // A wrong or missing answer fails the benchmark. Poor speed is only reported, except for the limits that `--size`
-    // enforces.
-    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    passed
 }

@@ -22,6 +22,7 @@ Examples (each after `cargo bench -p gslb-tests --bench load --`):
   --scenario ecs --scenario static      these two
   --scenario ecs --seconds 20 --rate 0  more precise CPU per query, no fixed-rate phase
   --rate 50000                          latency at 50,000 queries per second
+  --xdp --seconds 20 --slice-ms 300     CPU per query with AF_XDP, over veth (needs root)
   --storm                               tail latency during health changes, reloads and leader loss
   --size                                memory, startup time and CPU per query with a million names
   --endpoints                           CPU to list 20,000 endpoints, relative to 2,000
@@ -86,6 +87,9 @@ pub(crate) struct Options {
     /// Measure CPU time and peak memory at a tenth of each documented limit and at the limit, instead of the scenarios.
     #[arg(long, conflicts_with_all = ["storm", "size", "endpoints"])]
     pub(crate) limits: bool,
+    /// Instead of the scenarios, compare AF_XDP with sockets, over veth in network namespaces. Needs root and ethtool.
+    #[arg(long, conflicts_with_all = ["storm", "size", "endpoints", "region_sets", "limits"])]
+    pub(crate) xdp: bool,
     /// With --limits: measure only this limit. May be repeated [default: all].
     #[arg(long, value_name = "NAME", requires = "limits", value_parser = crate::limits::names())]
     pub(crate) only: Vec<String>,
@@ -113,7 +117,7 @@ pub(crate) enum Role {
     /// Runs the bare responder until stdin is closed.
     #[command(hide = true)]
     Bare {
-        /// The loopback address to listen on.
+        /// The address to listen on, which is on loopback or in the benchmark's network namespace.
         listen: SocketAddr,
     },
 }

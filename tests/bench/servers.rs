@@ -5,6 +5,7 @@ use gslb_tests::node::{DNS_PORT, Node};
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, programs};
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
@@ -40,12 +41,7 @@ impl Servers {
         log_progress(&format!("forming a cluster of {}", setup.nodes));
         let cluster = Cluster::form(setup);
         let address = SocketAddr::new(loopback::fresh(), DNS_PORT);
-        let this = std::env::current_exe().expect("the path of the benchmark binary is known");
-        let mut command = Command::new(this);
-        command.arg("bare").arg(address.to_string());
-        let log = cluster.directory().join("bare.txt");
-        let mut process = Process::start("the bare responder", &mut command, &log);
-        process.wait_for("ready on");
+        let process = start_bare(address, cluster.directory());
         log_progress("the servers are ready");
         let bare = Server { address, process: process.id() };
         Self { cluster, bare, _bare: process }
@@ -54,4 +50,15 @@ impl Servers {
     pub(crate) fn node(&mut self, index: usize) -> Server {
         Server::from_node(&mut self.cluster.nodes[index])
     }
+}
+
+/// Starts the bare responder on the calling thread's core, with its log in `directory`.
+pub(crate) fn start_bare(address: SocketAddr, directory: &Path) -> Process {
+    let this = std::env::current_exe().expect("the path of the benchmark binary is known");
+    let mut command = Command::new(this);
+    command.arg("bare").arg(address.to_string());
+    let mut process =
+        Process::start("the bare responder", &mut command, &directory.join("bare.txt"));
+    process.wait_for("ready on");
+    process
 }

@@ -138,7 +138,7 @@ impl Query {
         })
     }
 
-    fn encode(&self, id: u16) -> Vec<u8> {
+    pub fn encode(&self, id: u16) -> Vec<u8> {
         let mut message = Message::new(id, MessageType::Query, OpCode::Query);
         message.metadata.recursion_desired = self.recursive;
         let name = Name::from_ascii(&self.name).expect("a domain name");

@@ -186,7 +186,8 @@ impl Drop for Hosts {
     }
 }
 
-fn ip(line: &str) {
+/// Runs `ip` with the given arguments, and panics if it fails.
+pub fn ip(line: &str) {
     let status = Command::new("ip").args(line.split(' ')).status();
     assert!(status.is_ok_and(|status| status.success()), "ip {line}");
 }

@@ -11,6 +11,7 @@
 //! machine    a container copy of this machine with its own systemd, for package tests
 //! cgroup     the child cgroup in which that systemd runs
 //! hosts      network namespaces for nodes, with links that can be cut, slowed and repaired
+//! wire       a veth pair to a client's namespace, with access to raw frames
 //! delay      a TCP proxy that delays all data
 //! injection  makes system calls of a running node fail or run slowly
 //! registers  clients that set and read weights, and record the results
@@ -53,5 +54,6 @@ pub mod standalone;
 pub mod tally;
 pub mod traffic;
 pub mod wait;
+pub mod wire;
 
 pub use gslb_tools::{old, programs, tree};

@@ -13,3 +13,4 @@ pub(crate) mod resolver;
 mod secondary_servers;
 pub(crate) mod secondary_zones;
 mod syscalls;
+pub(crate) mod xdp;

@@ -1,9 +1,11 @@
 //! Starts every systemd unit from the installed package as the manual describes, and checks that it does its job.
 
 use super::{CONTEXT, HOME, documented_line, gslbctl, run_documented_steps, wait_for_answer};
+use crate::dns::xdp::kernel_has_xdp;
 use crate::traffic;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::machine::Machine;
+use gslb_tests::wire::Wire;
 use gslb_tests::{loopback, tree, wait};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -98,7 +100,29 @@ fn node_is_confined_and_supervised(machine: &Machine, server: SocketAddr) {
     wait_for_answer(server);
     assert!(can_write("/srv/gslb"));
     wait::until_matches("the node's log", || log(machine, unit), |log| log.contains("INFO"));
+    if kernel_has_xdp() {
+        drop_in_grants_the_privileges_for_xdp(machine);
+    }
     node_starts_from_a_backup_with_a_valid_configuration(machine, server);
+}
+
+/// Turns AF_XDP on, first without and then with `deploy/systemd/xdp.conf`.
+fn drop_in_grants_the_privileges_for_xdp(machine: &Machine) {
+    let (wire, path) = (Wire::new(0, 2), machine.path("/etc/gslb/node.toml"));
+    let (server, original) =
+        (SocketAddr::from((wire.server.v4, 53)), std::fs::read_to_string(&path).unwrap());
+    let settings = format!("\nxdp = ['wire0']\nlisten = ['{server}', ");
+    std::fs::write(&path, original.replacen("\nlisten = [", &settings, 1)).unwrap();
+    let answers_with_status = |text: &str| {
+        let status = || machine.attempt(&format!("gslbctl --context {CONTEXT} status")).out;
+        wait::until_matches(text, status, |status| status.contains(text));
+        wire.as_client(|| wait_for_answer(server));
+    };
+    machine.run("systemctl restart gslb-node");
+    answers_with_status("the node needs CAP_BPF");
+    run_documented_steps(machine, "docs/xdp.md", ".", &["install -D", "systemctl daemon-reload"]);
+    answers_with_status("AF_XDP, copy mode");
+    std::fs::write(&path, original).unwrap();
 }
 
 fn node_starts_from_a_backup_with_a_valid_configuration(machine: &Machine, server: SocketAddr) {

@@ -38,6 +38,7 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("strace", "strace", "tracing the system calls of a DNS worker"),
     ("valgrind", "valgrind", "instruction counts per answer"),
     ("ip", "iproute2", "nodes in network namespaces"),
+    ("ethtool", "ethtool", "the receive queues of AF_XDP"),
     ("nft", "nftables", "network partitions between nodes"),
     ("faketime", "faketime", "nodes whose clocks are wrong"),
     ("xz", "xz-utils", "the stored data of released versions"),
