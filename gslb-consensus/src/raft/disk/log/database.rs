@@ -36,7 +36,7 @@ const COMMIT_ID_OFFSET: usize = 104;
 const HEAD_LEN: usize = SLOTS_OFFSET + 2 * SLOT_LEN;
 
 /// Size of redb's page cache. It is small because the log store caches the entries itself.
-const PAGE_CACHE_BYTES: usize = 4 << 20;
+const PAGE_CACHE_BYTES: usize = 512 << 10;
 
 /// An in-memory copy of the whole log, loaded at opening and then kept up to date.
 #[derive(Clone, Debug, Default, PartialEq)]
