@@ -1,4 +1,4 @@
-//! Decides between the different labels that the servers of one network have.
+//! Chooses one site label for a network whose servers have conflicting labels.
 //!
 //! A losing label is replaced only on the servers of that network and on their twins, because a label such as `eu` can
 //! stand for another site elsewhere.
@@ -100,7 +100,7 @@ impl<'t> Settled<'t> {
         else {
             return;
         };
-        // A steered name that has two labels in the network tells their sites apart.
+        // If one steered name uses two labels in the network, these labels stand for different sites.
         let is_contrasted = |own: &Rival<'t>| {
             let mut peers = rivals.iter().filter(|other| other.claim.rank == best.claim.rank);
             (own.claim.rank > Rank::Loose || best.claim.rank == Rank::Loose)

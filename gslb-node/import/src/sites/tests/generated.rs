@@ -267,8 +267,8 @@ fn check_drain(
     Ok(())
 }
 
-/// Checks what weights and drills need: a name with several sites has several in its pool, and equal servers of a site
-/// are in the site's region, whatever other names need.
+/// Checks the conditions for weights and drills. The pool of a name with several sites must have several regions.
+/// Equally ranked servers of a site must be in that site's region, regardless of other names.
 fn check_pools(imported: &Imported, names: &[Name]) -> Result<(), TestCaseError> {
     for name in names {
         let owner: gslb_model::DnsName = format!("{}.example.com", name.label).parse().unwrap();
