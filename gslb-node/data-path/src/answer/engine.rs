@@ -302,7 +302,7 @@ fn rank(
     edns: Option<&Edns>,
     meta: &Meta,
 ) -> Option<(Drawn, u8)> {
-    let subnet = edns.and_then(|edns| edns.subnet).and_then(|subnet| subnet.prefix());
+    let subnet = edns.and_then(Edns::client_prefix);
     let (sticky_client, site_length) = sticky_client(published, steered, subnet, meta.source);
     let (address, length) = subnet.unwrap_or((meta.source, u8::MAX));
     let (key, client) = (published.draw_key ^ steered.key, client_hash::client(address, length));
@@ -325,7 +325,7 @@ pub(super) fn steer<'a>(
     edns: Option<&Edns>,
     meta: &Meta,
 ) -> (Reply<'a>, Option<AnswerId>) {
-    let subnet = edns.and_then(|edns| edns.subnet).and_then(|subnet| subnet.prefix());
+    let subnet = edns.and_then(Edns::client_prefix);
     let map = steered.map.and_then(|map| published.maps.get(usize::from(map)));
     let (class, mut scope) = match (map, subnet) {
         (Some(map), Some((address, length))) => map.class_of_client(address, length, meta.source),
@@ -368,9 +368,10 @@ pub(super) fn steer<'a>(
     worker.maybe_sample(steered.key, subnet.map_or(meta.source, |(address, _)| address), qtype);
     let mut reply = match drawn.answers {
         Answers::Nodata { ttl_s } => Reply::no_records(published.names.nodata(id), ttl_s, scope),
-        Answers::Addresses { .. } | Answers::Alias(_) | Answers::Servfail => {
-            Reply::body(answer.and_then(|id| steered.bodies.get(id)), scope)
-        }
+        Answers::Addresses { .. } | Answers::Alias(_) | Answers::Servfail => match answer {
+            Some(id) => Reply::body(steered.bodies.get(id), scope),
+            None => Reply::error(rcode::SERVFAIL),
+        },
     };
     reply.ede = steered.table.ede();
     (reply, answer)

@@ -8,7 +8,7 @@ use crate::wire::edns::{Edns, NotEdns};
 use crate::wire::header::{self, Header};
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;
-use geo::Home;
+use geo::{ClassTable, Home};
 use std::net::IpAddr;
 
 #[derive(Clone, Copy, Debug)]
@@ -48,12 +48,17 @@ impl ParsedQuery {
         };
         let Some(question) = Question::read(message, seed, &mut self.name) else { return };
         let additional = message.get(question.end()..).unwrap_or_default();
-        self.edns = match (header.has_additional(), additional) {
-            (false, []) => Ok(None),
-            (false, _) => Err(NotEdns::Malformed),
-            _ => Edns::read(additional).map(Some),
-        };
         self.question = Some(question);
+        if !header.has_additional() {
+            self.edns = if additional.is_empty() { Ok(None) } else { Err(NotEdns::Malformed) };
+            return;
+        }
+        self.edns = Ok(Some(Edns::default()));
+        if let Ok(Some(edns)) = &mut self.edns
+            && let Err(error) = edns.read_in_place(additional)
+        {
+            self.edns = Err(error);
+        }
     }
 
     /// Parses the OPT record of a cookie-only query, which has no question.
@@ -77,15 +82,15 @@ impl ParsedQuery {
         }
     }
 
-    /// Returns the position at which the lookup of the client's address will start in the class map, which maps
-    /// addresses to client classes. Returns `None` if the name has no class map.
-    #[inline]
-    fn home(&self, published: &Published, steered: &Steered, source: IpAddr) -> Option<Home> {
-        let map = published.maps.get(usize::from(steered.map?))?;
-        let subnet = self.edns.ok().flatten().and_then(|edns| edns.subnet);
-        Some(match subnet.and_then(|subnet| subnet.prefix()) {
-            Some((address, _)) => map.home(address, true),
-            None => map.home(source, false),
+    /// Returns the name's class map, which maps addresses to client classes, and the position at which the lookup of the
+    /// client's address will start. Returns `None` if the name has no class map.
+    #[inline(always)]
+    fn home<'p>(&self, published: &'p Published, source: IpAddr) -> Option<(&'p ClassTable, Home)> {
+        let map = published.maps.get(usize::from(self.steered(published)?.map?))?;
+        let edns = self.edns.as_ref().ok().and_then(Option::as_ref);
+        Some(match edns.and_then(Edns::client_prefix) {
+            Some((address, _)) => (map, map.home(address, true)),
+            None => (map, map.home(source, false)),
         })
     }
 }
@@ -99,8 +104,8 @@ impl ParsedQuery {
 /// 1. parse the header, question and OPT record
 /// 2. load the hash table slot of the name
 /// 3. load the name's record and the encoded answers next to it
-/// 4. for a steered name, load its entry, its decision table and the root node for the client's address
-/// 5. load the rows of the decision table and the client's class
+/// 4. for a steered name, load its entry, its decision table and its answers
+/// 5. load the root node for the client's address, and then the client's class
 #[inline]
 pub fn parse_batch<'m>(
     parsed_queries: &mut [ParsedQuery],
@@ -120,35 +125,34 @@ pub fn parse_batch<'m>(
     }
     let read = homes.iter().take(count).fold(0, |read, home| read ^ names.warm(*home));
     std::hint::black_box(read);
-    let mut clients = [None; BATCH_MAX];
-    let mut any = false;
-    for ((client, parsed_query), message) in
-        clients.iter_mut().zip(&mut *parsed_queries).zip(messages)
-    {
+    let mut has_steered = false;
+    for parsed_query in &mut *parsed_queries {
         parsed_query.find(names);
-        if let Some(steered) = parsed_query.steered(published) {
-            *client = parsed_query.home(published, steered, message.source);
-            any = true;
-        }
+        has_steered |= matches!(parsed_query.found, Some(Slot::Steered(_)));
     }
-    if any {
-        warm_steered(published, parsed_queries, &clients);
+    if has_steered {
+        warm_steered(published, parsed_queries, messages);
     }
 }
 
-/// Performs step 5 of [`parse_batch`]: prefetches the decision rows and client classes of steered names.
+/// Performs steps 4 and 5 of [`parse_batch`]. Each loop is short, so that the CPU runs many iterations at once.
 #[inline]
-fn warm_steered(
+fn warm_steered<'m>(
     published: &Published,
     parsed_queries: &[ParsedQuery],
-    clients: &[Option<Home>; BATCH_MAX],
+    messages: impl Iterator<Item = Incoming<'m>>,
 ) {
-    let mut read = 0;
-    for (client, parsed_query) in clients.iter().zip(parsed_queries) {
-        let Some(steered) = parsed_query.steered(published) else { continue };
+    let (mut read, mut has_maps) = (0, false);
+    for steered in parsed_queries.iter().filter_map(|query| query.steered(published)) {
         read ^= steered.table.warm() ^ u64::from(steered.bodies.warm());
-        let map = steered.map.and_then(|map| published.maps.get(usize::from(map)));
-        if let (Some(map), Some(home)) = (map, client) {
+        has_maps |= steered.map.is_some();
+    }
+    if has_maps {
+        let mut homes = [None; BATCH_MAX];
+        for ((home, query), message) in homes.iter_mut().zip(parsed_queries).zip(messages) {
+            *home = query.home(published, message.source);
+        }
+        for (map, home) in homes.iter().take(parsed_queries.len()).flatten() {
             read ^= map.warm(*home);
         }
     }

@@ -179,17 +179,18 @@ impl<'a> Reply<'a> {
     }
 
     /// Builds the OPT record, which every response to an EDNS query must have (RFC 6891 6.1.1).
+    #[inline(always)]
     fn opt<'w>(
         &self,
         worker: &'w Worker,
-        edns: &Edns,
+        edns: &'w Edns,
         meta: &Meta,
         has_cookie: bool,
     ) -> OptReply<'w> {
         let is_stale = meta.stale == Staleness::Marked;
         let has_options = edns.has_options || self.ede.is_some() || is_stale;
         let options = has_options.then(|| Options {
-            subnet: edns.subnet.map(|subnet| (subnet, self.scope)),
+            subnet: edns.subnet.as_ref().map(|subnet| (subnet, self.scope)),
             ede: self.ede,
             stale: is_stale,
             nsid: worker.identity.nsid().filter(|_| edns.nsid),

@@ -139,7 +139,7 @@ impl BodyArenaBuilder {
 
 impl BodyArena {
     /// Returns the body with this ID, or `None` if the ID is out of range for this arena.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, id: BodyId) -> Option<StoredBody<'_>> {
         StoredBody::at(self.bytes.get(id.0 as usize..)?)
     }
@@ -170,7 +170,7 @@ impl BodyArena {
 
 impl<'a> StoredBody<'a> {
     /// Parses the body at the start of `stored`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn at(stored: &'a [u8]) -> Option<Self> {
         let (head, rest) = stored.split_first_chunk::<HEADER_LENGTH>()?;
         let [l0, l1, a0, a1, n0, n1, r0, r1, s0, s1, c0, c1, z0, z1, f0, f1, code, base] = *head;

@@ -3,6 +3,7 @@
 use super::code::{option, rtype};
 use super::last_opt;
 use super::subnet::ClientSubnet;
+use std::net::IpAddr;
 use std::num::NonZero;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +39,14 @@ impl Edns {
     /// Parses an additional section that consists of a single OPT record.
     #[inline]
     pub fn read(additional: &[u8]) -> Result<Self, NotEdns> {
+        let mut edns = Self::default();
+        edns.read_in_place(additional).map(|()| edns)
+    }
+
+    /// Like [`Self::read`], but fills in a default value. Copying the result would stall the CPU, because its fields
+    /// have just been written one by one.
+    #[inline(always)]
+    pub(crate) fn read_in_place(&mut self, additional: &[u8]) -> Result<(), NotEdns> {
         let (fixed, options) =
             additional.split_first_chunk::<FIXED_LENGTH>().ok_or(NotEdns::Malformed)?;
         let [owner, t0, t1, p0, p1, _, version, flags, _, l0, l1] = *fixed;
@@ -47,21 +56,24 @@ impl Edns {
         if options.len() != usize::from(u16::from_be_bytes([l0, l1])) {
             return Err(NotEdns::Malformed);
         }
-        let mut edns = Self {
-            payload: u16::from_be_bytes([p0, p1]),
-            version,
-            dnssec_ok: flags & 0x80 != 0,
-            has_options: !options.is_empty(),
-            ..Self::default()
-        };
-        if version == 0 && !options.is_empty() && edns.read_options(options).is_none() {
+        self.payload = u16::from_be_bytes([p0, p1]);
+        self.version = version;
+        self.dnssec_ok = flags & 0x80 != 0;
+        self.has_options = !options.is_empty();
+        if version == 0 && !options.is_empty() && self.read_options(options).is_none() {
             if has_zone_version(options) {
                 return Err(NotEdns::OtherRecord);
             }
-            edns.malformed = true;
-            (edns.subnet, edns.cookie) = (None, None);
+            self.malformed = true;
+            (self.subnet, self.cookie) = (None, None);
         }
-        Ok(edns)
+        Ok(())
+    }
+
+    /// Returns the address and prefix length of the client subnet, unless the query has none or hides its address.
+    #[inline(always)]
+    pub(crate) fn client_prefix(&self) -> Option<(IpAddr, u8)> {
+        self.subnet.as_ref()?.prefix()
     }
 
     /// Parses the supported options and ignores unknown ones (RFC 6891 6.1.2). Returns `None` if an option is

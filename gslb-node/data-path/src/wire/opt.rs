@@ -28,7 +28,7 @@ pub struct OptReply<'a> {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options<'a> {
     /// The query's client subnet and the scope of the answer. Present if and only if the query had ECS.
-    pub subnet: Option<(ClientSubnet, u8)>,
+    pub subnet: Option<(&'a ClientSubnet, u8)>,
     /// The Extended DNS Error that explains the response (RFC 8914).
     pub ede: Option<&'static Ede>,
     /// Whether to add a "Stale Answer" EDE as well. A response may carry several EDE options (RFC 8914 2).
@@ -157,7 +157,7 @@ mod tests {
     fn options_are_written_completely_or_fail() {
         let subnet = ClientSubnet::read(&[0, 1, 24, 0, 192, 0, 2]).unwrap();
         let options = Options {
-            subnet: Some((subnet, 16)),
+            subnet: Some((&subnet, 16)),
             ede: Some(&Ede::NOT_AUTHORITATIVE),
             stale: true,
             nsid: Some(b"n1"),

@@ -49,7 +49,7 @@ impl ClientSubnet {
     }
 
     /// Returns the address and prefix length, or `None` if the client hides its address with /0.
-    #[inline]
+    #[inline(always)]
     pub fn prefix(&self) -> Option<(IpAddr, u8)> {
         if self.source == 0 {
             return None;

@@ -26,7 +26,7 @@ pub(in crate::compile) type Rrset<'b> = (AnswerId, (u16, u32), Vec<&'b [u8]>);
 pub struct AnswerBodies(BodyArena);
 
 impl AnswerBodies {
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, AnswerId(body): AnswerId) -> Option<StoredBody<'_>> {
         self.0.get(body)
     }
@@ -56,10 +56,11 @@ impl AnswerBodies {
         Some((id, set, rdatas))
     }
 
-    /// Prefetches the first encoded answer into the CPU cache. The returned value has no meaning.
+    /// Prefetches three cache lines, which hold all answers of a small pool. The returned value has no meaning.
     #[inline]
     pub fn warm(&self) -> u8 {
-        self.0.bytes().first().copied().unwrap_or(0)
+        let read = |at: usize| self.0.bytes().get(at).copied().unwrap_or(0);
+        read(0) ^ read(64) ^ read(128)
     }
 }
 

@@ -112,13 +112,13 @@ pub struct Drawn {
 
 impl Table {
     /// Returns whether the row of `class` has more than one answer, so that a draw is needed.
-    #[inline]
+    #[inline(always)]
     pub fn is_weighted(&self, class: u16) -> bool {
         self.row(class).is_some_and(|row| row.count > 1)
     }
 
     /// Returns the answer of `class`, for a row that has only one.
-    #[inline]
+    #[inline(always)]
     pub fn only(&self, class: u16) -> Option<Drawn> {
         self.answers.get(self.row(class)?.first as usize).map(|answer| answer.drawn)
     }
@@ -126,7 +126,7 @@ impl Table {
     /// Returns the answer of `class` that the uniformly distributed number `draw` selects.
     ///
     /// An out-of-range class uses the last row. Returns `None` if the clients of the class are ranked at query time.
-    #[inline]
+    #[inline(always)]
     pub fn draw(&self, class: u16, draw: u64) -> Option<Drawn> {
         let row = self.row(class)?;
         let answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
