@@ -164,7 +164,7 @@ fn read_dns(fields: &Fields<'_, '_>, is_observer: bool, dir: &Path) -> DnsConfig
         workers: count(fields, "workers", 0, WORKERS_MAX, 0),
         steer_by_cpu: fields.choice("steering", &[("hash", false), ("cpu", true)], false),
         xdp: super::xdp::read_interfaces(fields),
-        xdp_zero_copy: fields.flag("xdp_zero_copy", true),
+        xdp_zero_copy: fields.flag("xdp_zero_copy", false),
         tcp_connections: count(fields, "tcp_connections", 1, TCP_CONNECTIONS_MAX, 1_000),
         tcp_per_source: count(fields, "tcp_per_source", 1, TCP_CONNECTIONS_MAX, 50),
         tcp_idle: millis(fields, "tcp_idle", 100, 3_600_000, 10_000),

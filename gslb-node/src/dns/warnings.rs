@@ -19,14 +19,14 @@ pub(crate) fn rate_limit_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     let named = networks
         .iter()
         .take(NETWORKS_LISTED_MAX)
-        .map(|(network, percent)| format!("{network} loses {percent} %"));
+        .map(|(network, percent)| format!("{network} ({percent} %)"));
     let mut named: Vec<String> = named.collect();
     if networks.len() > NETWORKS_LISTED_MAX {
         named.push(format!("{} more networks", networks.len() - NETWORKS_LISTED_MAX));
     }
     let warning = (!named.is_empty()).then(|| {
         format!(
-            "the rate limit cuts the answers to {}. If these are resolvers, raise rate_limit in [dns] of \
+            "the rate limit drops or truncates answers to {}. If these are resolvers, raise rate_limit in [dns] of \
              node.toml; if they sent no queries, their addresses are being spoofed",
             named.join(", ")
         )

@@ -118,11 +118,11 @@ impl Attachment {
     }
 
     /// Checks that the program is still attached and that all queues make progress. Call this once per second.
-    pub fn check(&mut self) -> Result<(), XdpError> {
+    pub fn check(&mut self, device: &Device) -> Result<(), XdpError> {
         if !self.link.is_attached().map_err(XdpError::Inspect)? {
             return Err(XdpError::Detached);
         }
-        match self.watchdogs.iter_mut().position(Watchdog::is_stalled) {
+        match self.watchdogs.iter_mut().position(|queue| queue.is_stalled(device.has_carrier)) {
             Some(queue) => Err(XdpError::Stalled { queue: queue as u32 }),
             None => Ok(()),
         }

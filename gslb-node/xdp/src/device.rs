@@ -10,14 +10,15 @@ use std::{fs, io};
 /// The MTU that the largest answer needs over IPv6. AF_XDP cannot fragment.
 pub(crate) const MTU_MIN: u32 = 1_280;
 
-/// The settings of a device on which an attachment depends. If they change, the program must be attached again.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The state of a network device.
+#[derive(Clone, Copy, Debug)]
 pub struct Device {
     pub index: u32,
     pub mac: [u8; 6],
     /// The number of receive queues.
     pub queues: u32,
     pub mtu: u32,
+    pub has_carrier: bool,
 }
 
 impl Device {
@@ -47,7 +48,14 @@ impl Device {
             // A driver that does not report its queues has at least one. The sockets serve any others.
             queues: control.receive_queues().unwrap_or(1).max(1),
             mtu,
+            has_carrier: flags.contains(InterfaceFlags::IFF_RUNNING),
         })
+    }
+
+    /// Returns whether a program that was attached to `other` still suits this device.
+    pub fn has_settings_of(&self, other: &Self) -> bool {
+        (self.index, self.mac, self.queues, self.mtu)
+            == (other.index, other.mac, other.queues, other.mtu)
     }
 }
 

@@ -33,8 +33,9 @@ impl XdpError {
         };
         Some(match (self, error.raw_os_error()?) {
             (_, libc::EPERM) => {
-                "the node needs CAP_BPF, CAP_NET_ADMIN, CAP_NET_RAW and CAP_IPC_LOCK"
+                "the node needs CAP_BPF, CAP_NET_ADMIN, CAP_NET_RAW and CAP_IPC_LOCK (systemd drop-in xdp.conf)"
             }
+            (Self::Load(_), libc::EACCES) => "kernels before Linux 6.6 may also need CAP_PERFMON",
             (_, libc::EAFNOSUPPORT) => "the kernel or the systemd unit does not allow AF_XDP",
             (_, libc::ENOBUFS) => "the node needs CAP_IPC_LOCK to lock 8 MiB per queue",
             (Self::Attach(_), libc::EBUSY | libc::EEXIST) => "another XDP program is attached",

@@ -15,6 +15,7 @@ pub mod assembler;
 mod attachment;
 mod device;
 mod error;
+mod flush;
 mod frame;
 mod program;
 mod queue;

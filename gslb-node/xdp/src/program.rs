@@ -1,7 +1,7 @@
 //! The XDP program, which decides whether a frame goes to the node, goes to the kernel, or is dropped.
 //!
-//! A redirected frame cannot be returned to the kernel, so the program passes every frame that it is not sure about. It
-//! keeps no state about senders: forged packets cannot change how the queries of a real resolver are treated.
+//! A redirected frame cannot be returned to the kernel, so the program passes every frame that is not a plain query for
+//! a served address. It keeps no state about senders, so forged packets cannot affect the queries of a real resolver.
 
 use crate::assembler::Condition::{Equal, Greater, HasBits, Less, NotEqual};
 use crate::assembler::Register::{R1, R2, R3, Stack};
@@ -133,7 +133,7 @@ fn read_ipv4(code: &mut Assembler, pass: &mut Label) {
     code.jump_if(R2, HasBits, 0x3fff, pass);
     code.load(U8, R2, CURSOR, 9);
     code.jump_if(R2, NotEqual, i32::from(UDP), pass);
-    // The kernel decides about unspecified, loopback, multicast and broadcast sources.
+    // Pass packets from unspecified, loopback, multicast and broadcast sources.
     code.load(U8, R2, CURSOR, 12);
     code.jump_if(R2, Equal, 0, pass);
     code.jump_if(R2, Equal, 127, pass);
@@ -152,7 +152,7 @@ fn read_ipv6(code: &mut Assembler, pass: &mut Label) {
     // Pass other protocols and extension headers, which include fragments.
     code.load(U8, R2, CURSOR, 6);
     code.jump_if(R2, NotEqual, i32::from(UDP), pass);
-    // The kernel decides about unspecified, loopback, IPv4-mapped, link-local and multicast sources.
+    // Pass packets from unspecified, loopback, IPv4-mapped, link-local and multicast sources.
     code.load(U8, R2, CURSOR, 8);
     code.jump_if(R2, Equal, 0, pass);
     code.jump_if(R2, Greater, 0xfd, pass);
@@ -174,7 +174,7 @@ fn read_dns_header(code: &mut Assembler, pass: &mut Label, discard: &mut Label) 
     code.jump_if(R2, Less, HEADERS, discard);
     code.load(U8, R2, CURSOR, 8 + 2);
     code.jump_if(R2, HasBits, QR, discard);
-    // Updates, NOTIFY messages and PROXY headers (which read as opcode 1) can be trusted for their source address, so
-    // they must go through the firewall.
+    // The node checks the source address of updates, NOTIFY messages and PROXY headers (which read as opcode 1), so
+    // these packets must go through the firewall.
     code.jump_if(R2, HasBits, OPCODE, pass);
 }

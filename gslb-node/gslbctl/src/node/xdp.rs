@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::print::{Table, Tone, count};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
+use gslb_api::{ErrorBody, NodeLine, NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
 
 /// Switch a running node between AF_XDP and sockets.
 #[derive(Debug, Args)]
@@ -51,7 +51,10 @@ impl Xdp {
         let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
         let request =
             XdpRequest { on: self.state == Switch::On, reason: self.reason.unwrap_or_default() };
-        let reply: XdpReply = client.put("/v1/node/xdp", &request).await?;
+        let reply: XdpReply = client
+            .put("/v1/node/xdp", &request)
+            .await
+            .map_err(|error| name_unreachable(node, error))?;
         let XdpReply { node, interfaces } = &reply;
         session.output.show(&reply, |o| {
             let Some(table) = table(interfaces.iter().map(|line| (node.as_str(), line))) else {
@@ -75,11 +78,20 @@ impl Xdp {
     }
 }
 
+/// Names the node in a connection error. The usual message would claim that the whole cluster is unreachable.
+fn name_unreachable(NodeLine { name, api, .. }: &NodeLine, error: CtlError) -> CtlError {
+    let CtlError::Unreachable(tried) = &error else { return error };
+    let Some((_, reason)) = tried.last() else { return error };
+    let message =
+        format!("cannot reach {name} at {api}: {reason}; only that node can switch its path");
+    CtlError::Refused { status: 503, body: ErrorBody { message, ..error.body() } }
+}
+
 /// Returns a table of interfaces with the names of their nodes, or `None` if there is no interface.
 pub(crate) fn table<'r>(lines: impl Iterator<Item = (&'r str, &'r XdpLine)>) -> Option<Table> {
     let mut lines: Vec<_> = lines.collect();
     // A long table is cut short, so list the interfaces that use sockets first.
-    lines.sort_by_key(|(_, line)| line.queues > 0);
+    lines.sort_by_key(|(node, line)| (line.queues > 0, *node));
     let mut table = Table::new(&["NODE", "INTERFACE", "UDP PATH", "QUEUES", "XDP PACKETS"]);
     for (node, line) in &lines {
         let path = match &line.state {

@@ -19,7 +19,8 @@ use std::collections::BTreeMap;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The output covers all nodes, and marks a node that has not responded for 5 s. The ANSWERS and SHARE columns count \
-the DNS answers of the last minute. They do not count clients, because resolvers cache each answer for its TTL.
+the answers for steered names in the last minute. They do not count clients, because resolvers cache each answer for \
+its TTL.
 
 Examples:
   gslbctl status

@@ -55,7 +55,7 @@ pub(crate) fn raise_priority() {
 /// Moves the calling thread, and the threads that it starts, from a real-time scheduling class to the normal class.
 ///
 /// If the node is started in a real-time class, only the DNS threads keep it. Real-time threads of equal priority do not
-/// preempt each other, so a query could otherwise wait 100 ms for a build.
+/// preempt each other, so a query could otherwise wait 100 ms while a serving set is built.
 pub fn leave_real_time_class() {
     // SAFETY: the calls take integers, and a `sched_param`, for which zero is valid. Thread 0 is the calling thread.
     unsafe {

@@ -46,24 +46,21 @@ impl Interface {
         self.tried.take_if(|_| self.active.is_none());
     }
 
-    /// Attaches the program if that is due, updates its addresses, and falls back to the sockets after any error.
+    /// Attaches the program if the device is new or has changed, and updates the served addresses. Falls back to the
+    /// sockets after any error.
     pub(super) fn update(&mut self, addresses: &BTreeSet<SocketAddr>) {
         let device = match Device::find(&self.report.name) {
-            Ok(_) if addresses.is_empty() && self.active.is_none() => Err(NO_ADDRESS.to_owned()),
-            // A temporary error, such as a lack of file descriptors, is no reason to reset a working link.
-            Err(XdpError::Inspect(_)) if self.active.is_some() => return self.maintain(addresses),
-            found => found.map_err(|error| error.to_string()),
-        };
-        match device {
-            Err(reason) => self.stop(InterfaceState::Failed { reason }),
-            Ok(device) if self.tried.as_ref() == Some(&device) => self.maintain(addresses),
-            Ok(_) => {
-                self.detach();
-                match self.attach() {
-                    Ok(()) => self.maintain(addresses),
-                    Err(error) => self.fail(&error),
-                }
+            Ok(_) if addresses.is_empty() && self.active.is_none() => {
+                return self.stop(InterfaceState::Failed { reason: NO_ADDRESS.to_owned() });
             }
+            Ok(device) => device,
+            // A temporary error, such as a lack of file descriptors, is no reason to reset a working link.
+            Err(XdpError::Inspect(_)) if self.active.is_some() => return,
+            Err(error) => return self.stop(InterfaceState::Failed { reason: error.to_string() }),
+        };
+        if let Err(error) = self.serve(device, addresses) {
+            self.stop(InterfaceState::Failed { reason: error.to_string() });
+            self.tried = Some(self.recount_queues(device));
         }
     }
 
@@ -74,30 +71,30 @@ impl Interface {
         self.set_state(state);
     }
 
-    fn fail(&mut self, error: &XdpError) {
-        self.stop(InterfaceState::Failed { reason: error.to_string() });
-        self.tried = Device::find(&self.report.name).ok();
-    }
-
-    fn maintain(&mut self, addresses: &BTreeSet<SocketAddr>) {
-        if let Some(Active { attachment, .. }) = &mut self.active
-            && let Err(error) = attachment.serve(addresses).and_then(|()| attachment.check())
-        {
-            self.fail(&error);
+    fn serve(&mut self, device: Device, addresses: &BTreeSet<SocketAddr>) -> Result<(), XdpError> {
+        if !self.tried.is_some_and(|tried| tried.has_settings_of(&device)) {
+            self.detach();
+            self.attach(self.recount_queues(device))?;
         }
+        let Some(Active { attachment, .. }) = &mut self.active else { return Ok(()) };
+        attachment.serve(addresses)?;
+        attachment.check(&device)
     }
 
-    fn attach(&mut self) -> Result<(), XdpError> {
-        let device = Device::find(&self.report.name)?;
+    fn attach(&mut self, device: Device) -> Result<(), XdpError> {
         let (attachment, queues) = Attachment::open(&device, self.preferred)?;
-        // Some drivers report more queues while a program is attached, which must not count as a change.
-        let attached = Device::find(&self.report.name)?;
+        self.tried = Some(self.recount_queues(device));
         let state = InterfaceState::Active { mode: attachment.mode(), queues: queues.len() };
         self.hand_over(device.index, queues);
         self.active = Some(Active { device_index: device.index, attachment });
-        self.tried = Some(Device { queues: attached.queues, ..device });
         self.set_state(state);
         Ok(())
+    }
+
+    /// Reads the number of queues again. Some drivers report more queues while a program is attached, which must not
+    /// count as a change of the device.
+    fn recount_queues(&self, device: Device) -> Device {
+        Device { queues: Device::find(&self.report.name).unwrap_or(device).queues, ..device }
     }
 
     /// Spreads the queues over the workers, and waits until the workers read them.
@@ -106,7 +103,7 @@ impl Interface {
         let used_workers = queues.len().min(self.workers.len());
         for (queue, worker) in queues.into_iter().zip(self.workers.iter().cycle()) {
             let lane = Box::new(XdpLane::new(device_index, queue, used_workers));
-            // If the worker has ended, its queue stalls, which the next checks detect.
+            // If the worker has ended, its queue stalls, which the next check detects.
             let _ = worker.send(Order::Serve { lane, started: started.clone() });
         }
         drop(started);
@@ -135,7 +132,7 @@ impl Interface {
                 tracing::info!(interface, ?mode, queues, "answering with AF_XDP");
             }
             InterfaceState::Failed { reason } => {
-                tracing::warn!(interface, reason, "cannot use AF_XDP; the sockets answer");
+                tracing::warn!(interface, reason, "cannot use AF_XDP; falling back to UDP sockets");
             }
             InterfaceState::Starting | InterfaceState::SwitchedOff => {}
         }

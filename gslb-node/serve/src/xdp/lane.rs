@@ -17,7 +17,7 @@ pub(crate) enum Order {
         lane: Box<XdpLane>,
         started: Sender<()>,
     },
-    /// Answer the waiting queries of a device, and return its lanes. Closing them would block the worker.
+    /// Answer the waiting queries of a device, and return its lanes. Closing a lane would block the worker.
     Release {
         device_index: u32,
         released: Sender<XdpLane>,

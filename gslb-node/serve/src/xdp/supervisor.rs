@@ -1,4 +1,4 @@
-//! The thread that keeps the interfaces in line with the switch, the devices and the addresses of the machine.
+//! The thread that attaches and detaches XDP programs when the switch, a device or a local address changes.
 
 use super::interface::Interface;
 use super::lane::covers;
@@ -33,6 +33,7 @@ struct Task {
     interfaces: Vec<Interface>,
     listen: Vec<SocketAddr>,
     anycast: Vec<IpAddr>,
+    served: BTreeSet<SocketAddr>,
     is_on: bool,
 }
 
@@ -53,6 +54,7 @@ impl Supervisor {
             interfaces: xdp.reports().into_iter().map(interface).collect(),
             listen: listen.to_vec(),
             anycast: anycast.to_vec(),
+            served: BTreeSet::new(),
             is_on: !switch.is_off,
         };
         let counters = Arc::clone(&task.counters);
@@ -96,12 +98,14 @@ impl Task {
         if !self.is_on {
             return self.stop(&InterfaceState::SwitchedOff);
         }
-        // An anycast address can be local through a route, without being assigned to an interface.
-        let mut candidates = self.anycast.clone();
-        candidates.extend(self.listen.iter().map(SocketAddr::ip));
-        candidates.extend(interface_addresses().unwrap_or_default());
-        let addresses = served_addresses(&self.listen, &candidates, is_local);
-        self.interfaces.iter_mut().for_each(|interface| interface.update(&addresses));
+        // Keep the previous addresses after an error, such as a lack of file descriptors.
+        if let Ok(assigned) = interface_addresses() {
+            // An anycast address can be local through a route, without being assigned to an interface.
+            let mut candidates = self.anycast.clone();
+            candidates.extend(self.listen.iter().map(SocketAddr::ip).chain(assigned));
+            self.served = served_addresses(&self.listen, &candidates, is_local);
+        }
+        self.interfaces.iter_mut().for_each(|interface| interface.update(&self.served));
         self.publish();
     }
 

@@ -11,6 +11,7 @@
 use super::checked;
 use super::ring::{Mapping, RING_SIZE, Ring};
 use crate::attachment::Mode;
+use crate::flush::flush;
 use libc::xdp_desc;
 use socket2::{Domain, Socket, Type};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
@@ -206,7 +207,7 @@ impl XdpSocket {
         Some(unsafe { slice::from_raw_parts(start, length) })
     }
 
-    /// Like [`Self::frame`], but returns `None` once the frame is queued.
+    /// Returns frame `n` for writing, or `None` once the frame is queued.
     #[inline]
     pub(crate) fn frame_mut(&mut self, n: usize) -> Option<&mut [u8]> {
         let frame = self.batch.get(n).filter(|frame| frame.state == FrameState::Received)?;
@@ -242,18 +243,15 @@ impl XdpSocket {
             frame.state = FrameState::Submitted;
             xdp_desc { addr: frame.address, len: frame.length, options: 0 }
         })));
-        let (mut waiting, mut dropped) = (self.transmit.len(), 0);
-        while waiting > 0 && self.transmit.needs_wakeup() {
-            // The kernel stops at a frame that the device drops, and reports that frame with EBUSY.
-            let result = self.monitor.socket.send_with_flags(&[], libc::MSG_DONTWAIT);
-            if std::mem::replace(&mut waiting, self.transmit.len()) == waiting {
-                break;
-            }
-            dropped += u64::from(result.is_err_and(|e| e.kind() == io::ErrorKind::ResourceBusy));
-        }
+        let wake = || self.monitor.socket.send_with_flags(&[], libc::MSG_DONTWAIT).map(drop);
+        let waiting = if self.transmit.needs_wakeup() { self.transmit.len() } else { 0 };
+        let dropped = u64::from(flush(waiting, wake));
+        let waiting = self.transmit.len();
         self.dropped += dropped;
         let submitted = self.monitor.submitted.fetch_add(count, Relaxed) + count;
-        self.monitor.sent.store(submitted - self.dropped - u64::from(waiting), Relaxed);
+        self.monitor
+            .sent
+            .store(submitted.saturating_sub(self.dropped + u64::from(waiting)), Relaxed);
         self.monitor.is_waiting.store(waiting > 0, Relaxed);
         dropped as usize
     }

@@ -78,7 +78,8 @@ fn new_queues_are_used() {
     };
     wire.as_client(|| set_queues("peer0", "tx", "1"));
     set_queues("wire0", "rx", "1");
-    let cluster = start("workers = 1");
+    // veth has no zero copy, so the node must fall back to copy mode.
+    let cluster = start("workers = 1\nxdp_zero_copy = true");
     wait_until_active(&cluster, 1);
     set_queues("wire0", "rx", "2");
     wire.as_client(|| set_queues("peer0", "tx", "2"));
@@ -113,6 +114,8 @@ fn switch_needs_an_operator_but_no_quorum() {
         wait::until_true("the program to be attached", || wire.has_program());
     }
     cluster.nodes[1].kill();
+    let refused = cluster.operator.attempt("node xdp off n2", &[]);
+    assert!(refused.err.contains("cannot reach n2 at"), "{refused:?}");
     for (name, wire) in ["n1", "o1"].into_iter().zip(&wires) {
         let output = cluster.operator.run("node xdp off", &[name]).out;
         assert!(output.contains("sockets (switched by an operator)") && !wire.has_program());
