@@ -2,6 +2,7 @@
 //! them.
 
 use crate::address::networks::NetworkTable;
+use crate::address::packed::PackedRuns;
 use crate::address::prefix::Prefix;
 use crate::address::runs::{Key, Runs, last_of_block};
 use crate::address::special::{PRIVATE_V4, PRIVATE_V6, embedded, shortest_length_outside};
@@ -51,7 +52,7 @@ struct Entry {
 
 /// The tables of one address family.
 struct Family<'l, K> {
-    places: &'l Runs<K, u32>,
+    places: &'l PackedRuns<K>,
     networks: [&'l Runs<K, u32>; 2],
     private: &'l Runs<K, bool>,
 }
@@ -138,7 +139,7 @@ impl<K: Key> Family<'_, K> {
     /// Returns the location and networks of an address key as an entry. Also returns the length of a prefix around the
     /// key in which all keys have that entry.
     fn lookup(&self, key: K) -> (Entry, u8) {
-        let (place, length) = value_and_length(self.places, key);
+        let (place, length) = self.places.lookup(key);
         let [(first, first_length), (second, second_length)] =
             self.networks.map(|runs| value_and_length(runs, key));
         let entry = Entry { is_unlocated_private: false, networks: [first, second], place };

@@ -1,5 +1,6 @@
 //! The table that maps every IP address to a location.
 
+use crate::address::packed::PackedRuns;
 use crate::address::prefix::Prefix;
 use crate::address::runs::Runs;
 use crate::address::special::{embedded, shortest_length_outside};
@@ -32,8 +33,8 @@ enum Storage {
 pub(crate) struct Places {
     /// The distinct locations. Index 0 is the unknown location.
     places: Vec<Place>,
-    v4: Runs<u32, u32>,
-    v6: Runs<u64, u32>,
+    v4: PackedRuns<u32>,
+    v6: PackedRuns<u64>,
 }
 
 impl Places {
@@ -55,9 +56,8 @@ impl Places {
             }
             number
         };
-        let (mut v4, mut v6) = (v4.map(&mut renumber), v6.map(&mut renumber));
-        v4.shrink();
-        v6.shrink();
+        let v4 = PackedRuns::new(&v4.map(&mut renumber));
+        let v6 = PackedRuns::new(&v6.map(&mut renumber));
         Self { places: complete.into_places(), v4, v6 }
     }
 }
@@ -127,10 +127,10 @@ impl PlaceTable {
     #[must_use]
     pub fn place_of(&self, address: IpAddr) -> (&Place, Prefix) {
         let (number, length) = match address {
-            IpAddr::V4(v4) => self.lookup_v4(v4.to_bits()),
+            IpAddr::V4(v4) => self.v4().lookup(v4.to_bits()),
             IpAddr::V6(v6) => match embedded(v6) {
                 Some(inner) => {
-                    let (number, length) = self.lookup_v4(inner.host.to_bits());
+                    let (number, length) = self.v4().lookup(inner.host.to_bits());
                     (number, inner.length(length))
                 }
                 None => self.lookup_v6(v6),
@@ -141,22 +141,11 @@ impl PlaceTable {
         (place, prefix)
     }
 
-    /// Returns the location number of an IPv4 address, and the length of the widest enclosing prefix with that
-    /// location.
-    fn lookup_v4(&self, key: u32) -> (u32, u8) {
-        let v4 = self.v4();
-        let run = v4.find(key);
-        (v4.value(run).unwrap_or(0), v4.block_length(run, key))
-    }
-
     /// Returns the location number of an IPv6 address, and the length of the widest enclosing prefix with that
     /// location. The address must not embed an IPv4 address.
     fn lookup_v6(&self, address: Ipv6Addr) -> (u32, u8) {
-        let key = (address.to_bits() >> 64) as u64;
-        let v6 = self.v6();
-        let run = v6.find(key);
-        let length = v6.block_length(run, key).max(shortest_length_outside(address));
-        (v6.value(run).unwrap_or(0), length)
+        let (number, length) = self.v6().lookup((address.to_bits() >> 64) as u64);
+        (number, length.max(shortest_length_outside(address)))
     }
 
     /// Returns an example address in a country, taken from the country's widest IPv4 range, or from its widest IPv6
@@ -178,11 +167,11 @@ impl PlaceTable {
         v4.memory_bytes() + v6.memory_bytes() + places.capacity() * size_of::<Place>()
     }
 
-    pub(crate) fn v4(&self) -> &Runs<u32, u32> {
+    pub(crate) fn v4(&self) -> &PackedRuns<u32> {
         &self.data().v4
     }
 
-    pub(crate) fn v6(&self) -> &Runs<u64, u32> {
+    pub(crate) fn v6(&self) -> &PackedRuns<u64> {
         &self.data().v6
     }
 }

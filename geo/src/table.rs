@@ -44,7 +44,8 @@ impl ClassTable {
     /// unknown location, and must return a number below 65,535.
     #[must_use]
     pub fn build(places: &PlaceTable, classify: impl FnMut(&Place) -> u16) -> Self {
-        Self::from_runs(places.v4(), places.v6(), places.places().iter().map(classify).collect())
+        let classes = places.places().iter().map(classify).collect();
+        Self::from_runs(places.v4().entries(), places.v6().entries(), classes)
     }
 
     /// Builds a class table like `build`, but the class may also depend on the client's network. The second argument of
@@ -75,11 +76,15 @@ impl ClassTable {
         };
         let v4 = places.v4().zip(&networks.v4, &mut join);
         let v6 = places.v6().zip(&networks.v6, &mut join);
-        Self::from_runs(&v4, &v6, classes)
+        Self::from_runs(v4.entries(), v6.entries(), classes)
     }
 
     /// Builds the table from ranges whose values are indexes into `classes`. Index 0 is the unknown location.
-    fn from_runs(v4: &Runs<u32, u32>, v6: &Runs<u64, u32>, classes: Vec<u16>) -> Self {
+    fn from_runs(
+        v4: impl Iterator<Item = (u32, u32)>,
+        v6: impl Iterator<Item = (u64, u32)>,
+        classes: Vec<u16>,
+    ) -> Self {
         let class = |place: u32| classes.get(place as usize).copied().unwrap_or(0);
         // Give private ranges their sentinel class only if there are several classes. With a single class the client's
         // address is irrelevant, and omitting the sentinel keeps ECS scopes as wide as possible.
@@ -91,8 +96,8 @@ impl ClassTable {
                 class(place)
             }
         };
-        let v4 = v4.zip(&Runs::from_blocks(&PRIVATE_V4), class_of);
-        let v6 = v6.zip(&Runs::from_blocks(&PRIVATE_V6), class_of);
+        let v4 = Runs::joined(v4, &Runs::from_blocks(&PRIVATE_V4), class_of);
+        let v6 = Runs::joined(v6, &Runs::from_blocks(&PRIVATE_V6), class_of);
         Self {
             unknown: class(0),
             subnet_v4: SplitSubnets::new(&v4),

@@ -1,4 +1,4 @@
-//! Sorted address ranges ("runs"), the data structure in which all tables are stored, merged and searched.
+//! Sorted address ranges ("runs"), the data structure in which tables are built, merged and searched.
 
 /// An integer key by which address ranges are sorted. It holds an IPv4 address or the leading bits of an IPv6 address.
 pub(crate) trait Key: Copy + Ord + std::fmt::Debug {
@@ -55,6 +55,13 @@ pub(crate) fn last_of_block<K: Key>(key: K, length: u8) -> K {
     K::from_number(key.number() | mask)
 }
 
+/// Returns the length of the widest prefix that contains `key`, but neither of the keys `below` and `above`.
+#[inline]
+pub(super) fn length_between<K: Key>(below: Option<K>, key: K, above: Option<K>) -> u8 {
+    let excluding = |outside: K| key.common_prefix_len(outside) + 1;
+    below.map_or(0, excluding).max(above.map_or(0, excluding))
+}
+
 /// Maps every key to a value. Each run extends from its start to the start of the next run.
 ///
 /// Invariants: the first start is zero, starts are strictly ascending, adjacent runs have different values, and there
@@ -105,6 +112,10 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         &self.starts
     }
 
+    pub(super) fn values(&self) -> &[V] {
+        &self.values
+    }
+
     pub(crate) fn value(&self, index: usize) -> Option<V> {
         self.values.get(index).copied()
     }
@@ -128,10 +139,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
     /// Returns the length of the widest prefix that contains `key` and fits within the range at `index`.
     pub(crate) fn block_length(&self, index: usize, key: K) -> u8 {
         let below = self.starts.get(index).and_then(|start| start.before());
-        let above = self.starts.get(index + 1);
-        let below = below.map_or(0, |outside| key.common_prefix_len(outside) + 1);
-        let above = above.map_or(0, |outside| key.common_prefix_len(*outside) + 1);
-        below.max(above)
+        length_between(below, key, self.starts.get(index + 1).copied())
     }
 
     /// Maps the value of each range, and merges adjacent ranges whose values become equal.
@@ -144,37 +152,43 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
     }
 
     /// Combines two tables key by key, calling `join` on each pair of overlapping values.
-    pub(crate) fn zip<B, W>(
+    pub(crate) fn zip<B: Copy + PartialEq, W: Copy + PartialEq>(
         &self,
         other: &Runs<K, B>,
-        mut join: impl FnMut(V, B) -> W,
-    ) -> Runs<K, W>
-    where
-        B: Copy + PartialEq,
-        W: Copy + PartialEq,
-    {
-        let mut out = Runs { starts: Vec::new(), values: Vec::new() };
-        let (mut i, mut j, mut start) = (0, 0, K::from_number(0));
-        while let (Some(a), Some(b)) = (self.values.get(i), other.values.get(j)) {
-            out.push(start, join(*a, *b));
-            let next = (self.starts.get(i + 1), other.starts.get(j + 1));
-            start = match next {
-                (None, None) => break,
-                (Some(a), None) => *a,
-                (None, Some(b)) => *b,
-                (Some(a), Some(b)) => *a.min(b),
-            };
-            i += usize::from(next.0 == Some(&start));
-            j += usize::from(next.1 == Some(&start));
-        }
-        out
+        join: impl FnMut(V, B) -> W,
+    ) -> Runs<K, W> {
+        Runs::joined(self.entries(), other, join)
     }
 
-    /// Returns the first key of the widest range whose value satisfies the predicate.
-    pub(crate) fn widest(&self, is_wanted: impl Fn(V) -> bool) -> Option<K> {
-        let wanted = self.iter().filter(|(.., value)| is_wanted(*value));
-        let widest = wanted.max_by_key(|(first, last, _)| last.number() - first.number());
-        widest.map(|(first, ..)| first)
+    /// Iterates over the start and the value of each range.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (K, V)> {
+        self.starts.iter().copied().zip(self.values.iter().copied())
+    }
+
+    /// Like `zip`, but takes the first table as the start and the value of each range.
+    pub(crate) fn joined<A: Copy, B: Copy + PartialEq>(
+        mut left: impl Iterator<Item = (K, A)>,
+        right: &Runs<K, B>,
+        mut join: impl FnMut(A, B) -> V,
+    ) -> Self {
+        let mut out = Self { starts: Vec::new(), values: Vec::new() };
+        let mut right = right.entries().peekable();
+        let (Some((zero, mut a)), Some((_, mut b))) = (left.next(), right.next()) else {
+            return out;
+        };
+        out.push(zero, join(a, b));
+        left.for_each(|(start, next_a)| {
+            while let Some((right_start, next_b)) = right.next_if(|(next, _)| *next <= start) {
+                b = next_b;
+                if right_start < start {
+                    out.push(right_start, join(a, b));
+                }
+            }
+            a = next_a;
+            out.push(start, join(a, b));
+        });
+        right.for_each(|(start, b)| out.push(start, join(a, b)));
+        out
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

@@ -51,7 +51,8 @@ impl Size {
 
     /// Returns a size that the table of a region set is unlikely to exceed.
     pub(super) fn guess(set: &RegionSetUse, geoip: &PlaceTable) -> Self {
-        let bytes = 2 * geoip.memory_bytes() + 64 * set.networks;
+        let (v4, v6) = geoip.ranges();
+        let bytes = 16 * v4 + 24 * v6 + 64 * set.networks;
         Self { bytes, classes: geoip.places().len() + set.networks }
     }
 }
