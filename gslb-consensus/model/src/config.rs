@@ -50,9 +50,7 @@ impl Config {
     }
 
     pub fn endpoint(&self, id: &EndpointId) -> Option<(&Arc<Pool>, &Endpoint)> {
-        let (pool, at) = self.pools.index().get(id.as_str())?;
-        let pool = self.pools.get(pool)?;
-        Some((pool, pool.endpoints.get(*at)?))
+        self.pools.index().get(id)
     }
 
     pub fn pool_reaches(&self, pool: &PoolId, region: &RegionId) -> bool {

@@ -1,9 +1,11 @@
 //! A map of configuration objects with a secondary index that is built on first use.
 
-use super::{EndpointId, PolicyId, Pool, PoolId, SteeredName};
+use super::{Endpoint, EndpointId, PolicyId, Pool, PoolId, SteeredName};
+use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::hash::{BuildHasher, RandomState};
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, OnceLock};
 
@@ -81,35 +83,66 @@ impl<K: fmt::Debug, V: fmt::Debug, I> fmt::Debug for Indexed<K, V, I> {
     }
 }
 
-/// Index from endpoint ID to the endpoint's pool and its position in that pool.
+/// Index from endpoint ID to the endpoint and its pool.
 #[derive(Debug)]
-pub struct EndpointIndex(HashMap<EndpointId, (PoolId, usize)>);
+pub struct EndpointIndex {
+    pools: Vec<Arc<Pool>>,
+    /// Positions, hashed by the ID of their endpoint. A map with the IDs as keys would be three times as large.
+    positions: HashTable<Position>,
+    hasher: RandomState,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    pool: u32,
+    endpoint: u32,
+}
+
+impl Position {
+    fn resolve(self, pools: &[Arc<Pool>]) -> Option<(&Arc<Pool>, &Endpoint)> {
+        let pool = pools.get(self.pool as usize)?;
+        Some((pool, pool.endpoints.get(self.endpoint as usize)?))
+    }
+
+    fn id(self, pools: &[Arc<Pool>]) -> Option<&EndpointId> {
+        self.resolve(pools).map(|(_, endpoint)| &endpoint.id)
+    }
+}
 
 impl EndpointIndex {
-    pub fn get(&self, endpoint: &str) -> Option<&(PoolId, usize)> {
-        self.0.get(endpoint)
+    pub fn get(&self, id: &EndpointId) -> Option<(&Arc<Pool>, &Endpoint)> {
+        let has_id = |position: &Position| position.id(&self.pools) == Some(id);
+        self.positions.find(self.hasher.hash_one(id), has_id)?.resolve(&self.pools)
     }
 }
 
 impl Index<PoolId, Pool> for EndpointIndex {
     fn build(pools: &BTreeMap<PoolId, Arc<Pool>>) -> Self {
-        let numbered = pools.values().flat_map(|pool| {
-            let endpoints = pool.endpoints.iter().enumerate();
-            endpoints.map(|(at, endpoint)| (endpoint.id.clone(), (pool.id.clone(), at)))
-        });
-        Self(numbered.collect())
+        let pools: Vec<Arc<Pool>> = pools.values().cloned().collect();
+        let count = pools.iter().map(|pool| pool.endpoints.len()).sum();
+        let (mut positions, hasher) = (HashTable::with_capacity(count), RandomState::new());
+        let hash = |position: &Position| position.id(&pools).map_or(0, |id| hasher.hash_one(id));
+        for (pool, declared) in (0..).zip(&pools) {
+            for (endpoint, Endpoint { id, .. }) in (0..).zip(&declared.endpoints) {
+                // Before validation, an ID may occur twice. The last endpoint with the ID wins.
+                let has_id = |position: &Position| position.id(&pools) == Some(id);
+                let position = Position { pool, endpoint };
+                positions.entry(hash(&position), has_id, hash).insert(position);
+            }
+        }
+        Self { pools, positions, hasher }
     }
 }
 
 /// Index from pool ID to the policies of the steered names that use the pool.
 #[derive(Debug)]
-pub struct PoliciesInUse(BTreeMap<PoolId, BTreeSet<PolicyId>>);
+pub struct PoliciesInUse(BTreeMap<PoolId, Box<[PolicyId]>>);
 
 impl PoliciesInUse {
     /// Returns each pool with the policies that steered names use for it. Pools that are never used with a policy are
     /// omitted.
-    pub fn iter(&self) -> impl Iterator<Item = (&PoolId, &BTreeSet<PolicyId>)> {
-        self.0.iter()
+    pub fn iter(&self) -> impl Iterator<Item = (&PoolId, &[PolicyId])> {
+        self.0.iter().map(|(pool, policies)| (pool, &**policies))
     }
 
     pub fn for_pool<'i>(&'i self, pool: &PoolId) -> impl Iterator<Item = &'i PolicyId> + use<'i> {
@@ -119,16 +152,14 @@ impl PoliciesInUse {
 
 impl<K> Index<K, SteeredName> for PoliciesInUse {
     fn build(names: &BTreeMap<K, Arc<SteeredName>>) -> Self {
-        let mut found: BTreeMap<PoolId, BTreeSet<PolicyId>> = BTreeMap::new();
-        for name in names.values() {
-            let Some(policy) = &name.policy else { continue };
-            match found.get_mut(&name.pool) {
-                Some(policies) if policies.contains(policy) => {}
-                Some(policies) => drop(policies.insert(policy.clone())),
-                None => drop(found.insert(name.pool.clone(), [policy.clone()].into())),
-            }
-        }
-        Self(found)
+        let mut used = BTreeSet::new();
+        used.extend(names.values().filter_map(|name| Some((&name.pool, name.policy.as_ref()?))));
+        let used = Vec::from_iter(used);
+        let by_pool = used.chunk_by(|(a, _), (b, _)| a == b).filter_map(|pairs| {
+            let policies = pairs.iter().map(|(_, policy)| PolicyId::clone(policy));
+            Some((pairs.first()?.0.clone(), policies.collect()))
+        });
+        Self(by_pool.collect())
     }
 }
 

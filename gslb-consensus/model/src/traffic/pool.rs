@@ -3,7 +3,7 @@
 use super::endpoint::{Endpoint, EndpointMonitor, Target};
 use super::share::Share;
 use crate::id::{MonitorId, PoolId, RegionId};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
@@ -33,7 +33,19 @@ pub struct Pool {
     /// Time over which a recovered region ramps up to its full share of answers, in ms. 0 disables slow start.
     #[serde(default, skip_serializing_if = "Pool::is_none")]
     pub slow_start_ms: u64,
+    #[serde(deserialize_with = "compact_endpoints")]
     pub endpoints: Vec<Endpoint>,
+}
+
+/// Deserializes endpoints without spare capacity, because they are the largest part of most configurations.
+fn compact_endpoints<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<Endpoint>, D::Error> {
+    let mut grown = Vec::deserialize(deserializer)?;
+    // Move the endpoints, because `shrink_to_fit` would leave a small hole in the heap after each pool.
+    let mut exact = Vec::with_capacity(grown.len());
+    exact.append(&mut grown);
+    Ok(exact)
 }
 
 /// The kinds of targets in a pool, which determine the record types of its steered names.
