@@ -29,6 +29,8 @@ pub enum CtlError {
     InvalidConfig(Vec<Fault>),
     /// No node could be reached. Holds each server with its connection error.
     Unreachable(Vec<(String, ConnectError)>),
+    /// The only node that can handle the request could not be reached.
+    NodeUnreachable { node: String, api: String, reason: ConnectError },
     /// A change is committed, but no node responded before the timeout to confirm that the change is served.
     Unconfirmed { revision: Revision, cause: Box<Self> },
     /// A node refused the request or failed to carry it out.
@@ -107,7 +109,7 @@ impl CtlError {
             Self::Context(_) => ErrorCode::Context,
             Self::File(_) => ErrorCode::File,
             Self::InvalidConfig(_) => ErrorCode::Invalid,
-            Self::Unreachable(_) => ErrorCode::Unreachable,
+            Self::Unreachable(_) | Self::NodeUnreachable { .. } => ErrorCode::Unreachable,
             Self::Unconfirmed { cause, .. } => {
                 return ErrorBody { message: self.to_string(), ..cause.body() };
             }
@@ -151,6 +153,12 @@ impl fmt::Display for CtlError {
                     .iter()
                     .try_for_each(|(server, reason)| write!(f, "\n  {server}: {reason}"))?;
                 f.write_str("\nIs the node running, and is `servers` in the context file right?")
+            }
+            Self::NodeUnreachable { node, api, reason } => {
+                write!(
+                    f,
+                    "cannot reach {node} at {api}: {reason}; no other node can do this for it"
+                )
             }
             Self::Unconfirmed { revision, cause } => write!(
                 f,

@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::print::{Table, Tone, count};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ErrorBody, NodeLine, NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
+use gslb_api::{NodeLine, NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
 
 /// Switch a running node between AF_XDP and sockets.
 #[derive(Debug, Args)]
@@ -79,12 +79,10 @@ impl Xdp {
 }
 
 /// Names the node in a connection error. The usual message would claim that the whole cluster is unreachable.
-fn name_unreachable(NodeLine { name, api, .. }: &NodeLine, error: CtlError) -> CtlError {
-    let CtlError::Unreachable(tried) = &error else { return error };
-    let Some((_, reason)) = tried.last() else { return error };
-    let message =
-        format!("cannot reach {name} at {api}: {reason}; only that node can switch its path");
-    CtlError::Refused { status: 503, body: ErrorBody { message, ..error.body() } }
+fn name_unreachable(NodeLine { name, api, .. }: &NodeLine, mut error: CtlError) -> CtlError {
+    let CtlError::Unreachable(tried) = &mut error else { return error };
+    let Some((_, reason)) = tried.pop() else { return error };
+    CtlError::NodeUnreachable { node: name.clone(), api: api.to_string(), reason }
 }
 
 /// Returns a table of interfaces with the names of their nodes, or `None` if there is no interface.

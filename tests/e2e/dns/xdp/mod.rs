@@ -89,7 +89,7 @@ fn exchange(socket: &UdpSocket, query: &[u8]) -> Vec<u8> {
     answer[..length].to_vec()
 }
 
-/// Attaches a program that stands for other XDP software.
+/// Attaches an XDP program to the server's device, as other software might.
 fn occupy(wire: &Wire) -> Attachment {
     Attachment::open(&Device::find(&wire.server.device).unwrap(), Mode::Copy).unwrap().0
 }
