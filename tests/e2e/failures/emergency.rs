@@ -241,3 +241,28 @@ fn change_weights_and_addresses(survivor: &Operator) {
     let applied = emergency(&format!("drain {} --for 1h", REGIONS[1].v6()));
     assert_eq!(applied["endpoints"], json!(["web-iad-6"]));
 }
+
+#[test]
+fn preview_of_a_clear_reports_an_unconfirmed_drain() {
+    let mut cluster = traffic::cluster(3);
+    // On a slow machine, the leader can step down before the drain arrives.
+    let survivor = wait::until("a drain to remain unconfirmed", || {
+        let leader = cluster.leader();
+        let (survivor, others) = (only(&cluster, leader), [1, 2].map(|step| (leader + step) % 3));
+        others.iter().for_each(|other| cluster.nodes[*other].kill());
+        survivor.attempt("drain fra --for 1h --reason test --timeout 2s", &[]);
+        let status = survivor.until("the loss of the quorum", "status", |status| {
+            status["summary"].to_string().contains("No quorum")
+        });
+        if status.to_string().contains("unconfirmed changes") {
+            return Ok(survivor);
+        }
+        others.iter().for_each(|other| cluster.nodes[*other].start());
+        Err(status)
+    });
+    let clear = "clear fra --reason test --emergency";
+    let plan = survivor.json(&format!("{clear} --plan"));
+    assert!(plan["notes"].to_string().contains("would cancel an unconfirmed change"), "{plan}");
+    assert_eq!(plan["change"], survivor.json(clear)["change"]);
+    assert_eq!(survivor.json(&format!("{clear} --plan"))["change"], "no changes");
+}

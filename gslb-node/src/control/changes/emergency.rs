@@ -17,6 +17,8 @@ const PREVIEW_NOTE: &str =
 const NOTHING_TO_CLEAR_NOTE: &str = "there is no quorum: unreachable nodes may have an override that this node has not \
                                      seen, and this command does not clear it";
 
+const CANCELS_NOTE: &str = "there is no quorum: this would cancel an unconfirmed change, and the answers would stay the same";
+
 /// Stores a change, and passes it to the reachable nodes. Returns its effect and the nodes that serve it.
 pub(super) async fn make(
     changes: &Changes,
@@ -56,6 +58,9 @@ pub(super) async fn preview(
     let cluster = &changes.context.cluster;
     let cleared = nothing_to_clear(&cluster.effective_state(), &proposal);
     if let Some(mut plan) = cleared.map(AlreadyRemoved::into_plan) {
+        if already_cleared(&cluster.state_with_unconfirmed(), &proposal).is_none() {
+            (plan.change, plan.notes) = (proposal.summary(), vec![CANCELS_NOTE.to_owned()]);
+        }
         plan.notes.extend(caveats::notes(&changes.context));
         return Ok(plan);
     }
