@@ -15,7 +15,8 @@ const ENDPOINTS_PER_REGION: usize = 250;
 /// Highest accepted ratio of CPU time for ten times the endpoints: linear growth gives 10, quadratic growth 100. The
 /// margin is needed because CPU time is counted in steps of 10 ms, which makes the small measurement imprecise.
 const RATIO_MAX: f64 = 30.0;
-/// Number of runs of each command. Unoptimised binaries are slow enough to be measured with fewer runs.
+/// Number of runs of each command with the small configuration. Unoptimised binaries are slow enough to be measured
+/// with fewer runs, and so is the large configuration.
 const RUNS: u64 = if cfg!(debug_assertions) { 3 } else { 20 };
 const COMMANDS: [&str; 3] = ["health", "health --wide", "status"];
 
@@ -48,12 +49,13 @@ struct Cost {
 fn cost(cluster: &mut Cluster, command: &str, count: usize) -> Cost {
     let process = cluster.nodes[0].process().id();
     let before = (cpu::time_of_children(), cpu::process_time(process));
-    for _ in 0..RUNS {
+    let runs = (RUNS * COUNTS[0] as u64).div_ceil(count as u64);
+    for _ in 0..runs {
         let output = cluster.operator.run(command, &[]);
         assert!(output.out.lines().count() > count, "an endpoint is missing: {command}");
     }
-    let client = (cpu::time_of_children() - before.0) / RUNS;
-    let node = (cpu::process_time(process) - before.1) / RUNS;
+    let client = (cpu::time_of_children() - before.0) / runs;
+    let node = (cpu::process_time(process) - before.1) / runs;
     eprintln!(
         "{command}, {count} endpoints: gslbctl {} us, node {} us",
         client / 1_000,
