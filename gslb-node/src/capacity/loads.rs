@@ -37,19 +37,28 @@ pub(crate) struct DemandCache(Mutex<Option<(Instant, Demand)>>);
 impl Capacity {
     /// Returns the demand of all nodes that report it. The result is cached for 5 s.
     pub(crate) async fn demand(&self) -> Demand {
-        self.demand_within(CACHE_MAX_AGE).await
+        self.cached_demand_if(|_| true).await
     }
 
     /// Like [`Self::demand`], but includes the queries that the members have answered until now.
     pub(crate) async fn fresh_demand(&self) -> Demand {
-        self.demand_within(Duration::ZERO).await
+        self.cached_demand_if(|_| false).await
     }
 
-    async fn demand_within(&self, max_age: Duration) -> Demand {
+    /// Returns the demand for a safety check. A cached demand with too few queries would pass the check although
+    /// traffic has arrived since, so it is collected again, unless that would wait for an unresponsive node.
+    async fn demand_for_check(&self) -> Demand {
+        self.cached_demand_if(|demand| demand.cells.is_representative() || !demand.is_complete)
+            .await
+    }
+
+    /// Returns the cached demand if it is recent and usable. Otherwise collects the demand, and caches it.
+    async fn cached_demand_if(&self, is_usable: fn(&Demand) -> bool) -> Demand {
         let state = self.context.cluster.state();
         let mut cached = self.cached_demand.0.lock().await;
         if let Some((at, demand)) = cached.as_ref()
-            && at.elapsed() < max_age
+            && at.elapsed() < CACHE_MAX_AGE
+            && is_usable(demand)
             && demand.cells.config == state.config_revision()
         {
             return demand.clone();
@@ -75,7 +84,7 @@ impl Capacity {
     /// Returns each region's share of the recent demand in `state`, in per mille. Returns `None` if there were too few
     /// queries.
     pub(crate) async fn measured_shares(&self, state: &State) -> Option<BTreeMap<String, u16>> {
-        let Demand { cells, .. } = self.demand().await;
+        let Demand { cells, .. } = self.demand_for_check().await;
         cells.is_representative().then(|| shares_per_mille(&cells, state))
     }
 
@@ -94,7 +103,7 @@ impl Capacity {
         if proposal.overrides_safety() || !is_declared {
             return Ok(());
         }
-        let Demand { cells, tally, .. } = self.demand().await;
+        let Demand { cells, tally, .. } = self.demand_for_check().await;
         let proposal = proposal.clone();
         let work = move || {
             // Treat slow starts as finished: those regions will get their full traffic regardless of this change.

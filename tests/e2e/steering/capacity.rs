@@ -57,6 +57,22 @@ fn overloading_file_needs_override(cluster: &Cluster, file: &str) {
     cluster.apply(file);
 }
 
+#[test]
+fn drill_check_uses_queries_that_arrived_after_the_last_check() {
+    let cluster = traffic::cluster(1);
+    let refusal = || {
+        let drill = "drill start fra --for 10m --reason test --abort-if share(iad)>10%";
+        cluster.operator.attempt(drill, &[]).err
+    };
+    assert!(refusal().contains("too few queries to measure"));
+    wait::until_true("the queries to be counted", || {
+        shares(&cluster);
+        demand(&cluster).1 > 400
+    });
+    let refusal = refusal();
+    assert!(refusal.contains("it is 100.0%") && !refusal.contains("too few"), "{refusal}");
+}
+
 /// Tests that need a steady query rate. `cargo verify` runs them while no other test runs.
 mod run_alone {
     #[test]
