@@ -10,6 +10,7 @@
 //! data and the serving set pass through watch channels, so that no task can block another. A witness starts
 //! only the cluster and the API.
 
+mod free_memory;
 mod observing;
 mod open_files;
 mod opening;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 
+use super::free_memory::release_after_growth;
 use super::opening::{cluster_config, geoip_files, open_all, prepare, seed};
 use super::signals::{Signals, wait_for_stdin_eof};
 use super::start_error::StartError;
@@ -444,6 +445,7 @@ impl RunningNode {
             let found = Arc::clone(host_names);
             self.tasks.spawn(hosts::run_lookups(found, context.cluster.watch(), resolvers));
         }
+        self.tasks.spawn(release_after_growth());
         self.tasks.spawn(removal::watch_removal(Arc::clone(context), self.removed.clone()));
         self.tasks.spawn(Arc::clone(context).send_heartbeats());
         Ok(())
