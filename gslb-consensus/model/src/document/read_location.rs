@@ -4,12 +4,15 @@ use super::input::Fields;
 use crate::config::Config;
 use crate::filter::{Filter, Geo, GeoRule, as_ipv4};
 use crate::traffic::geoip_patch::LocationOverride;
-use geo::{Country, Point, Selector, Subdivision};
+use geo::{Country, OverlayError, Point, Selector, Subdivision};
 use std::collections::BTreeSet;
 
 /// Reads a `[[places]]` table, which overrides the location of a prefix.
 pub(crate) fn location_override(fields: &Fields<'_, '_>) -> Option<LocationOverride> {
     let prefix = fields.required("prefix").map(as_ipv4);
+    if let Some(error) = prefix.and_then(OverlayError::of) {
+        fields.error("prefix", error.to_string());
+    }
     let (country, subdivision) = country_and_subdivision(fields);
     let patch = LocationOverride {
         prefix: prefix?,

@@ -217,6 +217,17 @@ fn invalid_utf8_is_allowed_only_in_comments() {
 }
 
 #[test]
+fn location_override_needs_a_supported_prefix() {
+    let with =
+        |prefix: &str| parse(&format!("[[places]]\nprefix = {prefix:?}\ncountry = \"PT\"\n"));
+    assert!(with("2001:db8::/64").is_ok() && with("::ffff:192.0.2.0/120").is_ok());
+    for (prefix, reason) in [("2001:db8::/65", "at most 64 bits"), ("2002:c000::/32", "IPv4")] {
+        let error = with(prefix).unwrap_err().to_string();
+        assert!(error.starts_with("traffic.toml:2: ") && error.contains(reason), "{error}");
+    }
+}
+
+#[test]
 fn unassigned_country_code_is_tolerated_once_committed() {
     let text = CLEAN
         .replace("country = \"DE\"", "country = \"UK\"")
