@@ -67,7 +67,11 @@ pub(crate) async fn explain(client: &Client, feature: Option<&str>, error: CtlEr
     if !reply.is_err_and(|refusal| refusal.is_not_found()) {
         return error;
     }
-    let message = format!("{feature} needs a newer version on every node: upgrade the nodes first");
+    needs_upgrade(format!("{feature} needs a newer version on every node: upgrade the nodes first"))
+}
+
+/// Returns the refusal of a request that a node is too old for.
+pub(crate) fn needs_upgrade(message: String) -> CtlError {
     CtlError::Refused { status: 409, body: ErrorBody::new(ErrorCode::UpgradeUnfinished, message) }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::print::{Table, Tone, count};
+use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{NodeLine, NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
@@ -51,10 +52,8 @@ impl Xdp {
         let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
         let request =
             XdpRequest { on: self.state == Switch::On, reason: self.reason.unwrap_or_default() };
-        let reply: XdpReply = client
-            .put("/v1/node/xdp", &request)
-            .await
-            .map_err(|error| name_unreachable(node, error))?;
+        let reply: XdpReply =
+            client.put("/v1/node/xdp", &request).await.map_err(|error| name_node(node, error))?;
         let XdpReply { node, interfaces } = &reply;
         session.output.show(&reply, |o| {
             let Some(table) = table(interfaces.iter().map(|line| (node.as_str(), line))) else {
@@ -78,8 +77,11 @@ impl Xdp {
     }
 }
 
-/// Names the node in a connection error. The usual message would claim that the whole cluster is unreachable.
-fn name_unreachable(NodeLine { name, api, .. }: &NodeLine, mut error: CtlError) -> CtlError {
+/// Names the node in the error if it is too old or unreachable. The usual messages would not point to that node.
+fn name_node(NodeLine { name, api, .. }: &NodeLine, mut error: CtlError) -> CtlError {
+    if error.is_not_found() {
+        return needs_upgrade(format!("{name} uses sockets: AF_XDP needs version 0.4 or later"));
+    }
     let CtlError::Unreachable(tried) = &mut error else { return error };
     let Some((_, reason)) = tried.pop() else { return error };
     CtlError::NodeUnreachable { node: name.clone(), api: api.to_string(), reason }

@@ -2,6 +2,7 @@
 
 use crate::change::plan::rate;
 use crate::print::{Cell, Output, Table, Tone, minute, plural};
+use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ErrorBody, ErrorCode, LossSummary, LossVerdict, RegionLoss, RegionLossReply};
@@ -27,8 +28,7 @@ impl ShowRegionLoss {
         let mut reply: RegionLossReply = match session.client()?.get("/v1/region-loss", &()).await {
             Err(error) if error.is_not_found() => {
                 let message = "`region-loss` needs a newer version: upgrade the nodes first";
-                let body = ErrorBody::new(ErrorCode::UpgradeUnfinished, message);
-                return Err(CtlError::Refused { status: 409, body });
+                return Err(needs_upgrade(message.to_owned()));
             }
             reply => reply?,
         };
