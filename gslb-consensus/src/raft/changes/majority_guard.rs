@@ -59,10 +59,11 @@ fn check(
         if voters.iter().any(|next_leader| may_lead(state, &sight, id, *next_leader)) {
             return Ok(());
         }
-        return Err(format!(
-            "without {} no voter could become leader: end another drain first, or start the unreachable voters",
-            name(&id)
-        ));
+        let advice = match voters.len() {
+            1 => "add another voter first",
+            _ => "end another drain first, or start the unreachable voters",
+        };
+        return Err(format!("without {} no voter could become leader: {advice}", name(&id)));
     }
     // Do not count voters that are already being removed or demoted.
     let stays = |voter: &&u64| {
@@ -138,7 +139,7 @@ mod tests {
             ("drained", drain(1), state(&[]), three, three, None),
             ("the leader stays", drain(2), state(&[(3, drained)]), three, three, None),
             ("all drained", drain(1), state(&[(2, drained)]), two, two, Some("become leader")),
-            ("alone", drain(1), state(&[]), one, one, Some("no voter could become leader")),
+            ("alone", drain(1), state(&[]), one, one, Some("add another voter first")),
         ];
         for (case, command, state, voters, alive, expected) in cases {
             let set = |ids: &[u64]| ids.iter().copied().collect();
