@@ -34,6 +34,9 @@ pub(super) async fn release_after_growth() {
         if mark.is_exceeded_by(memory_in_use()) {
             // Use the normal priority, because other threads may be waiting for an arena's lock.
             let _ = spawn_blocking(release_free_memory).await;
+            // Release again later, because the work that caused the growth may still be running.
+            ticks.tick().await;
+            let _ = spawn_blocking(release_free_memory).await;
             mark = LowWaterMark(memory_in_use());
         }
     }
