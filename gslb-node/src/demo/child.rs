@@ -1,5 +1,6 @@
 //! A node of the demo, run as a child process that exits with this process.
 
+use super::demo_dir::NODE_LOG;
 use std::fs::OpenOptions;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -31,9 +32,11 @@ impl Node {
     pub(super) fn start(name: &str, dir: &Path) -> Result<Self, String> {
         let executable =
             std::env::current_exe().map_err(|error| format!("this executable: {error}"))?;
-        let log = dir.join("log");
+        let log = dir.join(NODE_LOG);
         let unwritable = |error| format!("{}: {error}", log.display());
         let file = OpenOptions::new().create(true).append(true).open(&log).map_err(unwritable)?;
+        // The node inherits this lock, which shows the next demo that the node is still running.
+        file.lock_shared().map_err(unwritable)?;
         let out = file.try_clone().map_err(unwritable)?;
         let mut child = Command::new(&executable)
             .arg("--config")

@@ -14,8 +14,10 @@ const NAME: &str = "gslb-demo";
 /// The lock file that a running demo holds in its directory. A directory created with `--keep` has no lock file.
 const LOCK: &str = "lock";
 
-/// Number of attempts to remove the directory of a killed demo.
-const REMOVE_ATTEMPTS: usize = 40;
+/// The log file in a node's directory. It is locked while the node runs.
+pub(super) const NODE_LOG: &str = "log";
+/// Number of times to check whether the nodes of a killed demo have exited.
+const EXIT_CHECKS: usize = 200;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 pub(super) struct DemoDir {
@@ -71,15 +73,19 @@ fn lock(dir: &Path) -> io::Result<File> {
 fn remove_abandoned(parent: &Path) {
     let entries = fs::read_dir(parent).into_iter().flatten().flatten();
     for entry in entries.filter(is_abandoned) {
-        // Retry, because the nodes of a killed demo keep writing for a moment until they exit. If removal still fails,
-        // the next demo tries again.
-        for _ in 0..REMOVE_ATTEMPTS {
-            if fs::remove_dir_all(entry.path()).is_ok() || !entry.path().exists() {
-                break;
-            }
+        // Wait for the nodes to exit, because a node that is still starting would create its directory again.
+        for _ in (0..EXIT_CHECKS).take_while(|_| has_running_node(&entry.path())) {
             thread::park_timeout(RETRY_DELAY);
         }
+        // A directory that remains does not stop this demo, which then takes another name.
+        let _ = fs::remove_dir_all(entry.path());
     }
+}
+
+fn has_running_node(dir: &Path) -> bool {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut logs = entries.filter_map(|entry| File::open(entry.path().join(NODE_LOG)).ok());
+    logs.any(|log| log.try_lock().is_err())
 }
 
 /// Returns whether `entry` is the directory of a demo that was killed.
@@ -94,6 +100,17 @@ fn is_abandoned(entry: &DirEntry) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn locked_log_shows_a_running_node() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("n1")).unwrap();
+        let log = File::create(dir.path().join("n1").join(NODE_LOG)).unwrap();
+        log.lock_shared().unwrap();
+        assert!(has_running_node(dir.path()));
+        log.unlock().unwrap();
+        assert!(!has_running_node(dir.path()));
+    }
 
     #[test]
     fn removes_only_abandoned_directories() {
