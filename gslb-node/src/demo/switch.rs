@@ -17,8 +17,9 @@ use super::card::Card;
 use super::dns_query::addresses;
 use super::endpoints::{Endpoints, REGIONS, Region};
 
-/// Interval for querying the nodes while waiting for their answers to change.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Interval for querying the nodes while waiting for their answers to change. These queries count as demand, so a
+/// shorter interval would overload the regions.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Timeout for the DNS answers to change.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -175,4 +176,17 @@ fn plain_only() -> Result<rustls::ClientConfig, String> {
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?;
     Ok(builder.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::demo::{files::CAPACITY, visitors::QUERY_INTERVAL};
+
+    #[test]
+    fn one_region_can_serve_the_visitors_and_the_polling() {
+        let rate = 1.0 / POLL_INTERVAL.as_secs_f64() + 1.0 / QUERY_INTERVAL.as_secs_f64();
+        // Leave room for the user's own queries.
+        assert!(rate <= 0.8 * f64::from(CAPACITY), "{rate} queries per second");
+    }
 }
