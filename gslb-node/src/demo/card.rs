@@ -75,7 +75,7 @@ impl Card {
     fn first_commands(&self) -> [Line; 3] {
         let Self { node, ctl, at, .. } = self;
         [
-            (format!("{node} demo kill eu{at}"), "a region dies: its clients move within a second"),
+            (format!("{node} demo kill eu{at}"), "a region dies: clients move in about a second"),
             (format!("{node} demo revive eu{at}"), "it recovers, and its clients return"),
             (format!("{ctl} drain eu --for 5m --reason demo --wait"), "you drain it for 5 minutes"),
         ]

@@ -119,6 +119,7 @@ timeout = \"500ms\"
 fall = 2
 rise = 2
 cooldown = \"1s\"
+hold = \"1s\"
 
 [[pools]]
 id = \"web\"
