@@ -137,6 +137,18 @@ impl MixedCluster {
         assert_eq!(status["generation"], self.generation, "{status}");
     }
 
+    /// Asserts that `node xdp` explains why it cannot switch a node that runs the old version.
+    fn assert_xdp_needs_upgrade(&self, not_upgraded: usize) {
+        let name = &self.cluster.nodes[not_upgraded].name;
+        let mut operator = only(&self.cluster, not_upgraded);
+        operator.program = self.new.ctl();
+        let expected = format!("{name} uses sockets: AF_XDP needs version 0.4 or later");
+        wait::until("`node xdp` to name the version that it needs", || {
+            let output = operator.attempt("node xdp on", &[name]);
+            if output.code == 1 && output.err.contains(&expected) { Ok(()) } else { Err(output) }
+        });
+    }
+
     /// Asserts that `status` and `node list` show the version of each node, and mark all nodes except `upgraded`. The
     /// commands are sent to the upgraded node and to `not_upgraded`, because old nodes return fewer fields.
     fn assert_versions_shown(&self, upgraded: usize, not_upgraded: usize, release: &str) {
@@ -284,6 +296,7 @@ fn upgrade_from(commit: &str, release: &str) {
     assert!(mixed.logged(first, "installed a snapshot"));
     mixed.assert_upgrade_unfinished(first, &[leader, second]);
     mixed.assert_versions_shown(first, second, release);
+    mixed.assert_xdp_needs_upgrade(second);
     let old = mixed.old.clone();
     mixed.replace(first, &old, None);
     mixed.replace(first, &new, None);
