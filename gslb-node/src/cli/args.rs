@@ -130,9 +130,9 @@ pub(super) struct Demo {
 /// Control a running demo.
 #[derive(Debug, Subcommand)]
 pub(super) enum Switch {
-    /// Stop the endpoints of a region, and wait until no answer contains them
+    /// Stop the endpoints of a region, and wait until all nodes have noticed
     Kill(Target),
-    /// Restart the endpoints of a region, and wait until they are back in the answers
+    /// Restart the endpoints of a region, and wait until all nodes have noticed
     Revive(Target),
 }
 

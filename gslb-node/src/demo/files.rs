@@ -13,9 +13,6 @@ pub(super) const ZONE: &str = "gslb.example";
 
 pub(super) const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-/// The capacity of each region, in answers per second.
-pub(super) const CAPACITY: u32 = 40;
-
 /// One sample client per region: the region ID, a /24 network, and its country in the built-in GeoIP table.
 pub(super) const CLIENTS: [(&str, Ipv4Addr, &str); 3] = [
     ("eu", Ipv4Addr::new(194, 25, 0, 0), "Germany"),
@@ -99,7 +96,7 @@ fn traffic(port: u16) -> String {
         let _ = writeln!(
             text,
             "[[regions]]\nid = \"{}\"\nlocation = {{ lat = {lat}, lon = {lon} }}\nweight = 100\n\
-             capacity = {CAPACITY}\n",
+             capacity = 40\n",
             region.id
         );
     }

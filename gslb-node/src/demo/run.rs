@@ -87,7 +87,7 @@ async fn start_and_serve(dir: &Path, nodes: &mut Vec<Node>, all: bool) -> Result
     write_commands(dir, &executable)?;
     let formed = timeout(FORM_TIMEOUT, form_cluster(dir, &ports, nodes));
     formed.await.map_err(|_| cluster_error("it took too long"))??;
-    let site = console(dir).await?;
+    let site = ConsoleSite::open(api_client(dir)?, 0).await.map_err(cluster_error)?;
     let card = Arc::new(Card::new(dir, ports, site.address()));
     let dns_addresses: Vec<SocketAddr> = (1..=NODES.len()).map(|n| ports.dns(n)).collect();
     let name: Result<Name, _> = format!("www.{ZONE}.").parse();
@@ -95,6 +95,7 @@ async fn start_and_serve(dir: &Path, nodes: &mut Vec<Node>, all: bool) -> Result
     let state = Arc::new(ControlState {
         endpoints: Mutex::new(endpoints),
         nodes: dns_addresses.clone(),
+        api: api_client(dir)?,
         name: name.clone(),
         clients: clients(),
         card: Arc::clone(&card),
@@ -117,10 +118,9 @@ async fn start_and_serve(dir: &Path, nodes: &mut Vec<Node>, all: bool) -> Result
     }
 }
 
-async fn console(dir: &Path) -> Result<ConsoleSite, String> {
+fn api_client(dir: &Path) -> Result<Client, String> {
     let context = Context::load(&dir.join("ctl.toml")).map_err(cluster_error)?;
-    let client = Client::new(&context).map_err(cluster_error)?;
-    ConsoleSite::open(client, 0).await.map_err(cluster_error)
+    Client::new(&context).map_err(cluster_error)
 }
 
 fn cluster_error(reason: impl Display) -> String {
@@ -221,12 +221,13 @@ async fn add_when_ready(dir: &Path, new: &NewNode, nodes: &mut [Node]) -> Result
 async fn wait_until_ready(state: &ControlState, dir: &Path) -> Result<(), String> {
     let answers = async {
         for region in &REGIONS {
-            state.wait_for_answers(region, true).await?;
+            let own = region.addresses();
+            state.wait_for_answers(region, |answer| own.iter().all(|ip| answer.contains(ip))).await;
         }
         Ok(())
     };
     let settled = timeout(FORM_TIMEOUT, async { tokio::try_join!(answers, wait_for_voters(dir)) });
-    let late = || cluster_error("not every node has become a voter");
+    let late = || cluster_error("not every node votes and answers queries");
     settled.await.map_err(|_| late())?.map(|_| ())
 }
 

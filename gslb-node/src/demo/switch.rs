@@ -1,9 +1,10 @@
-//! The demo's control server and its client: kills and revives regions, and waits until the DNS answers have changed.
+//! The demo's control server and its client: kills and revives regions, and waits until all nodes have reacted.
 
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
+use gslb_api::{EndpointCause, EndpointHealth, HealthReply, HealthState, WaitParams, WaitReply};
 use hickory_proto::rr::Name;
 use reqwest::{Client, Method};
 use std::io::{self, Write};
@@ -17,62 +18,66 @@ use super::card::Card;
 use super::dns_query::addresses;
 use super::endpoints::{Endpoints, REGIONS, Region};
 
-/// Interval for querying the nodes while waiting for their answers to change. These queries count as demand, so a
-/// shorter interval would overload the regions.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Timeout for the DNS answers to change.
+/// Interval for polling the nodes.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Timeout for the nodes to react to a killed or revived region.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct ControlState {
     pub(super) endpoints: Mutex<Vec<(&'static Region, Endpoints)>>,
     pub(super) nodes: Vec<SocketAddr>,
-    /// The name that is queried to detect whether the answers have changed.
+    pub(super) api: gslbctl::client::Client,
+    /// The name that is queried to show where clients are sent.
     pub(super) name: Name,
     pub(super) clients: Vec<(&'static Region, Ipv4Addr)>,
     pub(super) card: Arc<Card>,
 }
 
 impl ControlState {
-    /// Waits until every node gives the expected answer to clients of `region`, and returns the last answer. If
-    /// `expect_local` is true, the answer must contain all endpoints of that region. Otherwise it must contain only
-    /// endpoints of other regions.
+    /// Waits until every node gives an expected answer to clients of `region`, and returns the last answer.
     pub(super) async fn wait_for_answers(
         &self,
         region: &Region,
-        expect_local: bool,
-    ) -> Result<Vec<IpAddr>, String> {
+        is_expected: impl Fn(&[IpAddr]) -> bool,
+    ) -> Vec<IpAddr> {
+        let mut answer = Vec::new();
         let Some((_, client)) = self.clients.iter().find(|(r, _)| r.id == region.id) else {
-            return Ok(Vec::new());
+            return answer;
         };
-        let all = async {
-            let mut answer = Vec::new();
-            for node in &self.nodes {
-                answer = self.wait_for_node(*node, *client, region, expect_local).await;
+        for node in &self.nodes {
+            let mut ticks = gslb_clock::ticks(POLL_INTERVAL);
+            loop {
+                ticks.tick().await;
+                answer = addresses(*node, &self.name, *client).await.unwrap_or_default();
+                if is_expected(&answer) {
+                    break;
+                }
             }
-            answer
-        };
-        timeout(SETTLE_TIMEOUT, all).await.map_err(|_| {
-            let outcome = if expect_local { "did not come back" } else { "did not move" };
-            let detail = format!("the answers for clients in {} {outcome}", region.label);
-            format!("the nodes do not give the expected answers: {detail}")
-        })
+        }
+        answer
     }
 
-    async fn wait_for_node(
-        &self,
-        node: SocketAddr,
-        client: Ipv4Addr,
-        region: &Region,
-        expect_local: bool,
-    ) -> Vec<IpAddr> {
-        let own = region.addresses();
+    /// Waits until the probes find the endpoints of `region` up or down, and every node serves that verdict. Returns
+    /// the health of these endpoints.
+    ///
+    /// Polling with DNS queries would add to the regions' load, and drains or weights can hide a verdict from them.
+    async fn wait_for_verdict(&self, region: &Region, up: bool) -> Vec<EndpointHealth> {
+        let is_settled = |endpoint: &EndpointHealth| {
+            endpoint.agreed_up == Some(up) || endpoint.why == EndpointCause::Frozen
+        };
         let mut ticks = gslb_clock::ticks(POLL_INTERVAL);
         loop {
             ticks.tick().await;
-            let found = addresses(node, &self.name, client).await.unwrap_or_default();
-            let is_whole = if expect_local { found.len() == own.len() } else { !found.is_empty() };
-            if is_whole && found.iter().all(|address| own.contains(address) == expect_local) {
-                return found;
+            // Retry after an error, because the user may have killed a node.
+            let health = self.api.get("/v1/health", &()).await;
+            let Ok(HealthReply { revision, mut endpoints, .. }) = health else { continue };
+            endpoints.retain(|endpoint| endpoint.region == region.id);
+            if endpoints.iter().all(is_settled) {
+                let params = WaitParams { revision, timeout: "1s".to_owned() };
+                let reply = self.api.get::<WaitReply>("/v1/wait", &params).await;
+                if reply.is_ok_and(|reply| reply.serving.len() >= self.nodes.len()) {
+                    return endpoints;
+                }
             }
         }
     }
@@ -109,20 +114,42 @@ async fn set_region_up(
         endpoints.kill().await;
     }
     drop(all);
-    match state.wait_for_answers(region, up).await {
-        Ok(answer) => {
-            let took = began.elapsed().as_millis();
-            let status = if up { "are up again" } else { "are down" };
-            let text = format!(
-                "the endpoints of {} {status}; after {took} ms all three nodes send clients in {} to {}\n",
-                region.id,
-                region.label,
-                describe_regions(&answer)
-            );
-            (StatusCode::OK, text)
+    let event =
+        format!("the endpoints of {} are {}", region.id, if up { "up again" } else { "down" });
+    let settled = timeout(SETTLE_TIMEOUT, async {
+        let health = state.wait_for_verdict(region, up).await;
+        (health, state.wait_for_answers(region, |answer| !answer.is_empty()).await)
+    });
+    let Ok((health, answer)) = settled.await else {
+        let text = format!("{event}, but not all nodes have reacted: see gslbctl status\n");
+        return (StatusCode::GATEWAY_TIMEOUT, text);
+    };
+    let text = format!(
+        "{event}; after {} ms all three nodes send clients in {} to {}\n{}",
+        began.elapsed().as_millis(),
+        region.label,
+        describe_regions(&answer),
+        health.iter().find_map(|endpoint| explain(endpoint, up)).unwrap_or_default()
+    );
+    (StatusCode::OK, text)
+}
+
+/// Explains why the answers do not follow the probes of an endpoint. Returns `None` if they do.
+fn explain(endpoint: &EndpointHealth, up: bool) -> Option<String> {
+    let EndpointHealth { id, region, state, why, .. } = endpoint;
+    let clear = |target| format!("{target} is still {state}; `gslbctl clear {target}` ends that");
+    let note = match why {
+        EndpointCause::Frozen => {
+            "the mass-failure brake holds the last verdicts: see gslbctl status".to_owned()
         }
-        Err(error) => (StatusCode::GATEWAY_TIMEOUT, format!("{error}\n")),
-    }
+        _ if *state == HealthState::Failing => {
+            format!("{region} keeps its clients although it fails: see gslbctl status")
+        }
+        EndpointCause::OwnOverride if up => clear(id),
+        EndpointCause::RegionOverride if up => clear(region),
+        _ => return None,
+    };
+    Some(format!("note: {note}\n"))
 }
 
 /// Describes an answer by listing each of its regions with that region's addresses.
@@ -152,7 +179,9 @@ pub(super) async fn fetch_more(at: SocketAddr) -> Result<Option<String>, String>
 
 /// Returns the error message for an address at which no demo is running.
 pub(super) fn no_demo_error(at: SocketAddr) -> String {
-    format!("no demo is running at {at}: use the --at address that the demo printed")
+    format!(
+        "no demo is running at {at}: start one with `gslb-node demo`, or pass its address with --at"
+    )
 }
 
 /// Sends a request to the demo at `at`. Returns `None` if nothing listens there.
@@ -176,17 +205,4 @@ fn plain_only() -> Result<rustls::ClientConfig, String> {
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?;
     Ok(builder.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::demo::{files::CAPACITY, visitors::QUERY_INTERVAL};
-
-    #[test]
-    fn one_region_can_serve_the_visitors_and_the_polling() {
-        let rate = 1.0 / POLL_INTERVAL.as_secs_f64() + 1.0 / QUERY_INTERVAL.as_secs_f64();
-        // Leave room for the user's own queries.
-        assert!(rate <= 0.8 * f64::from(CAPACITY), "{rate} queries per second");
-    }
 }

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 /// Interval between two queries.
-pub(super) const QUERY_INTERVAL: Duration = Duration::from_millis(50);
+const QUERY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Client networks from the built-in GeoIP table, each with its number of queries per round.
 const VISITORS: [([u8; 3], usize); 18] = [

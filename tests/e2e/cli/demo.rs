@@ -80,6 +80,9 @@ fn first_commands_move_clients(banner: &str) {
         assert_in_readme(show_routing, &now);
         before = now;
     }
+    // The last change drained the region, so reviving it again moves no client.
+    let again = paste(&changes[1]);
+    assert!(again.contains("eu is still drained; `gslbctl clear eu`"), "{again}");
 }
 
 /// Checks that the README shows this `dig` command with this answer. The port may differ, and so may the order of the
