@@ -4,7 +4,7 @@ use crate::traffic::{self, steers_to, www};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::{DNS_PORT, Node};
 use gslb_tests::operator::{Operator, find, list};
-use gslb_tests::{loopback, tree};
+use gslb_tests::{loopback, tree, wait};
 use serde_json::json;
 use std::net::{TcpListener, UdpSocket};
 
@@ -116,6 +116,13 @@ fn witness_keeps_the_quorum_when_either_site_is_lost() {
     cluster.wait_for_answer(&[0], &www(), steers_to(0));
     servers[0].answer_with(503);
     cluster.wait_for_answer(&[0], &www(), steers_to(1));
+    for change in ["drain", "demote", "remove"] {
+        wait::until("the plan to predict the refusal", || {
+            let plan = operator.attempt(&format!("node {change} a1 --plan"), &[]);
+            let is_refused = plan.out.contains("this would be refused: without a1");
+            if is_refused && plan.code == 1 { Ok(()) } else { Err(plan) }
+        });
+    }
     let refused = operator.attempt("node drain a1 --reason test", &[]);
     assert!(refused.err.contains("no voter could become leader"), "{refused:?}");
 

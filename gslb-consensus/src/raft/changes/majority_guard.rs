@@ -6,12 +6,27 @@ use std::time::Duration;
 use openraft::ServerState;
 use tokio::time::{Instant, sleep};
 
+use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
 use crate::raft::leader::membership_steps::{Liveness, has_majority, may_lead};
 use gslb_state::{Command, RefusalCode, Reply, State};
 
 /// Interval at which a new leader rechecks whether the other voters have responded.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+impl Cluster {
+    /// Returns the reason why the leader would refuse a command for leaving too few live voters. The caller judges
+    /// which voters are alive, because Raft tracks that only on the leader. An observer always returns `None`.
+    pub fn majority_refusal(
+        &self,
+        command: &Command,
+        is_alive: impl Fn(u64) -> bool,
+    ) -> Option<String> {
+        let voters: BTreeSet<u64> = self.core.metrics()?.membership_config.voter_ids().collect();
+        let alive = voters.iter().copied().filter(|id| is_alive(*id)).collect();
+        check(command, &self.state(), &voters, alive).err()
+    }
+}
 
 impl Core {
     /// Refuses a command that would leave too few live voters. Waits up to one election timeout first, because a new
@@ -60,7 +75,10 @@ fn check(
             return Ok(());
         }
         let advice = match voters.len() {
-            1 => "add another voter first",
+            1 => {
+                "add another voter first, with gslbctl node add or node promote. \
+                 It takes three voters to keep a quorum while one is stopped"
+            }
             _ => "end another drain first, or start the unreachable voters",
         };
         return Err(format!("without {} no voter could become leader: {advice}", name(&id)));

@@ -44,7 +44,7 @@ pub struct PlanReply {
     /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
-    /// The reason why the change would be refused for exceeding a region's capacity. Absent if the capacities suffice.
+    /// The reason why the change would be refused, such as a region's capacity or the quorum. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
     /// The number of observers that reported their queries within the last hour, but not within the last ten minutes.

@@ -34,12 +34,12 @@ pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Outpu
             let warning = "! more than a region can take: clients that do not fit get other regions (load shedding)";
             o.paragraph(Tone::Warn, warning);
         }
-        for line in reply.refused.iter().flat_map(|reason| reason.lines().enumerate()) {
-            let begin = if line.0 == 0 { "! this would be refused: " } else { "  " };
-            o.paragraph(Tone::Bad, &format!("{begin}{}", line.1));
-        }
     } else {
         o.line("cannot predict the traffic: the sample has no recent queries for steered names");
+    }
+    for line in reply.refused.iter().flat_map(|reason| reason.lines().enumerate()) {
+        let begin = if line.0 == 0 { "! this would be refused: " } else { "  " };
+        o.paragraph(Tone::Bad, &format!("{begin}{}", line.1));
     }
     for node in &reply.missing {
         let warning = format!("! {node} did not answer; its queries are not counted");
@@ -135,7 +135,7 @@ pub(crate) fn moved(forecast: &Forecast) -> String {
         forecast.moved.iter().map(|(country, part)| (country.as_str(), *part)).collect();
     countries.sort_by(|a, b| b.1.total_cmp(&a.1));
     let named = countries.iter().take(COUNTRIES_MAX).map(|(country, part)| match *country {
-        "--" => format!("unknown {}", percent(*part)),
+        "--" => format!("unknown location {}", percent(*part)),
         country => format!("{country} {}", percent(*part)),
     });
     let mut named: Vec<String> = named.collect();
@@ -188,6 +188,17 @@ mod tests {
         print(&PlanReply::default(), None, o);
         let text = page.take();
         assert!(text.contains("the sample has no") && !text.contains("based on"), "{text}");
+    }
+
+    #[test]
+    fn refusal_is_shown_without_sampled_queries() {
+        let (o, page) = Output::on_page(None);
+        print(
+            &PlanReply { refused: Some("no quorum".to_owned()), ..PlanReply::default() },
+            None,
+            o,
+        );
+        assert!(page.take().contains("! this would be refused: no quorum"));
     }
 
     #[test]

@@ -64,8 +64,11 @@ async fn preview(
         let over_budget =
             changes.admission.try_command(&steps.proposal, Purpose::Preview).await.err();
         let over_budget = over_budget.map(|error| error.message().to_owned());
-        notes.extend(over_budget.iter().map(|reason| format!("this would be refused: {reason}")));
-        let refused = quorum_refusal(&changes.context).or(over_budget);
+        let Context { cluster, heartbeats, .. } = &*changes.context;
+        let refused = quorum_refusal(&changes.context)
+            .or_else(|| cluster.majority_refusal(command, |id| !heartbeats.is_silent(id)))
+            .or(over_budget);
+        notes.extend(refused.iter().map(|reason| format!("this would be refused: {reason}")));
         return Ok(Json(PlanReply { notes, refused, ..plan }));
     }
     let mut plan = forecast(changes, steps.proposal.clone()).await?;
