@@ -73,6 +73,13 @@ impl fmt::Display for ConnectError {
 }
 
 impl CtlError {
+    /// Converts the connection error of a request to a single node, which would otherwise blame the whole cluster.
+    pub(crate) fn for_node(mut self, node: &str, api: &str) -> Self {
+        let Self::Unreachable(tried) = &mut self else { return self };
+        let Some((_, reason)) = tried.pop() else { return self };
+        Self::NodeUnreachable { node: node.to_owned(), api: api.to_owned(), reason }
+    }
+
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) | Self::Context(_) | Self::InvalidConfig(_) => 2,

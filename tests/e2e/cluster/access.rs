@@ -164,6 +164,11 @@ fn trails(cluster: &Cluster) -> Vec<String> {
 
 fn audit_files_are_equal_after_restart(cluster: &mut Cluster) {
     cluster.nodes[1].kill();
+    wait::until("`audit verify` to name the stopped node", || {
+        let output = cluster.operator.attempt("audit verify", &[]);
+        let is_named = output.out.contains("cannot reach n2 at");
+        if is_named && output.code == 1 { Ok(()) } else { Err(output) }
+    });
     cluster.nodes[1].start();
     cluster.operator.retry("audit verify", &[]);
     let trails = trails(cluster);

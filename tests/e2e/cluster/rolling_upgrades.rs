@@ -147,6 +147,7 @@ impl MixedCluster {
             let output = operator.attempt("node xdp on", &[name]);
             if output.code == 1 && output.err.contains(&expected) { Ok(()) } else { Err(output) }
         });
+        assert!(operator.retry("node xdp off", &[name]).out.contains("already uses sockets"));
     }
 
     /// Asserts that `status` and `node list` show the version of each node, and mark all nodes except `upgraded`. The

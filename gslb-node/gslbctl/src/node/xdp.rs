@@ -5,7 +5,7 @@ use crate::print::{Table, Tone, count};
 use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{NodeLine, NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
+use gslb_api::{NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
 
 /// Switch a running node between AF_XDP and sockets.
 #[derive(Debug, Args)]
@@ -52,8 +52,17 @@ impl Xdp {
         let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
         let request =
             XdpRequest { on: self.state == Switch::On, reason: self.reason.unwrap_or_default() };
-        let reply: XdpReply =
-            client.put("/v1/node/xdp", &request).await.map_err(|error| name_node(node, error))?;
+        let reply = match client.put("/v1/node/xdp", &request).await {
+            Err(error) if error.is_not_found() && request.on => {
+                let name = &node.name;
+                let message = format!("{name} uses sockets: AF_XDP needs version 0.4 or later");
+                return Err(needs_upgrade(message));
+            }
+            Err(error) if error.is_not_found() => {
+                XdpReply { node: node.name.clone(), interfaces: Vec::new() }
+            }
+            reply => reply.map_err(|error| error.for_node(&node.name, &node.api))?,
+        };
         let XdpReply { node, interfaces } = &reply;
         session.output.show(&reply, |o| {
             let Some(table) = table(interfaces.iter().map(|line| (node.as_str(), line))) else {
@@ -75,16 +84,6 @@ impl Xdp {
         let has_failed = interfaces.iter().any(|line| line.state == XdpState::Failed);
         if has_failed { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
-}
-
-/// Names the node in the error if it is too old or unreachable. The usual messages would not point to that node.
-fn name_node(NodeLine { name, api, .. }: &NodeLine, mut error: CtlError) -> CtlError {
-    if error.is_not_found() {
-        return needs_upgrade(format!("{name} uses sockets: AF_XDP needs version 0.4 or later"));
-    }
-    let CtlError::Unreachable(tried) = &mut error else { return error };
-    let Some((_, reason)) = tried.pop() else { return error };
-    CtlError::NodeUnreachable { node: name.clone(), api: api.to_string(), reason }
 }
 
 /// Returns a table of interfaces with the names of their nodes, or `None` if there is no interface.

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::print::{Cell, Table, Tone};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{AuditVerdict, MemberKind, NodeLine, NodesReply, TrailVerification};
+use gslb_api::{AuditVerdict, MemberKind, NodesReply, TrailVerification};
 use std::time::Duration;
 
 /// The request timeout. Verifying years of records can take a while.
@@ -31,25 +31,36 @@ impl Verify {
             let client = Client::new(&context.with_only_server(server))?.with_progress(output);
             client.get_with_timeout("/v1/audit/verify", &(), VERIFY_TIMEOUT).await
         };
-        let (mut verdicts, mut errors): (Vec<AuditVerdict>, Vec<CtlError>) =
+        let (mut verdicts, mut errors): (Vec<AuditVerdict>, Vec<(String, CtlError)>) =
             (Vec::new(), Vec::new());
         for server in context.servers() {
-            verify(server)
-                .await
-                .map_or_else(|error| errors.push(error), |verdict| verdicts.push(verdict));
+            match verify(server).await {
+                Ok(verdict) => verdicts.push(verdict),
+                Err(error) => errors.push((server.clone(), error)),
+            }
         }
-        for server in unlisted_servers(&context, &verdicts).await {
-            verify(&server)
-                .await
-                .map_or_else(|error| errors.push(error), |verdict| verdicts.push(verdict));
+        let members = members(&context).await;
+        for (server, name) in &members {
+            let is_verified = verdicts.iter().any(|verdict| verdict.node == *name);
+            if !is_verified && !context.servers().contains(server) {
+                match verify(server).await {
+                    Ok(verdict) => verdicts.push(verdict),
+                    Err(error) => errors.push((server.clone(), error)),
+                }
+            }
         }
         // If the request failed on every node, for example because the user lacks the role, return the last error
         // instead of an empty report.
         if verdicts.is_empty()
-            && let Some(error) = errors.pop()
+            && let Some((_, error)) = errors.pop()
         {
             return Err(error);
         }
+        let name_node = |(server, error): (String, CtlError)| {
+            let member = members.iter().find(|(url, _)| *url == server);
+            error.for_node(member.map_or("the node", |(_, name)| name), &server)
+        };
+        let errors: Vec<CtlError> = errors.into_iter().map(name_node).collect();
         let broken = verdicts.iter().any(|verdict| verdict.verdict.broken.is_some());
         output.show(&verdicts, |o| {
             o.table(&verdict_table(&verdicts));
@@ -79,17 +90,14 @@ impl Verify {
     }
 }
 
-/// Returns the URLs of the members that the context file does not list, such as nodes that joined with a token.
-async fn unlisted_servers(context: &Context, verdicts: &[AuditVerdict]) -> Vec<String> {
+/// Returns the URL and name of each member. The context file may lack some, such as nodes that joined with a token.
+async fn members(context: &Context) -> Vec<(String, String)> {
     let Ok(client) = Client::new(context) else { return Vec::new() };
     let reply: Result<NodesReply> = client.get("/v1/nodes", &()).await;
     let nodes = reply.map_or_else(|_| Vec::new(), |reply| reply.nodes);
-    let is_verified = |node: &NodeLine| verdicts.iter().any(|verdict| verdict.node == node.name);
     // Observers have no audit trail.
-    let remaining =
-        nodes.into_iter().filter(|node| node.member != MemberKind::Observer && !is_verified(node));
-    let servers = remaining.map(|node| format!("https://{}", node.api));
-    servers.filter(|server| !context.servers().contains(server)).collect()
+    let members = nodes.into_iter().filter(|node| node.member != MemberKind::Observer);
+    members.map(|node| (format!("https://{}", node.api), node.name)).collect()
 }
 
 fn verdict_table(verdicts: &[AuditVerdict]) -> Table {
