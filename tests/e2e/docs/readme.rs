@@ -78,12 +78,15 @@ fn manual_links_resolve() {
 }
 
 #[test]
-fn readme_links_every_manual_page() {
+fn index_links_every_manual_page() {
     let readme = std::fs::read_to_string(tree::root().join("README.md")).unwrap();
+    assert!(readme.contains("(docs/README.md)"), "the README has no link to the index");
+    let index = std::fs::read_to_string(tree::root().join("docs/README.md")).unwrap();
     for page in tree::files("docs", ".md") {
-        let shown = tree::relative_path(&page);
-        // The README links to the index of the command reference, which links to these pages.
-        let is_in_index = shown.starts_with("docs/reference/gslbctl/");
-        assert!(is_in_index || readme.contains(&format!("({shown})")), "{shown}");
+        let path = tree::relative_path(&page);
+        let link = path.strip_prefix("docs/").unwrap();
+        // The command reference has its own index.
+        let is_exempt = link == "README.md" || link.starts_with("reference/gslbctl/");
+        assert!(is_exempt || index.contains(&format!("({link})")), "the index lacks {path}");
     }
 }
