@@ -57,7 +57,7 @@ fn envoy_sample_exposes_admin_port() {
     ));
 }
 
-/// Checks the first traffic file in the manual, and the zone file on the installation page.
+/// Checks the zone declaration in traffic-file.md, and the zone file on the installation page.
 #[test]
 fn introductory_examples_are_valid() {
     let page = |name: &str| std::fs::read_to_string(tree::root().join("docs").join(name)).unwrap();
