@@ -127,7 +127,12 @@ fn check(tape: &mut Tape, number: usize) -> Check {
             let program =
                 *tape.pick(&[BalancerKind::Haproxy, BalancerKind::Nginx, BalancerKind::Envoy]);
             let http = http(tape, port, host);
-            Check::Balancer(BalancerCheck { program, http, backend: text(tape) })
+            Check::Balancer(BalancerCheck {
+                program,
+                http,
+                backend: text(tape),
+                frontends: Vec::new(),
+            })
         }
         8 => Check::Agent(AgentCheck { port, send: text(tape) }),
         5 => Check::Push,

@@ -62,10 +62,10 @@ proptest! {
         configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
         let mut voter = State { generation: Generation::NEWEST, ..State::default() };
         let mut sent = voter.clone();
-        let mut sum = Sum::default();
+        let mut sum = Serving::from_state(&voter).mark().sum;
         let mut assembly = Assembly::default();
         // A stream starts with a full transfer, here of the empty state.
-        send(&mut assembly, &Difference::default().frames(Frame::Begin { from: None }, Serving::from_state(&voter).mark()));
+        send(&mut assembly, &Serving::from_state(&voter).frames());
         let mut clock = 1_000_000;
         for index in 1..=40 {
             clock += tape.number(900);

@@ -53,7 +53,7 @@ proptest! {
         let put = Proposal::from(Command::PutConfig(PutConfig::new(Arc::new(config.clone()))));
         for generation in ["1", "2", "13"] {
             let generation: Generation = generation.parse().unwrap();
-            let is_known = check::unsupported_by(generation.number(), &config).0.is_empty();
+            let is_known = check::unsupported_by(generation, &config).0.is_empty();
             prop_assert!(is_known || !put.is_known_in(generation), "{generation}");
         }
         if put.is_known_in(Generation::THIRTEENTH) {

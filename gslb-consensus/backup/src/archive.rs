@@ -1,4 +1,8 @@
-//! Reads and writes backup files. A file of backup format 3 contains GeoIP files in addition to the state.
+//! Reads and writes backup files. Format 3 contains GeoIP files in addition to the state. Format 4 has the same layout,
+//! but its state is in the extensible encoding, and it may have no GeoIP files.
+//!
+//! Every format, including all future ones, starts with the magic bytes and ends with the SHA-256 of all preceding
+//! bytes. A client can therefore verify a backup that it cannot read.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
@@ -11,8 +15,18 @@ use super::{Backup, BackupError};
 use gslb_identity::PendingFile;
 use gslb_model::digest::hex;
 use gslb_state::feed::GeoIpFileInfo;
+use gslb_state::{Feature, Generation};
 
-const WITH_GEOIP: u8 = b'3';
+const WITH_GEOIP: u8 = Feature::GeoIpBackups.generation().formats().backup;
+
+/// Returns the oldest format that can hold a backup.
+fn format_of(backup: &Backup, has_geoip: bool) -> u8 {
+    match backup.state.generation {
+        generation if generation.has(Feature::ExtensibleFormats) => generation.formats().backup,
+        _ if has_geoip => WITH_GEOIP,
+        _ => backup.format(),
+    }
+}
 
 /// File mode of a backup. Only the owner may read the file, because it contains the whole configuration.
 const MODE: u32 = 0o600;
@@ -29,15 +43,16 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Writes the backup in format 3 if it has GeoIP files, and otherwise in format 1 or 2.
+    /// Writes the backup in the oldest format that can hold it.
     pub fn write_to(self, out: &mut impl Write) -> io::Result<()> {
         let state = self.backup.encode().map_err(io::Error::other)?;
-        if self.geoip.is_empty() {
+        let format = format_of(&self.backup, !self.geoip.is_empty());
+        if format < WITH_GEOIP {
             return out.write_all(&state);
         }
         let mut out = Hashed::new(out);
         out.write_all(MAGIC)?;
-        out.write_all(&[WITH_GEOIP])?;
+        out.write_all(&[b'0' + format])?;
         write_part(&mut out, &state)?;
         drop(state);
         out.write_all(&(self.geoip.len() as u64).to_le_bytes())?;
@@ -85,7 +100,7 @@ impl BackupFile {
         let mut input = Hashed::new(BufReader::with_capacity(BUFFER_BYTES, &file));
         let Parts { state, geoip, checksum } = read_parts(&mut input).map_err(io_error)?;
         let backup = Backup::decode(&state)?;
-        let format = if geoip.is_empty() { backup.format() } else { 3 };
+        let format = format_of(&backup, !geoip.is_empty());
         Ok(Self { backup, bytes: input.bytes, sha256: hex(&checksum), format, geoip, file })
     }
 
@@ -126,7 +141,9 @@ fn read_parts(input: &mut Hashed<impl Read>) -> io::Result<Parts> {
     let head: [u8; 8] = read_array(input)?;
     match head.strip_prefix(MAGIC) {
         None => return Err(damaged("it is not a backup file")),
-        Some([WITH_GEOIP]) => {}
+        Some([digit])
+            if (WITH_GEOIP..=Generation::NEWEST.formats().backup)
+                .contains(&digit.wrapping_sub(b'0')) => {}
         Some(_) => {
             let mut state = head.to_vec();
             input.read_to_end(&mut state)?;
@@ -175,9 +192,13 @@ impl PendingBackup {
         Ok(Self { file: PendingFile::create(path, MODE)?, path: path.to_path_buf() })
     }
 
-    /// Verifies the written bytes and moves the file into place.
-    pub fn commit(self) -> Result<BackupFile, BackupError> {
-        let written = BackupFile::open(self.file.path())?;
+    /// Verifies the written bytes and moves the file into place. Returns `None` for an intact backup that only a newer
+    /// version can read.
+    pub fn commit(self) -> Result<Option<BackupFile>, BackupError> {
+        let written = match BackupFile::open(self.file.path()) {
+            Err(BackupError::UnknownFormat(_)) => None,
+            opened => Some(opened?),
+        };
         self.file.commit().map_err(|source| BackupError::File { path: self.path, source })?;
         Ok(written)
     }
@@ -258,7 +279,7 @@ mod tests {
     fn save(path: &Path, bytes: &[u8]) -> Result<BackupFile, BackupError> {
         let mut pending = PendingBackup::create(path).unwrap();
         pending.write_all(bytes).unwrap();
-        pending.commit()
+        pending.commit().map(Option::unwrap)
     }
 
     #[test]
@@ -312,5 +333,22 @@ mod tests {
         assert_eq!(fs::read(&path).unwrap(), good);
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn intact_backup_of_a_newer_version_is_stored() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("future.gslb");
+        let content = b"GSLBBAK9 a layout that this version does not know";
+        let intact = [&content[..], &gslb_model::digest::sha256(content)].concat();
+        for (bytes, is_stored) in [(&intact[..intact.len() - 1], false), (&intact, true)] {
+            let mut pending = PendingBackup::create(&path).unwrap();
+            pending.write_all(bytes).unwrap();
+            assert_eq!(
+                (matches!(pending.commit(), Ok(None)), path.exists()),
+                (is_stored, is_stored)
+            );
+        }
+        assert_eq!(std::fs::read(&path).unwrap(), intact);
     }
 }

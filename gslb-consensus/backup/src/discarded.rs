@@ -29,7 +29,7 @@ pub fn save_discarded(
     create_private_dir(dir).map_err(file_error)?;
     let mut file = PendingBackup::create(&path).map_err(file_error)?;
     Archive { backup, geoip: Vec::new() }.write_to(&mut file).map_err(file_error)?;
-    file.commit()?;
+    file.commit()?.ok_or_else(|| BackupError::Damaged("it cannot be read back".to_owned()))?;
     Ok(path)
 }
 

@@ -9,7 +9,7 @@ pub enum BackupError {
     File { path: PathBuf, source: std::io::Error },
     /// The file is not a backup, or is corrupt.
     Damaged(String),
-    /// The backup has a format that this version cannot read.
+    /// The backup is intact, but has a format that this version cannot read.
     UnknownFormat(String),
     /// The backup's secrets cannot be encrypted or decrypted.
     Sealed(String),

@@ -120,13 +120,13 @@ impl Backup {
         let rest = content.strip_prefix(MAGIC);
         let rest = rest.ok_or_else(|| damaged("it is not a backup file"))?;
         let (layout, rest) = rest.split_first().ok_or_else(incomplete)?;
+        if digest(&SHA256, content).as_ref() != hash {
+            return Err(damaged("its checksum does not match"));
+        }
         if ![CLEAR, SEALED].contains(layout) {
             return Err(BackupError::UnknownFormat(
                 "it has the format of a newer version".to_owned(),
             ));
-        }
-        if digest(&SHA256, content).as_ref() != hash {
-            return Err(damaged("its checksum does not match"));
         }
         let (len, rest) = rest.split_first_chunk::<4>().ok_or_else(incomplete)?;
         let len = u32::from_le_bytes(*len) as usize;
@@ -198,7 +198,10 @@ pub(crate) mod tests {
     #[test]
     fn newer_format_is_distinguished_from_corruption() {
         let mut later = backup().encode().unwrap();
-        later[7] = b'4';
+        later[7] = b'9';
+        assert!(matches!(Backup::decode(&later), Err(BackupError::Damaged(_))));
+        later.truncate(later.len() - SHA256_OUTPUT_LEN);
+        later.extend(digest(&SHA256, &later).as_ref());
         assert!(matches!(Backup::decode(&later), Err(BackupError::UnknownFormat(_))));
         assert!(matches!(Backup::decode(b"no"), Err(BackupError::Damaged(_))));
     }

@@ -28,6 +28,7 @@ pub mod document;
 pub mod encoding;
 pub mod error;
 pub mod filter;
+mod generation;
 pub mod id;
 pub mod indexed;
 pub mod latency;
@@ -56,6 +57,7 @@ pub use filter::{
     Client, FENCED_OFF, Failover, FailoverTier, Fence, FenceRule, Filter, Geo, GeoRule, Latency,
     OWN_WEIGHT, Return, Spill, Subnet, SubnetOrder, format_subnet_rule,
 };
+pub use generation::{Feature, Formats, Generation};
 pub use id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
 pub use load_limits::LoadLimits;
 pub use monitor::{Check, Monitor};

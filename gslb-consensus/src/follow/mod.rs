@@ -37,7 +37,7 @@ pub use error::FollowError;
 pub use follower::FeedStatus;
 pub use geoip_downloads::{PLACE_FILE_BYTES_MAX, PlaceStore, stored_places};
 pub use geoip_files::PlaceFileStore;
-pub use observer_reports::ObserverReport;
+pub use observer_reports::{ObserverReport, RefusedObserver};
 pub use signature_store::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 
 pub(crate) use broadcast::{FeedBroadcast, FeederStatus, Probes};

@@ -1,5 +1,7 @@
 //! The latest reports of observers, and their age.
 
+use gslb_state::Generation;
+use gslb_state::feed::Versions;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -16,8 +18,25 @@ const REPORT_RETENTION: Duration = Duration::from_secs(3_600);
 pub struct ObserverReport {
     pub id: u64,
     pub age_ms: u64,
-    /// The report's payload. Its encoding is defined by the daemon and opaque to this crate.
+    /// The report's payload. Except for a [`RefusedObserver`], the daemon defines its encoding.
     pub payload: Arc<[u8]>,
+}
+
+/// The payload that a node records, as JSON, for an observer that is too old for the feed. Such an observer has no
+/// upstream node, so it sends no reports.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RefusedObserver {
+    pub reads_generation: Generation,
+}
+
+impl RefusedObserver {
+    pub(super) fn report(id: u64, versions: Versions) -> ObserverReport {
+        let generation = Generation::newest_with(|formats| formats.feed <= versions.max);
+        let payload =
+            serde_json::to_vec(&Self { reads_generation: generation.unwrap_or_default() });
+        ObserverReport { id, age_ms: 0, payload: payload.unwrap_or_default().into() }
+    }
 }
 
 type TimedPayload = (Instant, Arc<[u8]>);

@@ -13,11 +13,12 @@ use tokio::sync::watch;
 
 use super::broadcast::FeedBroadcast;
 use super::geoip_files::PlaceFileStore;
-use super::observer_reports::{ObserverReport, ObserverReports};
+use super::observer_reports::{ObserverReport, ObserverReports, RefusedObserver};
 use super::signature_store::SignatureStore;
 use super::stream::stream;
 use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
+use gslb_state::Feature;
 use gslb_state::feed::{Mark, Versions};
 
 /// Maximum size of a request with status reports. An observer sends its own report and those of its downstream
@@ -120,7 +121,11 @@ async fn follow(
         .versions
         .parse()
         .map_err(|reason: &str| (StatusCode::BAD_REQUEST, format!("`versions`: {reason}")))?;
-    let ours = Versions::for_state(&broadcast.state());
+    let state = broadcast.state();
+    let ours = Versions::for_state(&state);
+    if theirs.max < ours.min && state.has(Feature::GenerationInFeed) {
+        call.server.observer_reports.record(vec![RefusedObserver::report(call.from, theirs)]);
+    }
     let version = ours.negotiate(theirs).map_err(|reason| (StatusCode::CONFLICT, reason))?;
     let joined = broadcast.join(query.follower_mark()).await;
     let body = Body::from_stream(stream(broadcast, call.from, version, joined));

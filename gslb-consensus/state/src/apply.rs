@@ -3,7 +3,8 @@
 use super::addresses::AddressInputs;
 use super::audit::AuditEntry;
 use super::command::change::Sender;
-use super::{Command, Envelope, Generation, PreparedConfig, Proposal, RefusalCode, Reply, State};
+use super::{Command, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
+use crate::Feature;
 use std::sync::Arc;
 
 impl State {
@@ -206,7 +207,7 @@ impl State {
             actor: envelope.actor.clone(),
             role,
             change: match (&sent.command, &proposal.command) {
-                (_, Command::PutConfig(put)) if self.generation >= Generation::FIFTEENTH => {
+                (_, Command::PutConfig(put)) if self.has(Feature::ChangeSummaries) => {
                     proposal.with_flags(put.summary_of_changes(self), self.generation)
                 }
                 (Command::Revert(_), Command::PutConfig(_)) => proposal.summary_in(self.generation),

@@ -65,7 +65,7 @@ impl AuditEntry {
         let mut context = Context::new(&SHA256);
         context.update(HASH_PREFIX);
         context.update(&self.previous);
-        context.update(&crate::command::codec::append(&body, Vec::new()));
+        context.update(&crate::formats::released::codec::append(&body, Vec::new()));
         let mut hash = [0; 32];
         hash.copy_from_slice(context.finish().as_ref());
         hash

@@ -87,11 +87,8 @@ impl State {
         cutoff
     }
 
-    /// Sets the default retention limits if the cluster is new. A new cluster is at format generation 1, has no
-    /// configuration and has never been restored.
     pub(crate) fn limit_audit_if_new(&mut self) {
-        let is_new = self.generation == Generation::FIRST && self.config_index == 0;
-        if is_new && self.history == 0 {
+        if self.is_new() {
             self.audit_retention.limits = Limits::NEW_CLUSTER;
         }
     }

@@ -58,8 +58,10 @@ impl Bench {
             stamp_ms: self.now_ms,
             proposal: proposal.into(),
         };
-        // Every command must survive a round trip through the log encoding.
-        assert_eq!(Envelope::decode(&envelope.encode()).as_ref(), Ok(&envelope));
+        // Every command must survive a round trip through both log encodings.
+        for bytes in [envelope.encode(), envelope.encode_in(Generation::NEWEST)] {
+            assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
+        }
         self.state.apply(index, &envelope)
     }
 
@@ -229,4 +231,31 @@ pub(crate) fn golden(proposal: impl Into<Proposal>, kind: u8, body: &[u8]) {
     let bytes = [&head[..], body].concat();
     assert_eq!(envelope.encode(), bytes, "{kind}");
     assert_eq!(Envelope::decode(&bytes), Ok(envelope));
+}
+
+impl State {
+    /// Returns the state at format generation 14 if a backup of that generation loses nothing, and otherwise at 15.
+    pub(crate) fn in_previous_format_if_lossless(self) -> Self {
+        self.lowered_to(Generation::FOURTEENTH)
+            .or_else(|_| self.lowered_to(Generation::FIFTEENTH))
+            .unwrap()
+    }
+}
+
+impl crate::feed::Versions {
+    /// Returns the feed versions that can represent `state` while the upgrade from 0.4 is not finished.
+    pub(crate) fn before_finish(state: &State) -> Self {
+        Self::for_state(&State {
+            generation: state.generation.min(Generation::FIFTEENTH),
+            ..state.clone()
+        })
+    }
+}
+
+impl Command {
+    /// Appends the body in its released layout.
+    pub(crate) fn append_to(&self, mut bytes: Vec<u8>) -> Vec<u8> {
+        self.write(&mut bytes).unwrap();
+        bytes
+    }
 }

@@ -20,9 +20,11 @@
     reason = "numbers are read within their declared bounds"
 )]
 
-// This module is declared first, because the other modules use its macros to word refusals and audit records.
+// These modules are declared first, because the other modules use their macros.
 #[macro_use]
 mod wording;
+#[macro_use]
+mod sections;
 
 pub mod access;
 pub mod addresses;
@@ -57,24 +59,26 @@ mod apply;
 mod audit_text;
 mod caller;
 mod expiry;
+mod formats;
 mod generation;
 mod replicated;
 mod reply;
+mod restore;
 mod revision;
 mod shared_map;
-mod snapshot;
 
 pub use access::{Access, Grant, Role, Token, User};
 pub use addresses::Subject;
 pub use audit::{Audit, AuditEntry, AuditHash};
 pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
-pub use command::{Command, Envelope, LastChange, Proposal, Sessions, UnknownFormat};
+pub use command::{Command, Envelope, LastChange, Proposal, Sessions};
 pub use config::{
     ApplyDetails, ChunkBytes, ChunkName, ChunkedConfig, PreparedConfig, Replacement, Staged,
 };
 pub use drill::{Drill, Drills};
-pub use generation::Generation;
+pub use formats::{NewerContent, UnknownFormat};
+pub use gslb_model::{Feature, Generation};
 pub use health::{
     Brake, Brakes, CheckResult, Checks, Health, HealthTable, HealthTransition, HealthTransitions,
     ProbePause, ProbingNode, ProbingNodes, Report, Unsettled, Vote,
@@ -83,12 +87,12 @@ pub use history::Revert;
 pub use hosts::Hosts;
 pub use joining::{Granted, Invite, Joining, SealedIssuer, Spent};
 pub use nodes::{DesiredRole, DesiredRoles, KnownNode, NodeRecord, ObserverRecord};
-pub use replicated::State;
+pub use replicated::{State, Structure, Traffic};
 pub use reply::{RefusalCode, Reply};
+pub use restore::RestoreDetails;
 pub use revision::Revision;
 pub use safety::SafetyRule;
 pub use shared_map::{Differing, SharedMap};
-pub use snapshot::RestoreDetails;
 pub use traffic::{
     AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, Override, OverrideKind,
     OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, SlowStart, StateSource,

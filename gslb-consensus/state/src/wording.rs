@@ -7,7 +7,11 @@
 /// may contain variable names in braces.
 macro_rules! worded {
     ($generation:expr, $now:literal, $before:literal) => {
-        if $generation >= $crate::Generation::THIRTEENTH { format!($now) } else { format!($before) }
+        if $generation.has($crate::Feature::PlainWording) {
+            format!($now)
+        } else {
+            format!($before)
+        }
     };
 }
 
@@ -33,7 +37,7 @@ mod tests {
     #[test]
     fn worded_selects_text_by_generation() {
         let reason = "x";
-        let text = |generation| worded!(generation, "now {reason}", "before {reason}");
+        let text = |generation: Generation| worded!(generation, "now {reason}", "before {reason}");
         assert_eq!(text(Generation::THIRTEENTH), "now x");
         assert_eq!(text(Generation::SECOND), "before x");
     }

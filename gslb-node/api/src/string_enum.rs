@@ -119,6 +119,7 @@ mod tests {
 
     #[test]
     fn codes_serialize_to_released_strings() {
+        assert_released(crate::FindingSeverity::KNOWN, "note, warning, critical");
         assert_released(
             WarningCode::KNOWN,
             "emergency, emergency_dropped, node, unconfirmed_loss, all_down, fence_down, servfail, \
@@ -130,7 +131,7 @@ mod tests {
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
-             secondary, zone_keys, certificate, xdp",
+             secondary, zone_keys, certificate, xdp, upgrade_unfinished",
         );
         assert_released(
             ErrorCode::KNOWN,

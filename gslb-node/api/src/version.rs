@@ -50,11 +50,9 @@ impl NodeReport {
         if self.version.split('+').next() != Some(UNVERSIONED) {
             return &self.version;
         }
-        match self.reads_generation {
-            Generation::FIRST | Generation::SECOND => "0.1",
-            Generation::THIRTEENTH => "0.2",
-            Generation::FOURTEENTH => "0.3",
-            _ => &self.version,
+        match self.reads_generation < Generation::LAST_AUTOMATIC {
+            true => self.reads_generation.formats().release,
+            false => &self.version,
         }
     }
 }

@@ -4,7 +4,7 @@
 use crate::context::Context;
 use gslb_api::{NodeStatus, SiteCondition};
 use gslb_state::anycast::{Condition, ReportAnnouncer};
-use gslb_state::{Command, Generation, State};
+use gslb_state::{Command, Feature, State};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -23,7 +23,7 @@ pub(crate) async fn record_observers(context: &Context) {
         let announces = |id: &u64| state.observers.contains_key(id);
         let any = state.anycast.announcers.keys().any(announces);
         sleep(if any { POLL_INTERVAL } else { IDLE_POLL_INTERVAL }).await;
-        if state.generation < Generation::THIRTEENTH {
+        if !state.has(Feature::Anycast) {
             continue;
         }
         let observers = context.observers(&state).await;

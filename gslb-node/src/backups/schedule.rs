@@ -89,7 +89,10 @@ fn save_backup(
     if existing < Some(archive.geoip.len()) {
         let mut pending = PendingBackup::create(&path).map_err(dir_error)?;
         archive.write_to(&mut pending).map_err(dir_error)?;
-        pending.commit().map_err(|error| error.to_string())?;
+        pending
+            .commit()
+            .map_err(|error| error.to_string())?
+            .ok_or("the backup cannot be read back")?;
     }
     let all = list(dir, &about.cluster).map_err(dir_error)?;
     let surplus = all.len().saturating_sub(config.keep);

@@ -1,7 +1,7 @@
 //! The demand that is assumed while there are no queries: every country counts equally.
 
 use gslb_data_path::demand::Cells;
-use gslb_state::{Revision, State};
+use gslb_state::{Feature, Revision, State};
 use gslb_sync::IgnorePoison;
 use std::sync::{Arc, Mutex};
 
@@ -14,7 +14,7 @@ type Key = (Revision, bool);
 
 impl UniformDemand {
     pub(crate) fn cells(&self, state: &State) -> Arc<Cells> {
-        let key = (state.config_revision(), state.steers_as_generation_15());
+        let key = (state.config_revision(), state.steers_with(Feature::FullRanking));
         let mut cached = self.0.lock().ignore_poison();
         cached.take_if(|(cached_key, _)| *cached_key != key);
         let (_, cells) = cached.get_or_insert_with(|| (key, Arc::new(Cells::uniform(state))));

@@ -79,6 +79,7 @@ fn add_non_raft_files(dir: &Path, report: &mut DataReport) {
             "dnstap" | "queries" => (Verdict::Skipped, "logged queries".to_owned()),
             "emergency" => (Verdict::Skipped, "emergency changes".to_owned()),
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
+            "upgraded-from" => (Verdict::Skipped, "the format before the upgrade".to_owned()),
             "places" => (Verdict::Skipped, "rolled-out GeoIP files".to_owned()),
             _ => (Verdict::Skipped, "DNSSEC signatures that were made before".to_owned()),
         };

@@ -3,8 +3,9 @@
 use super::Context;
 use super::peers::SILENT_AFTER;
 use gslb_api::{Answers, MemberKind, NodeLine, NodeReport, NodeStatus, ObserverLine, SeatLine};
+use gslb_consensus::follow::RefusedObserver;
 use gslb_consensus::raft::{RaftStatus, Role};
-use gslb_state::{DesiredRole, NodeRecord, ObserverRecord, Revision, State};
+use gslb_state::{DesiredRole, Feature, NodeRecord, ObserverRecord, Revision, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,18 @@ impl Context {
     /// Returns the last reports of the observers that replicate from this node, directly or through other observers.
     pub(crate) fn observer_reports(&self) -> Vec<ObserverLine> {
         let line = |observer: gslb_consensus::follow::ObserverReport| {
-            let report: NodeReport = serde_json::from_slice(&observer.payload).ok()?;
+            let report = match serde_json::from_slice(&observer.payload) {
+                Ok(RefusedObserver { reads_generation }) => {
+                    let version = reads_generation.formats().release.to_owned();
+                    NodeReport {
+                        id: observer.id,
+                        version,
+                        reads_generation,
+                        ..NodeReport::default()
+                    }
+                }
+                Err(_) => serde_json::from_slice(&observer.payload).ok()?,
+            };
             (report.id == observer.id)
                 .then_some(ObserverLine { heard_ms_ago: observer.age_ms, report })
         };
@@ -47,6 +59,10 @@ impl Context {
             let Some(ObserverLine { heard_ms_ago: ago, report }) = newest.remove(id) else {
                 return NodeStatus { node, heard: false, heard_ms_ago: None, report: None };
             };
+            if state.has(Feature::GenerationInFeed) && report.reads_generation < state.generation {
+                let node = NodeLine { too_old: true, ..node }.with_version(Some(&report));
+                return NodeStatus { node, heard: false, heard_ms_ago: Some(ago), report: None };
+            }
             let ends_s = Some(report.certificate.ends_s).filter(|ends_s| *ends_s != 0);
             NodeStatus {
                 node: NodeLine { certificate_ends_s: ends_s, ..node }.with_version(Some(&report)),

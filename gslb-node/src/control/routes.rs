@@ -2,7 +2,7 @@
 
 use super::Control;
 use super::changes::{drill, make, plan, routes, safety_rule};
-use super::cluster::{access, joining, nodes};
+use super::cluster::{access, joining, nodes, upgrade};
 use super::config::{apply, export, history};
 use super::state::{ControlSlot, Starting};
 use super::status::{endpoints, explain, flows, names, overview, ready, wait};
@@ -112,6 +112,7 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/takeovers", get(takeover::routes::list_takeovers))
         .route("/v1/takeovers", post(takeover::routes::take_over))
         .route("/v1/takeovers/choice", post(takeover::routes::choose_side))
+        .route("/v1/upgrade/finish", post(upgrade::finish_upgrade))
         .route("/v1/audit", get(audit::routes::audit))
         .route("/v1/audit/retention", get(audit::routes::retention))
         .route("/v1/audit/verify", get(audit::routes::verify))

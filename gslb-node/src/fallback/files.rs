@@ -13,7 +13,7 @@
 //! Neither file is synced to disk, because an unreadable file only means that there is no state to fall back to.
 
 use gslb_data_path::compile::pending_change::with_structure_of;
-use gslb_state::{Generation, HealthTable, Revision, State};
+use gslb_state::{Feature, Generation, HealthTable, Revision, State};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -60,16 +60,16 @@ fn split(bytes: &[u8]) -> Option<(Header, &[u8])> {
     postcard::take_from_bytes(rest).ok()
 }
 
-/// Returns an empty state with the newest format generation, so that all fields are encoded. The format generation is
-/// not copied from the served state, because an observer's state has no format generation. The structure
-/// file has generation 14 if the served state does not steer as generation 15.
-fn empty() -> State {
-    State { generation: Generation::NEWEST, ..State::default() }
+/// Returns the generation in which a state is stored, which a downgraded node must be able to read. An observer's state
+/// may claim generation 1, whose format lacks most fields.
+fn stored_generation(state: &State) -> Generation {
+    state.steering_generation().max(Feature::SecondaryZones.generation())
 }
 
 pub(super) fn write_structure(data: &Path, header: Header, state: &State) -> io::Result<()> {
+    let (generation, config_index) = (stored_generation(state), state.config_index);
     let mut structure =
-        with_structure_of(&State { config: Arc::clone(&state.config), ..empty() }, state).state;
+        State { generation, config_index, ..State::default() }.with_structure(state.structure());
     let latency = Arc::make_mut(&mut structure.latency);
     (latency.next, latency.before) = (None, Arc::default());
     Arc::make_mut(&mut structure.places).next = None;
@@ -83,10 +83,8 @@ pub(super) fn write_traffic(data: &Path, state: &State) -> io::Result<()> {
             agreed: state.health.agreed.clone(),
             ..HealthTable::default()
         }),
-        overrides: Arc::clone(&state.overrides),
-        weights: Arc::clone(&state.weights),
-        awaiting_failback: Arc::clone(&state.awaiting_failback),
-        ..empty()
+        generation: state.generation.max(Generation::LAST_AUTOMATIC),
+        ..State::default().with_traffic(state.traffic())
     };
     replace(data, TRAFFIC, &traffic.encode())
 }

@@ -21,9 +21,7 @@ mod tests;
 
 use gslb_api::ServingPart;
 use gslb_clock as clock;
-use gslb_data_path::compile::pending_change::{
-    has_same_structure, has_same_traffic, with_structure_of, with_zones_of,
-};
+use gslb_data_path::compile::pending_change::{with_structure_of, with_zones_of};
 use gslb_state::{Revision, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
@@ -248,7 +246,7 @@ impl Fallback {
     pub(crate) fn note_traffic(&self, state: &Arc<State>) {
         let mut last_good = lock(&self.0.last_good);
         if let Some(known) = &mut last_good.state
-            && has_same_structure(known, state)
+            && known.has_same_structure(state)
         {
             *known = Arc::clone(state);
             self.0.traffic_changed.notify_one();
@@ -273,7 +271,7 @@ impl Fallback {
         loop {
             self.0.traffic_changed.notified().await;
             let Some(state) = lock(&self.0.last_good).state.clone() else { continue };
-            if written.as_ref().is_some_and(|written| has_same_traffic(written, &state)) {
+            if written.as_ref().is_some_and(|written| written.has_same_traffic(&state)) {
                 continue;
             }
             // Remember only the traffic state. A full copy would keep an old configuration in memory.

@@ -2,7 +2,7 @@
 //! reasons that are outdated.
 
 use crate::context::text::first_and_more;
-use gslb_api::{ProbeLine, ProbePhase};
+use gslb_api::{FindingSeverity, ProbeLine, ProbePhase};
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
@@ -71,11 +71,22 @@ impl<'p> Remarks<'p> {
         latest.unwrap_or(reason)
     }
 
-    /// Returns one warning for each distinct warning of passing probes.
-    pub(crate) fn probe_warnings(&self, state: &State) -> Vec<String> {
+    /// Returns one text for each distinct warning of passing probes that has `severity`. An expiring certificate will
+    /// fail the probe. Probes without TLS only remark on a setup that may be intended, such as a disabled frontend.
+    pub(crate) fn probe_findings(&self, state: &State, severity: &FindingSeverity) -> Vec<String> {
         let mut groups: BTreeMap<&str, Vec<&EndpointId>> = BTreeMap::new();
+        let severity_of = |id| {
+            let monitor = state.config.monitor_by_endpoint(id);
+            let mut leaves = monitor.into_iter().flat_map(|monitor| state.config.leaves(monitor));
+            match leaves.any(|leaf| leaf.check.tls().is_some()) {
+                true => FindingSeverity::Warning,
+                false => FindingSeverity::Note,
+            }
+        };
         for (_, endpoint) in state.config.endpoints() {
-            if let Some(warning) = self.warning(&endpoint.id) {
+            if let Some(warning) = self.warning(&endpoint.id)
+                && severity_of(&endpoint.id) == *severity
+            {
                 groups.entry(warning).or_default().push(&endpoint.id);
             }
         }
@@ -85,8 +96,8 @@ impl<'p> Remarks<'p> {
             .collect()
     }
 
-    /// Returns one warning for each pool and region in which `partial_weight` acts on the servers behind endpoints.
-    pub(crate) fn share_warnings(&self, state: &State) -> Vec<String> {
+    /// Returns one note for each pool and region in which `partial_weight` acts on the servers behind endpoints.
+    pub(crate) fn share_notes(&self, state: &State) -> Vec<String> {
         let mut reduced: BTreeMap<_, (String, usize)> = BTreeMap::new();
         for (pool, endpoint) in state.config.endpoints() {
             if let Some(share) = self.reduced_share(state, pool, endpoint) {
@@ -118,10 +129,10 @@ mod tests {
     fn only_warnings_of_passing_probes_are_listed() {
         let state = declared(&traffic_file());
         let passing = ["web-fra-1", "web-iad-1"].map(|id| probe(id, ProbePhase::Up, "expires"));
-        let warnings = Remarks::new(&passing).probe_warnings(&state);
+        let warnings = Remarks::new(&passing).probe_findings(&state, &FindingSeverity::Note);
         assert_eq!(warnings, ["endpoint web-fra-1 and 1 more: expires"]);
         let untried = [probe("web-fra-1", ProbePhase::Unknown, "no route")];
-        assert!(Remarks::new(&untried).probe_warnings(&state).is_empty());
+        assert!(Remarks::new(&untried).probe_findings(&state, &FindingSeverity::Note).is_empty());
     }
 
     #[test]
@@ -135,7 +146,7 @@ mod tests {
             let pool = format!("id = \"web\"\n{setting}\n");
             let mut state = declared(&traffic_file().replace("id = \"web\"\n", &pool));
             Arc::make_mut(&mut state.server_shares).insert("web-fra-1".parse().unwrap(), 20);
-            Remarks::new(std::slice::from_ref(&line)).share_warnings(&state)
+            Remarks::new(std::slice::from_ref(&line)).share_notes(&state)
         };
         assert!(warnings("").is_empty());
         assert_eq!(

@@ -7,7 +7,7 @@ use super::{HostNames, Reports};
 use crate::context::Context;
 use gslb_model::DnsName;
 use gslb_state::hosts::PutHosts;
-use gslb_state::{Command, Generation, State};
+use gslb_state::{Command, Feature, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -107,7 +107,7 @@ impl UnusedNames {
         self.0 = unused.map(|name| (name.clone(), since(name))).collect();
         // Older members do not look up unused names, so the addresses would become stale.
         let retains = |name: &DnsName, since: &Instant| {
-            state.generation >= Generation::FIFTEENTH
+            state.has(Feature::HostExpiry)
                 && state.resolves(name)
                 && since.elapsed() < UNUSED_RETENTION
         };
@@ -121,6 +121,7 @@ mod tests {
     use super::*;
     use crate::hosts::merge_tests::reports;
     use crate::probe::parse_config;
+    use gslb_state::Generation;
     use gslb_state::Hosts;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;

@@ -12,7 +12,7 @@ use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Sample, Samples};
 use gslb_state::command::StageChunk;
 use gslb_state::latency::{Latency, PutMeasured, UseMeasured};
-use gslb_state::{Command, Generation, Revision, State};
+use gslb_state::{Command, Feature, Revision, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -107,7 +107,7 @@ pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, admission: &A
         let state = tables.context.cluster.state();
         let latency = &state.latency;
         is_due |= newest.was_rolled_back(latency);
-        if state.generation < Generation::FOURTEENTH || latency.held.is_some() {
+        if !state.has(Feature::Latency) || latency.held.is_some() {
             // Build a new table as soon as updates are allowed again.
             is_due = true;
             continue;

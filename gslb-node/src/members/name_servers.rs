@@ -114,7 +114,8 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> St
 fn is_answering(status: &NodeStatus, nodes: &[NodeStatus]) -> bool {
     let reaches =
         |report: &NodeReport| report.ways.get(&status.node.id).is_some_and(|way| way.heard);
-    status.node.serves() && (status.heard || reachable_reports(nodes).any(reaches))
+    status.node.serves()
+        && (status.heard || status.node.too_old || reachable_reports(nodes).any(reaches))
 }
 
 fn lost_nodes<'a>(

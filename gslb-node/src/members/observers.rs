@@ -12,6 +12,13 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
     let mut warnings = Vec::new();
     for status in observers {
         let name = &status.node.name;
+        if status.node.too_old {
+            warnings.push(format!(
+                "observer {name} is too old for the cluster: it keeps its last answers, and receives no health \
+                 changes or drains. Upgrade it"
+            ));
+            continue;
+        }
         let Some(report) = &status.report else {
             warnings.push(format!(
                 "observer {name} is not connected: check that it is running. If it is, its log \
@@ -29,7 +36,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
             continue;
         }
         let reads = report.reads_generation;
-        if reads < Generation::NEWEST {
+        if reads < Generation::LAST_AUTOMATIC {
             warnings.push(format!(
                 "observer {name} runs an older version: upgrade it. New features wait for \
                  it, up to an hour after it was last reachable"

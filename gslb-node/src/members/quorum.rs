@@ -4,7 +4,7 @@ use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use gslb_api::CriticalSite;
 use gslb_consensus::raft::RaftStatus;
-use gslb_state::{Generation, Revision, State};
+use gslb_state::{Feature, Revision, State};
 
 /// The alarm that is shown first on a node that was removed from the cluster. The node receives no more updates, so the
 /// rest of its status is outdated.
@@ -56,7 +56,7 @@ impl Members<'_> {
     }
 
     fn supports_emergency(&self) -> bool {
-        self.generation >= Generation::FIFTEENTH
+        self.generation.has(Feature::EmergencyChanges)
     }
 
     /// Returns whether this node has any data from which to answer DNS queries. A node that never joined has no data.

@@ -1,9 +1,10 @@
-//! Alarms about an unfinished upgrade.
+//! Alarms and notes about an unfinished upgrade.
 
+use crate::context::text::first_and_more;
 use gslb_api::{MemberKind, NodeStatus};
 use gslb_state::Generation;
 
-/// Returns the alarms about the format generation. If members block an upgrade of the format generation, a single alarm
+/// Returns the alarms about the format generation. If members block the automatic part of an upgrade, a single alarm
 /// names them all. Otherwise there is one alarm for each member that is too old to read the current format generation.
 pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
     let members = || nodes.iter().filter(|status| status.node.member != MemberKind::Added);
@@ -11,7 +12,8 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<S
         let report = status.report.as_ref().filter(|_| status.heard);
         report.map(|report| report.reads_generation)
     };
-    let newest = members().filter_map(reads).max().unwrap_or_default();
+    let newest =
+        members().filter_map(reads).max().unwrap_or_default().min(Generation::LAST_AUTOMATIC);
     let blocking_reason = |status: &NodeStatus| match reads(status) {
         None => Some(format!("{} is unreachable", status.node.name)),
         Some(reads) if reads < newest => {
@@ -27,7 +29,7 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<S
             behind.join(", ")
         )];
     }
-    let too_old = members().filter(|status| reads(status).is_some_and(|reads| reads < current));
+    let too_old = nodes.iter().filter(|status| reads(status).is_some_and(|reads| reads < current));
     let too_old = too_old.map(|status| {
         format!(
             "node {} runs a version that is too old for the cluster, which writes generation {current}. Upgrade it",
@@ -47,5 +49,31 @@ pub(crate) fn finishing_warnings(nodes: &[NodeStatus], current: Generation) -> V
     let has_observers = nodes.iter().any(|status| status.node.member == MemberKind::Observer);
     let warning = "the upgrade is not finished: new features are refused until the members have collected the \
                    reports of all observers, about 30 s after the last restart";
-    Vec::from_iter((has_observers && nodes.iter().all(is_upgraded)).then(|| warning.to_owned()))
+    Vec::from_iter(
+        (current < Generation::LAST_AUTOMATIC && has_observers && nodes.iter().all(is_upgraded))
+            .then(|| warning.to_owned()),
+    )
+}
+
+/// Returns the note about an upgrade that waits for the operator.
+pub(crate) fn notes(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
+    if !(Generation::LAST_AUTOMATIC..Generation::NEWEST).contains(&current) {
+        return Vec::new();
+    }
+    let (old, new) = (current.formats().release, Generation::NEWEST.formats().release);
+    let older: Vec<_> =
+        nodes.iter().filter(|status| is_older(status)).map(|status| &status.node.name).collect();
+    let when = match older.is_empty() {
+        true => "To finish it".to_owned(),
+        false => format!("Upgrade {}, then finish it", first_and_more(&older)),
+    };
+    vec![format!(
+        "the upgrade to {new} is not finished, so any node can still return to {old}. {when}: gslbctl cluster \
+         finish-upgrade"
+    )]
+}
+
+/// Returns whether the last report of a node came from an older version.
+pub(crate) fn is_older(status: &NodeStatus) -> bool {
+    status.report.as_ref().is_some_and(|report| report.reads_generation < Generation::NEWEST)
 }

@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{ExpireProbingNode, ReportFailures, ReportProbes};
-use gslb_state::{Command, Generation, ProbingNode, Report, Revision, State};
+use gslb_state::{Command, Feature, ProbingNode, Report, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,7 +183,7 @@ impl Reporter {
         let (node, incarnation, seq) = (self.node, self.incarnation, self.seq);
         let report = Report { node, incarnation, seq, changes };
         let confirmed: BTreeSet<_> = confirmed.iter().map(|(id, _)| (*id).clone()).collect();
-        if state.generation >= Generation::FIFTEENTH {
+        if state.has(Feature::AddressHealth) {
             return Command::ReportProbes(ReportProbes::new(state, report, confirmed, addresses));
         }
         if confirmed.is_empty() {
@@ -312,7 +312,7 @@ fn unconfirmed_failures<'o>(
     own: &'o BTreeMap<EndpointId, OwnVerdict>,
     changes: Option<&[Verdict]>,
 ) -> Vec<(&'o EndpointId, &'o OwnVerdict)> {
-    if state.generation < Generation::FOURTEENTH {
+    if !state.has(Feature::ConfirmedFailures) {
         return Vec::new();
     }
     let changes: BTreeSet<&EndpointId> =

@@ -4,7 +4,6 @@ use geo::PlaceTable;
 use gslb_consensus::emergency::{HeldChanges, ServingReporter};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::OwnVerdicts;
-use gslb_data_path::compile::pending_change::{has_same_structure, has_same_traffic};
 use gslb_state::State;
 use gslb_state::emergency::EmergencyView;
 use std::sync::Arc;
@@ -62,7 +61,7 @@ impl Sources {
         let committed = Arc::clone(&self.states.borrow_and_update());
         let emergencies = held.view(&committed);
         let state = self.fallback.filter(&emergencies.state);
-        let is_fallback = !has_same_structure(&state, &committed);
+        let is_fallback = !state.has_same_structure(&committed);
         let tables = self.tables.borrow_and_update();
         let has_geoip_files = tables.is_loaded(&state.places.active.files);
         Inputs {
@@ -88,10 +87,10 @@ impl Sources {
 
 impl Inputs {
     pub(super) fn has_same_structure(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.table, &other.table) && has_same_structure(&self.state, &other.state)
+        Arc::ptr_eq(&self.table, &other.table) && self.state.has_same_structure(&other.state)
     }
 
     pub(super) fn has_same_traffic(&self, other: &Self) -> bool {
-        self.own == other.own && has_same_traffic(&self.state, &other.state)
+        self.own == other.own && self.state.has_same_traffic(&other.state)
     }
 }

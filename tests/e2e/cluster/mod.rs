@@ -7,6 +7,7 @@ mod audit_trail;
 mod backups;
 mod backups_with_geoip;
 mod certificates;
+mod downgrade;
 mod joining;
 mod members;
 mod moves;

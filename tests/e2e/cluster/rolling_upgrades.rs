@@ -153,7 +153,9 @@ impl MixedCluster {
     /// Asserts that `status` and `node list` show the version of each node, and mark all nodes except `upgraded`. The
     /// commands are sent to the upgraded node and to `not_upgraded`, because old nodes return fewer fields.
     fn assert_versions_shown(&self, upgraded: usize, not_upgraded: usize, release: &str) {
-        let old = format!("{release}, not upgraded");
+        let is_old = |line: &&str| {
+            line.contains(&format!("  {release}")) && line.ends_with(", not upgraded")
+        };
         for queried in [upgraded, not_upgraded] {
             let mut operator = only(&self.cluster, queried);
             operator.program = self.new.ctl();
@@ -165,17 +167,17 @@ impl MixedCluster {
                     // Ignore the commit, which an old node does not pass on.
                     let mut lines = text.lines().filter_map(|line| line.split(" (").next());
                     // Two members and the observer run the old version.
-                    let is_shown = lines.any(is_new) && text.matches(&old).count() == 3;
+                    let is_shown = lines.any(is_new) && text.lines().filter(is_old).count() == 3;
                     if is_shown { Ok(()) } else { Err(text) }
                 });
             }
         }
     }
 
-    /// Returns whether the new version has a newer format generation than the old version. Only then does `status`
-    /// report an unfinished upgrade.
+    /// Returns whether the leader will raise the format generation by itself. Only then does `status` warn about an
+    /// unfinished upgrade.
     fn raises_generation(&self) -> bool {
-        self.generation != Generation::NEWEST.number()
+        self.generation != Generation::LAST_AUTOMATIC.number()
     }
 
     /// Returns whether the old version's format is too old for the change that `write_something_new` makes.
@@ -225,6 +227,11 @@ fn rolling_upgrade_from_third_release() {
 }
 
 #[test]
+fn rolling_upgrade_from_fourth_release() {
+    upgrade_from(RELEASED[3], "0.4.0");
+}
+
+#[test]
 fn version_and_commit_are_shown_everywhere() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let printed = cluster.operator.run("--version", &[]).out;
@@ -260,7 +267,7 @@ fn previous_gslbctl_saves_backups_until_format_changes() {
     cluster.nodes[0].start();
     let new = Operator::new(cluster.operator.context());
     new.until("the generation to rise", "status", |status| {
-        status["generation"] == Generation::NEWEST.number()
+        status["generation"] == Generation::LAST_AUTOMATIC.number()
     });
     let mut previous = new.clone();
     previous.program = old.ctl();
@@ -297,7 +304,9 @@ fn upgrade_from(commit: &str, release: &str) {
     assert!(mixed.logged(first, "installed a snapshot"));
     mixed.assert_upgrade_unfinished(first, &[leader, second]);
     mixed.assert_versions_shown(first, second, release);
-    mixed.assert_xdp_needs_upgrade(second);
+    if mixed.raises_generation() {
+        mixed.assert_xdp_needs_upgrade(second);
+    }
     let old = mixed.old.clone();
     mixed.replace(first, &old, None);
     mixed.replace(first, &new, None);
@@ -337,7 +346,7 @@ fn upgrade_from(commit: &str, release: &str) {
     edge.start();
     wait::until_within(Duration::from_secs(90), "the generation to rise", || {
         let status = mixed.status(leader);
-        if status["generation"] == Generation::NEWEST.number() {
+        if status["generation"] == Generation::LAST_AUTOMATIC.number() {
             Ok(())
         } else {
             Err(status["warnings"].to_string())
@@ -347,9 +356,8 @@ fn upgrade_from(commit: &str, release: &str) {
     let accepted = mixed.write_something_new(first);
     assert!(accepted.contains("\"revision\""), "{accepted}");
     assert!(!mixed.status(first)["warnings"].to_string().contains("upgrade"));
-    if mixed.raises_generation() {
-        old_binary_refuses_new_format(&mut mixed, second);
-    }
+    only(&mixed.cluster, first).retry("cluster finish-upgrade", &[]);
+    old_binary_refuses_new_format(&mut mixed, second);
     mixed.assert_no_change_lost();
 }
 

@@ -86,6 +86,7 @@ fn help(program: &Path, args: &[&str]) -> String {
 fn without_common_options(help: &str) -> String {
     let is_common = |line: &str| {
         ["  -h, --help", "  -V, --version", "  help  "].iter().any(|start| line.starts_with(start))
+            || ["Print help", "Print version"].iter().any(|start| line.trim().starts_with(start))
     };
     let paragraphs: Vec<String> = help
         .split("\n\n")

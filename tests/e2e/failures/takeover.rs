@@ -20,7 +20,7 @@ const TAKE_OVER: &str = "cluster take-over --reason INC-45 --confirm lab --json"
 const SURVIVOR: usize = 2;
 /// A client repeats a query that times out, because Unbound drops its reply if dead name servers delay it for 1.9 s.
 /// An error response is never repeated.
-const STUB_ATTEMPTS: u32 = 3;
+pub(crate) const STUB_ATTEMPTS: u32 = 3;
 const STUB_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Kills the larger site, and lets `n3` take over.
@@ -40,7 +40,7 @@ pub(crate) fn return_with_changes(cluster: &mut Cluster, commands: &[&str]) {
 }
 
 #[track_caller]
-fn assert_refused(output: &CommandOutput, code: &str) {
+pub(crate) fn assert_refused(output: &CommandOutput, code: &str) {
     assert!(output.code != 0 && output.err.contains(&format!("\"{code}\"")), "{output:?}");
 }
 
@@ -56,7 +56,7 @@ fn serial(node: &Node) -> u32 {
 }
 
 /// Starts a validating Unbound that caches nothing and has every member as a name server of the zone.
-fn validating_resolver(cluster: &Cluster) -> (Process, SocketAddr) {
+pub(crate) fn validating_resolver(cluster: &Cluster) -> (Process, SocketAddr) {
     let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
     cluster.write("anchor.key", anchor);
     let server = "  val-log-level: 2\n  module-config: \"validator iterator\"\n\
@@ -69,12 +69,12 @@ fn validating_resolver(cluster: &Cluster) -> (Process, SocketAddr) {
 }
 
 /// Builds a lookup with the timeout of a stub resolver.
-fn lookup(_: u64) -> Query {
+pub(crate) fn lookup(_: u64) -> Query {
     www().recursive().dnssec().within(STUB_TIMEOUT)
 }
 
 /// Returns whether a response holds one address and its signature.
-fn is_signed_answer(_: u64, response: &Response) -> bool {
+pub(crate) fn is_signed_answer(_: u64, response: &Response) -> bool {
     response.rcode == "NOERROR" && response.answers.len() == 2
 }
 

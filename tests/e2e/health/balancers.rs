@@ -108,6 +108,8 @@ fn clients_follow_balancer_server_counts() {
     // so `fra` gets a quarter of the clients.
     in_fra[1..].iter().for_each(|server| server.answer_with(503));
     wait::until_true("clients to follow", || (35..=90).contains(&to_fra()));
+    assert!(status().contains("Note: endpoint lb-fra: partial_weight reduces"), "{}", status());
+    cluster.operator.retry("status --check", &[]);
     in_fra[0].answer_with(503);
     wait::until_true("the region to be down", || to_fra() == 0);
     in_fra.iter().for_each(|server| server.answer_with(200));

@@ -1,6 +1,7 @@
 //! Tests that the data stored by each released version opens completely, and that its settings keep their effect.
 
 mod generation_14;
+mod generation_15;
 
 use generation_14::Reopened;
 use gslb_state::{Generation, State};
@@ -30,9 +31,12 @@ const NAMES: [&str; 3] = ["both.shop.example", "usual.shop.example", "weight.sho
 struct Release {
     commit: &'static str,
     snapshot: &'static str,
-    /// Region, pool and value of each runtime weight.
+    /// Region, pool and value of each permanent runtime weight.
     weights: &'static [(&'static str, Option<&'static str>, u16)],
     rules: &'static [&'static str],
+    /// The rules that the release added to a new cluster, apart from those in `rules`.
+    default_rules: &'static [&'static str],
+    retention: &'static str,
     /// The targets of the permanent overrides. All other overrides have expired by now.
     overrides: &'static [&'static str],
     /// The warning that `status` must show after the upgrade has raised the format generation. It concerns a runtime
@@ -42,7 +46,7 @@ struct Release {
     check_new_content: Option<fn(&Reopened<'_>)>,
 }
 
-const RELEASES: [Release; 3] = [
+const RELEASES: [Release; 4] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -50,13 +54,31 @@ const RELEASES: [Release; 3] = [
         rules: &["century", "not-both", "slowly", "slowly-here", "two-left", "weekend"],
         overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
         old_weight: "the weight 30 of sin --pool plain was set before the upgrade",
-        check_new_content: None,
+        ..SECOND
     },
     SECOND,
     Release {
         commit: "b4a7068",
         snapshot: "00000000000000000260-00000000000000000001-1.snp",
         check_new_content: Some(generation_14::check),
+        ..SECOND
+    },
+    Release {
+        commit: "3329b84",
+        snapshot: "00000000000000000272-00000000000000000001-1.snp",
+        default_rules: &["probe-first", "protect-answers"],
+        overrides: &[
+            "api-iad-2",
+            "gru",
+            "hall",
+            "sin",
+            "sited-iad-1",
+            "sited-iad-2",
+            "syd",
+            "web-fra-2",
+        ],
+        retention: "keep at most 500000 records for 3650d",
+        check_new_content: Some(generation_15::check),
         ..SECOND
     },
 ];
@@ -83,6 +105,8 @@ const SECOND: Release = Release {
         "weekend",
     ],
     overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
+    default_rules: &[],
+    retention: "keep all records",
     old_weight: "",
     check_new_content: None,
 };
@@ -130,15 +154,26 @@ fn assert_config_matches_export(operator: &Operator, dir: &Path, release: &Relea
 }
 
 /// Decodes and returns the stored state. Asserts that encoding it again gives the same bytes, because old and new nodes
-/// must have byte-identical states.
-fn assert_state_round_trips(dir: &Path, release: &Release) -> State {
-    let file = std::fs::read(dir.join("n1/data/snapshots").join(release.snapshot)).unwrap();
+/// must have byte-identical states. The newest format must hold the same state in at most 20 % more bytes.
+fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
+    let file = std::fs::read(dir.join("n1/data/snapshots").join(snapshot)).unwrap();
     // The file has "GSLBSNP1", the length-prefixed membership, the length-prefixed state and a checksum.
     let (head, rest) = file.split_at(12);
     let membership = u32::from_le_bytes(head[8..].try_into().unwrap()) as usize;
     let body = &rest[membership + 8..rest.len() - 4];
     let state = State::decode(body).unwrap();
-    assert!(state.encode() == body, "{}", release.commit);
+    assert!(state.encode() == body, "{snapshot}");
+    let finished = State { generation: Generation::NEWEST, ..state.clone() };
+    let tagged = finished.encode();
+    assert!(State::decode(&tagged).unwrap() == finished, "{snapshot}");
+    assert!(
+        tagged.len() * 100 <= body.len() * 120,
+        "{} bytes, against {}",
+        tagged.len(),
+        body.len()
+    );
+    let backup = finished.lowered_to(Generation::LAST_AUTOMATIC).unwrap();
+    assert!(backup == State { generation: Generation::LAST_AUTOMATIC, ..finished }, "{snapshot}");
     state
 }
 
@@ -150,11 +185,12 @@ fn released_clusters_reopen_with_all_data() {
     }
     // Test the releases sequentially, because they use the same addresses.
     RELEASES.iter().for_each(check_release);
+    generation_15::check_outage(&unpack(&RELEASES[3]).path().join("outage"));
 }
 
 fn check_release(release: &Release) {
     let dir = unpack(release);
-    let snapshot = assert_state_round_trips(dir.path(), release);
+    let snapshot = assert_state_round_trips(dir.path(), release.snapshot);
     let file = std::fs::read_to_string(dir.path().join("n1/node.toml")).unwrap();
     // Nodes listen on their anycast addresses at port 53, which needs privileges.
     if file.contains(":53\"")
@@ -162,17 +198,7 @@ fn check_release(release: &Release) {
     {
         return programs::skip(release.commit, &format!("port 53 cannot be used: {reason}"));
     }
-    let start = |(name, address): (&str, [u8; 4])| {
-        let mut node = Node::new(name, dir.path().join(name), address.into(), DNS_PORT);
-        node.start();
-        node
-    };
-    let nodes = NODES.map(start);
-    let operator = Operator::new(&dir.path().join("cluster/ctl.toml"));
-    wait::until("the cluster to have a leader", || {
-        let output = operator.attempt("status --json", &[]);
-        if output.code == 0 && !output.json()["leader"].is_null() { Ok(()) } else { Err(output) }
-    });
+    let (nodes, operator) = start(dir.path(), NODES);
 
     let weights = operator.json("weights");
     let weights = weights["weights"].as_array().unwrap();
@@ -182,10 +208,13 @@ fn check_release(release: &Release) {
     let wanted = wanted.map(|(region, pool, weight)| {
         (Value::from(*region), Value::from(*pool), Value::from(*weight))
     });
-    assert!(weights.iter().map(weight_fields).eq(wanted), "{weights:?}");
+    let permanent = weights.iter().filter(|line| line["expires_ms"].is_null());
+    assert!(permanent.map(weight_fields).eq(wanted), "{weights:?}");
+    let mut rules = [release.rules, release.default_rules].concat();
+    rules.sort_unstable();
     for (line, list, field, wanted) in [
         ("user list", "users", "name", &["ann", "bo", "cy", "gone", "moved", "vi"][..]),
-        ("rule list", "rules", "name", release.rules),
+        ("rule list", "rules", "name", &rules),
         ("drill schedule list", "schedules", "name", &["weekly", "weekly-web"]),
     ] {
         assert_eq!(column(&operator.json(line), list, field), wanted, "{line}");
@@ -200,7 +229,7 @@ fn check_release(release: &Release) {
     let before = shares(&operator);
     wait::until_within(Duration::from_secs(90), "the generation to rise", || {
         let status = operator.json("status");
-        if status["generation"] == Generation::NEWEST.number() {
+        if status["generation"] == Generation::LAST_AUTOMATIC.number() {
             Ok(())
         } else {
             Err(status["warnings"].to_string())
@@ -208,14 +237,41 @@ fn check_release(release: &Release) {
     });
     assert_eq!(shares(&operator), before);
     let retention = operator.run("audit retention", &[]).out;
-    assert!(retention.contains("keep all records"), "{retention}");
+    assert!(retention.contains(release.retention), "{retention}");
     let warnings = operator.json("status")["warnings"].to_string();
     assert!(warnings.contains(release.old_weight), "{warnings}");
     if let Some(check) = release.check_new_content {
         let directory = dir.path();
         check(&Reopened { directory, operator: &operator, nodes: &nodes, snapshot: &snapshot });
     }
+    finish_upgrade(&operator);
+    assert_eq!(shares(&operator), before);
     for mut node in nodes {
         assert_eq!(node.stop(), Some(0), "{}", node.log());
     }
+}
+
+fn start(dir: &Path, nodes: [(&str, [u8; 4]); 4]) -> ([Node; 4], Operator) {
+    let start = |(name, address): (&str, [u8; 4])| {
+        let mut node = Node::new(name, dir.join(name), address.into(), DNS_PORT);
+        node.start();
+        node
+    };
+    let nodes = nodes.map(start);
+    let operator = Operator::new(&dir.join("cluster/ctl.toml"));
+    wait::until("the cluster to have a leader", || {
+        let output = operator.attempt("status --json", &[]);
+        if output.code == 0 && !output.json()["leader"].is_null() { Ok(()) } else { Err(output) }
+    });
+    (nodes, operator)
+}
+
+/// Finishes the upgrade, which must change no answer. Some stored clusters list nodes that never ran.
+fn finish_upgrade(operator: &Operator) {
+    let reply = operator.retry("cluster finish-upgrade --leave-behind --json", &[]).json();
+    assert!(reply["done"] == true && reply["answers"].is_null(), "{reply}");
+    assert_eq!(
+        operator.json("status --consistency linearizable")["generation"],
+        Generation::NEWEST.number()
+    );
 }

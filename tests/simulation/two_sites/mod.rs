@@ -8,6 +8,13 @@
 //!          settle: repair everything, choose a side if needed --> survival: finds each confirmed change
 //! ```
 //!
+//! The test checks these guarantees:
+//!
+//! - Every confirmed change takes effect once, or is reported.
+//! - All nodes end in one cluster, with a conflict only if one is needed.
+//! - No pool loses its last region, and an emergency change has no gap.
+//! - Revocations and removals last, and revisions and SOA serials never fall.
+//!
 //! The checks use the ledger and the states that the nodes publish, and none of the product's functions that judge a
 //! change or a side. `plant` proves that each check can fail.
 

@@ -4,7 +4,7 @@ use crate::programs::{self, Programs};
 use std::path::PathBuf;
 
 /// The commits of all releases, oldest first.
-pub const RELEASED: [&str; 3] = ["cefa029", "f06c8e3", "b4a7068"];
+pub const RELEASED: [&str; 4] = ["cefa029", "f06c8e3", "b4a7068", "3329b84"];
 
 /// The environment variable that enables upgrades from releases other than the newest.
 pub const ALL_RELEASES: &str = "GSLB_TEST_ALL_RELEASES";

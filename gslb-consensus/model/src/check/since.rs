@@ -9,43 +9,44 @@ use crate::filter::Filter;
 use crate::monitor::{Check, HttpMethod};
 use crate::traffic::policy::Policy;
 use crate::traffic::pool::Pool;
-use crate::zone;
+use crate::{Feature, Generation, zone};
 use std::sync::Arc;
 
 type Find = fn(&Config, &mut Faults);
 
-/// Features added after format generation 1. Each entry has the required format generation and a function that reports
-/// uses of the feature.
-const FEATURE_GENERATIONS: [(u16, Find); 13] = [
-    (13, |config, errors| {
+/// Features added after format generation 1. Each has a function that reports its uses.
+const FEATURES: [(Feature, Find); 13] = [
+    (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
-    (13, |config, errors| config.pools.values().for_each(|pool| missing_families(pool, errors))),
-    (14, |config, errors| {
+    (Feature::MixedFamilies, |config, errors| {
+        config.pools.values().for_each(|pool| missing_families(pool, errors))
+    }),
+    (Feature::SecondaryZones, |config, errors| {
         for zone in config.zones.values().filter(|zone| zone.is_secondary()) {
             let message = "secondary zones are possible once every node runs the new version";
             errors.add(format!("zones[{}].primaries", zone.name), message);
         }
     }),
-    (14, |config, errors| {
+    (Feature::PoolWeights, |config, errors| {
         for pool in config.pools.values().filter(|pool| !pool.weights.is_empty()) {
             let message = "weights of a pool are possible once every node runs the new version";
             errors.add(format!("pools[{}].weights", pool.id), message);
         }
     }),
-    (14, |config, errors| {
+    (Feature::RegionRecords, |config, errors| {
         for name in config.names.values().filter(|name| !name.records.is_empty()) {
             let message = "records by region are possible once every node runs the new version";
             errors.add(format!("names[{}].records", name.name), message);
         }
     }),
-    (14, |config, errors| {
+    (Feature::LoadLimits, |config, errors| {
         for region in config.regions.values().filter(|region| region.limits.is_some()) {
             let message = "limits are possible once every node runs the new version";
             errors.add(format!("regions[{}].limits", region.id), message);
         }
     }),
-    (14, |config, errors| {
+    (Feature::GeoOrder, |config, errors| {
         let has_order = |policy: &&Arc<Policy>| {
             let mut filters = policy.filters.iter();
             filters.any(
@@ -57,7 +58,7 @@ const FEATURE_GENERATIONS: [(u16, Find); 13] = [
             errors.add(format!("policies[{}]", policy.id), message);
         }
     }),
-    (14, |config, errors| {
+    (Feature::CheckDialogues, |config, errors| {
         let is_new = |check: &Check| match check {
             Check::Http(http) => http.method == HttpMethod::Post,
             Check::Tcp(tcp) => !tcp.steps.is_empty(),
@@ -70,7 +71,7 @@ const FEATURE_GENERATIONS: [(u16, Find); 13] = [
             errors.add(format!("monitors[{}]", monitor.id), message);
         }
     }),
-    (14, |config, errors| {
+    (Feature::HostNames, |config, errors| {
         for (pool, endpoint, host) in config.hosts_to_resolve() {
             let message = format!(
                 "the addresses of {host} are looked up once every node runs the new version: until then an alias needs a \
@@ -79,30 +80,29 @@ const FEATURE_GENERATIONS: [(u16, Find); 13] = [
             errors.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), message);
         }
     }),
-    (15, |config, errors| {
+    (Feature::EndpointSites, |config, errors| {
         for (pool, endpoint) in config.endpoints().filter(|(_, it)| it.site.is_some()) {
             let message = "`site` of an endpoint is possible once every node runs the new version";
             errors.add(format!("pools[{}].endpoints[{}].site", pool.id, endpoint.id), message);
         }
     }),
-    (15, |config, errors| {
+    (Feature::EndpointMonitors, |config, errors| {
         for (pool, endpoint) in config.endpoints().filter(|(_, it)| !it.monitor.is_inherited()) {
             let message =
                 "`monitor` of an endpoint is possible once every node runs the new version";
             errors.add(format!("pools[{}].endpoints[{}].monitor", pool.id, endpoint.id), message);
         }
     }),
-    (15, |config, errors| {
+    (Feature::BalancerTls, |config, errors| {
         let is_new = |check: &Check| matches!(check, Check::Balancer(_)) && check.tls().is_some();
         for monitor in config.monitors.values().filter(|monitor| is_new(&monitor.check)) {
             let message = "TLS to a load balancer is possible once every node runs the new version";
             errors.add(format!("monitors[{}].tls", monitor.id), message);
         }
     }),
-    (15, |config, errors| {
+    (Feature::BalancerFrontends, |config, errors| {
         for monitor in config.monitors.values() {
-            if matches!(&monitor.check, Check::Balancer(check) if check.frontends().next().is_some())
-            {
+            if matches!(&monitor.check, Check::Balancer(check) if !check.frontends.is_empty()) {
                 let message = "`frontend` is possible once every node runs the new version";
                 errors.add(format!("monitors[{}].frontend", monitor.id), message);
             }
@@ -111,10 +111,10 @@ const FEATURE_GENERATIONS: [(u16, Find); 13] = [
 ];
 
 /// Returns the oldest format generation that supports every setting in the configuration.
-pub fn required_generation(config: &Config) -> u16 {
+pub fn required_generation(config: &Config) -> Generation {
     let filters = config.policies.values().flat_map(|policy| &policy.filters);
     let checks = config.monitors.values().map(|monitor| monitor.check.required_generation());
-    let rows = FEATURE_GENERATIONS.iter().filter(|(_, find)| {
+    let rows = FEATURES.iter().filter(|(_, find)| {
         let mut found = Faults::default();
         find(config, &mut found);
         !found.0.is_empty()
@@ -122,12 +122,12 @@ pub fn required_generation(config: &Config) -> u16 {
     let all = filters
         .map(|filter| filter.required_generation())
         .chain(checks)
-        .chain(rows.map(|(since, _)| *since));
-    all.max().unwrap_or(1)
+        .chain(rows.map(|(feature, _)| feature.generation()));
+    all.max().unwrap_or_default()
 }
 
 /// Returns an error for each setting that is not supported in the given format generation.
-pub fn unsupported_by(generation: u16, config: &Config) -> Faults {
+pub fn unsupported_by(generation: Generation, config: &Config) -> Faults {
     let mut errors = Faults::default();
     let mut report = |path: String, (category, keyword): (&str, &str)| {
         errors.add(
@@ -151,7 +151,7 @@ pub fn unsupported_by(generation: u16, config: &Config) -> Faults {
     {
         report(format!("monitors[{}]", monitor.id), ("monitor", monitor.check.keyword()));
     }
-    let rows = FEATURE_GENERATIONS.iter().filter(|(since, _)| *since > generation);
+    let rows = FEATURES.iter().filter(|(feature, _)| !generation.has(*feature));
     rows.for_each(|(_, find)| find(config, &mut errors));
     errors
 }

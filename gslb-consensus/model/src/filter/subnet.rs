@@ -174,7 +174,7 @@ mod tests {
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
         assert_eq!(
-            (filter.keyword(), filter.required_generation(), filter.networks().len()),
+            (filter.keyword(), filter.required_generation().number(), filter.networks().len()),
             ("subnet", 14, 3)
         );
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();

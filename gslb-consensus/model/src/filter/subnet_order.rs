@@ -174,7 +174,7 @@ mod tests {
         let config = read(4, rules).unwrap();
         let filter = &config.policies["p"].filters[0];
         assert_eq!(
-            (filter.keyword(), filter.required_generation(), filter.networks().len()),
+            (filter.keyword(), filter.required_generation().number(), filter.networks().len()),
             ("subnet", 15, 4)
         );
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
@@ -196,9 +196,10 @@ mod tests {
     fn filter_without_a_second_choice_keeps_the_released_form() {
         let config = read(2, r#"{ prefixes = ["10.0.0.0/8"], order = ["r1"] }"#).unwrap();
         assert!(matches!(config.policies["p"].filters[0], Filter::Subnet(_)));
-        assert_eq!(crate::check::required_generation(&config), 14);
+        assert_eq!(crate::check::required_generation(&config).number(), 14);
         let config = read(2, r#"{ prefixes = ["10.0.0.0/8"], order = ["r1", "r0"] }"#).unwrap();
-        let errors = crate::check::unsupported_by(14, &config).to_string();
+        let errors =
+            crate::check::unsupported_by(crate::Generation::FOURTEENTH, &config).to_string();
         assert!(errors.contains("`order` in a subnet rule is possible once"), "{errors}");
     }
 

@@ -15,6 +15,7 @@ use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
+use crate::{Feature, Generation};
 use ::geo::{Prefix, Selector};
 use serde::{Deserialize, Serialize};
 
@@ -45,18 +46,22 @@ pub enum Filter {
 
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Filter;
 
-/// For each filter kind: its keyword, the first format generation that supports it, and its parser.
-const READERS: [(&str, u16, Reader); 10] = [
-    ("geo", 1, |fields, _| Filter::Geo(geo::read(fields))),
-    ("proximity", 1, |_, _| Filter::Proximity),
-    ("failover", 1, |fields, _| Filter::Failover(failover::read(fields))),
-    ("weighted", 1, |fields, _| weighted::read(fields).map_or(Filter::Weighted, Filter::Weights)),
-    ("asn", 13, |fields, _| Filter::Asn(asn::read(fields))),
-    ("sticky", 14, |_, _| Filter::Sticky),
-    ("subnet", 14, |fields, _| subnet::read(fields)),
-    ("all", 14, |_, _| Filter::All),
-    ("fence", 14, |fields, _| Filter::Fence(fence::read(fields))),
-    ("latency", 14, |fields, sources| Filter::Latency(latency::read(fields, sources))),
+/// For each filter kind: its keyword, the feature that it needs, and its parser.
+const READERS: [(&str, Feature, Reader); 10] = [
+    ("geo", Feature::Basics, |fields, _| Filter::Geo(geo::read(fields))),
+    ("proximity", Feature::Basics, |_, _| Filter::Proximity),
+    ("failover", Feature::Basics, |fields, _| Filter::Failover(failover::read(fields))),
+    ("weighted", Feature::Basics, |fields, _| {
+        weighted::read(fields).map_or(Filter::Weighted, Filter::Weights)
+    }),
+    ("asn", Feature::AsnFilter, |fields, _| Filter::Asn(asn::read(fields))),
+    ("sticky", Feature::SteeringFilters, |_, _| Filter::Sticky),
+    ("subnet", Feature::SteeringFilters, |fields, _| subnet::read(fields)),
+    ("all", Feature::SteeringFilters, |_, _| Filter::All),
+    ("fence", Feature::SteeringFilters, |fields, _| Filter::Fence(fence::read(fields))),
+    ("latency", Feature::Latency, |fields, sources| {
+        Filter::Latency(latency::read(fields, sources))
+    }),
 ];
 
 /// The field names of all filter kinds. If a filter's `kind` is invalid, these fields are treated as known, so that
@@ -173,13 +178,14 @@ impl Filter {
     }
 
     /// Returns the first format generation that supports this filter.
-    pub fn required_generation(&self) -> u16 {
+    pub fn required_generation(&self) -> Generation {
         let reader = READERS.iter().find(|(keyword, ..)| *keyword == self.keyword());
-        match self {
-            Self::Weights(_) => 14,
-            Self::SubnetOrder(_) => 15,
-            _ => reader.map_or(1, |(_, since, _)| *since),
-        }
+        let feature = match self {
+            Self::Weights(_) => Feature::PoolWeights,
+            Self::SubnetOrder(_) => Feature::SubnetOrder,
+            _ => reader.map_or(Feature::Basics, |(_, feature, _)| *feature),
+        };
+        feature.generation()
     }
 
     /// Returns whether this is a `subnet` filter, with or without an `order`.

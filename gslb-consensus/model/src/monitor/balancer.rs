@@ -10,37 +10,48 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "StoredCheck", into = "StoredCheck")]
 pub struct BalancerCheck {
     pub program: BalancerKind,
     /// The HTTP request for the statistics page.
     pub http: HttpCheck,
-    /// The backend, upstream or cluster whose servers are evaluated. `None` means all of them. If the monitor names
-    /// frontends of HAProxy, they precede the backend, as in `http,https -> web`.
+    /// The backend, upstream or cluster whose servers are evaluated. `None` means all of them.
     pub backend: Option<String>,
+    /// The frontends of HAProxy that the monitor names.
+    pub frontends: Vec<String>,
 }
 
-/// Separates the frontends from the backend in `BalancerCheck::backend`. Both share one field, because the binary
-/// encoding of the configuration cannot gain fields. Names in HAProxy contain neither spaces nor commas.
+/// The released layout of [`BalancerCheck`]. Stored deltas refer to the bytes of a configuration, so it cannot change.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct StoredCheck {
+    program: BalancerKind,
+    http: HttpCheck,
+    /// The backend, after any frontends: `http,https -> web`. Names in HAProxy contain neither spaces nor commas.
+    backend: Option<String>,
+}
+
 const ROUTE_SEPARATOR: &str = " -> ";
 
-impl BalancerCheck {
-    fn route(&self) -> Option<(&str, &str)> {
-        let route = self.backend.as_deref().filter(|_| self.program == BalancerKind::Haproxy);
-        route?.split_once(ROUTE_SEPARATOR)
-    }
-
-    /// Returns the backend, upstream or cluster whose servers are evaluated, or `None` for all of them.
-    pub fn backend_name(&self) -> Option<&str> {
-        match self.route() {
-            Some((_, backend)) => Some(backend).filter(|name| !name.is_empty()),
-            None => self.backend.as_deref(),
+impl From<BalancerCheck> for StoredCheck {
+    fn from(BalancerCheck { program, http, mut backend, frontends }: BalancerCheck) -> Self {
+        if !frontends.is_empty() {
+            backend =
+                Some([frontends.join(","), backend.unwrap_or_default()].join(ROUTE_SEPARATOR));
         }
+        Self { program, http, backend }
     }
+}
 
-    /// Returns the frontends of HAProxy that the monitor names.
-    pub fn frontends(&self) -> impl Iterator<Item = &str> {
-        self.route().into_iter().flat_map(|(frontends, _)| frontends.split(','))
+impl From<StoredCheck> for BalancerCheck {
+    fn from(StoredCheck { program, http, backend }: StoredCheck) -> Self {
+        let route = backend.as_deref().filter(|_| program == BalancerKind::Haproxy);
+        let Some((frontends, name)) = route.and_then(|route| route.split_once(ROUTE_SEPARATOR))
+        else {
+            return Self { program, http, backend, frontends: Vec::new() };
+        };
+        let frontends = frontends.split(',').map(str::to_owned).collect();
+        Self { program, http, backend: (!name.is_empty()).then(|| name.to_owned()), frontends }
     }
 }
 
@@ -105,26 +116,23 @@ pub(super) fn read(
     if !fields.has("path") {
         path.clone_into(&mut http.path);
     }
-    let backend = match program {
-        BalancerKind::Haproxy => with_frontends(fields, backend),
-        BalancerKind::Nginx | BalancerKind::Envoy => backend,
+    let frontends = match program {
+        BalancerKind::Haproxy => read_frontends(fields, backend.as_deref()),
+        BalancerKind::Nginx | BalancerKind::Envoy => Vec::new(),
     };
-    Some(BalancerCheck { program, http, backend })
+    let backend = backend.filter(|name| frontends.is_empty() || !name.is_empty());
+    Some(BalancerCheck { program, http, backend, frontends })
 }
 
-/// Reads `frontend`, and joins it with the name of the backend.
-fn with_frontends(fields: &Fields<'_, '_>, backend: Option<String>) -> Option<String> {
+fn read_frontends(fields: &Fields<'_, '_>, backend: Option<&str>) -> Vec<String> {
     let frontends: Vec<String> = fields.list("frontend");
     if frontends.iter().any(|name| name.is_empty() || name.contains([' ', ','])) {
         fields.error("frontend", "expected the name of a frontend, or an array of names");
     }
-    if backend.as_ref().is_some_and(|name| name.contains(ROUTE_SEPARATOR)) {
+    if backend.is_some_and(|name| name.contains(ROUTE_SEPARATOR)) {
         fields.error("backend", "expected the name of a backend, which cannot contain spaces");
     }
-    if frontends.is_empty() {
-        return backend;
-    }
-    Some(format!("{}{ROUTE_SEPARATOR}{}", frontends.join(","), backend.unwrap_or_default()))
+    frontends
 }
 
 /// Reads the TLS settings. Any of them implies `tls = true`.
@@ -149,11 +157,11 @@ impl Kind for BalancerCheck {
         if self.http.tls.is_some() {
             out.push_str("tls = true\n");
         }
-        let frontends: Vec<String> = self.frontends().map(|name| quoted(&name)).collect();
+        let frontends: Vec<String> = self.frontends.iter().map(|name| quoted(&name)).collect();
         if !frontends.is_empty() {
             let _ = writeln!(out, "frontend = [{}]", frontends.join(", "));
         }
-        if let Some(backend) = self.backend_name() {
+        if let Some(backend) = self.backend.as_deref() {
             let _ = writeln!(out, "backend = {}", quoted(&backend));
         }
     }
@@ -186,7 +194,7 @@ mod tests {
             let config = monitor(kind, lines).unwrap();
             let check = &config.monitors["m"].check;
             assert_eq!((check.port(), check.tls().map(|tls| tls.verify)), (Some(port), verify));
-            assert_eq!(required_generation(&config), generation, "{kind} {lines}");
+            assert_eq!(required_generation(&config).number(), generation, "{kind} {lines}");
             assert_eq!(parse(&write(&config)).unwrap(), config);
         }
         let error = monitor("envoy", "tls = false\nverify = false").unwrap_err();
@@ -202,8 +210,11 @@ mod tests {
         ] {
             let config = monitor("haproxy", lines).unwrap();
             let Check::Balancer(check) = &config.monitors["m"].check else { panic!("{lines}") };
-            assert_eq!(check.frontends().collect::<Vec<_>>().join(" "), frontends);
-            assert_eq!((check.backend_name(), required_generation(&config)), (backend, generation));
+            assert_eq!(check.frontends.join(" "), frontends);
+            assert_eq!(
+                (check.backend.as_deref(), required_generation(&config).number()),
+                (backend, generation)
+            );
             assert_eq!(parse(&write(&config)).unwrap(), config);
         }
         assert!(monitor("haproxy", "frontend = 'a,b'").is_err());

@@ -13,6 +13,7 @@ use super::tcp::{self, TcpCheck};
 use super::tls::{self, TlsOptions};
 use crate::document::Sources;
 use crate::document::input::Fields;
+use crate::{Feature, Generation};
 use serde::{Deserialize, Serialize};
 
 /// The kind of check that a monitor performs, with its settings.
@@ -34,36 +35,40 @@ pub enum Check {
 /// Parses a check from its fields. Returns `None` after recording an error.
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Option<Check>;
 
-/// For each check kind: its keyword, the first format generation that supports it, its fields, and its parser.
-const READERS: [(&str, u16, &[&str], Reader); 14] = [
-    ("http", 1, http::FIELDS, |fields, _| http::read(fields, None).map(Check::Http)),
-    ("https", 1, tls::FIELDS, |fields, sources| {
+/// For each check kind: its keyword, the feature that it needs, its fields, and its parser.
+const READERS: [(&str, Feature, &[&str], Reader); 14] = [
+    ("http", Feature::Basics, http::FIELDS, |fields, _| http::read(fields, None).map(Check::Http)),
+    ("https", Feature::Basics, tls::FIELDS, |fields, sources| {
         http::read(fields, Some(tls::read(fields, sources))).map(Check::Http)
     }),
-    ("tcp", 1, tcp::FIELDS, |fields, _| tcp::read(fields).map(Check::Tcp)),
-    ("tls", 2, handshake::FIELDS, |fields, sources| {
+    ("tcp", Feature::Basics, tcp::FIELDS, |fields, _| tcp::read(fields).map(Check::Tcp)),
+    ("tls", Feature::ProtocolChecks, handshake::FIELDS, |fields, sources| {
         handshake::read(fields, sources).map(Check::Tls)
     }),
-    ("dns", 2, dns::FIELDS, |fields, _| dns::read(fields).map(Check::Dns)),
-    ("grpc", 2, grpc::FIELDS, |fields, _| grpc::read(fields, None).map(Check::Grpc)),
-    ("grpcs", 2, tls::FIELDS, |fields, sources| {
+    ("dns", Feature::ProtocolChecks, dns::FIELDS, |fields, _| dns::read(fields).map(Check::Dns)),
+    ("grpc", Feature::ProtocolChecks, grpc::FIELDS, |fields, _| {
+        grpc::read(fields, None).map(Check::Grpc)
+    }),
+    ("grpcs", Feature::ProtocolChecks, tls::FIELDS, |fields, sources| {
         grpc::read(fields, Some(tls::read(fields, sources))).map(Check::Grpc)
     }),
-    ("icmp", 2, &[], |_, _| Some(Check::Icmp)),
-    ("push", 2, &[], |_, _| Some(Check::Push)),
-    ("calculated", 2, calculated::FIELDS, |fields, _| {
+    ("icmp", Feature::ProtocolChecks, &[], |_, _| Some(Check::Icmp)),
+    ("push", Feature::ProtocolChecks, &[], |_, _| Some(Check::Push)),
+    ("calculated", Feature::ProtocolChecks, calculated::FIELDS, |fields, _| {
         Some(Check::Calculated(calculated::read(fields)))
     }),
-    ("haproxy", 14, balancer::FIELDS, |fields, sources| {
+    ("haproxy", Feature::BalancerChecks, balancer::FIELDS, |fields, sources| {
         balancer::read(fields, sources, BalancerKind::Haproxy).map(Check::Balancer)
     }),
-    ("nginx", 14, balancer::FIELDS, |fields, sources| {
+    ("nginx", Feature::BalancerChecks, balancer::FIELDS, |fields, sources| {
         balancer::read(fields, sources, BalancerKind::Nginx).map(Check::Balancer)
     }),
-    ("envoy", 14, balancer::FIELDS, |fields, sources| {
+    ("envoy", Feature::BalancerChecks, balancer::FIELDS, |fields, sources| {
         balancer::read(fields, sources, BalancerKind::Envoy).map(Check::Balancer)
     }),
-    ("agent", 14, agent::FIELDS, |fields, _| agent::read(fields).map(Check::Agent)),
+    ("agent", Feature::BalancerChecks, agent::FIELDS, |fields, _| {
+        agent::read(fields).map(Check::Agent)
+    }),
 ];
 
 /// Properties that every check has.
@@ -116,11 +121,12 @@ impl Check {
     }
 
     /// Returns the first format generation that supports this kind of check.
-    pub fn required_generation(&self) -> u16 {
+    pub fn required_generation(&self) -> Generation {
         READERS
             .iter()
             .find(|(keyword, ..)| *keyword == self.keyword())
-            .map_or(1, |(_, since, ..)| *since)
+            .map_or(Feature::Basics, |(_, feature, ..)| *feature)
+            .generation()
     }
 
     pub fn port(&self) -> Option<u16> {

@@ -114,7 +114,7 @@ mod tests {
         let text = write(&config);
         assert!(text.contains("primaries = [\"192.0.2.1:853\", \"[2001:db8::1]:5353\"]"), "{text}");
         assert_eq!(read(&text, None, &|_| Err(String::new())).unwrap(), config);
-        assert_eq!(check::required_generation(&config), 14);
+        assert_eq!(check::required_generation(&config).number(), 14);
     }
 
     #[test]

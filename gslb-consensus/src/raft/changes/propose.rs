@@ -22,10 +22,11 @@ use crate::background::in_low_priority;
 use crate::raft::core::Core;
 use crate::raft::disk::space::refusal;
 use crate::raft::errors::ProposeError;
+use crate::raft::leader::format_upgrade::needs_upgrade;
 use crate::raft::leader::witness::needs_serving_leader;
 use crate::raft::transport::client::{CallError, Lane};
 use crate::raft::types::LogData;
-use gslb_state::{Caller, Command, Envelope, Generation, Proposal, RefusalCode, Reply};
+use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 
 /// Timeout for one attempt to commit a command on the leader, after which the command is retried. It excludes the time
 /// for a configuration's dry run.
@@ -150,14 +151,9 @@ impl Core {
                 Attempt::Stopped(_) => {}
                 // An older leader cannot read the command, so it cannot refuse the command with a useful message.
                 Attempt::Unsupported(_)
-                    if envelope.proposal.generation() == Generation::FIFTEENTH
-                        && self.view.state().generation < Generation::FIFTEENTH =>
+                    if !envelope.proposal.is_known_in(self.view.state().generation) =>
                 {
-                    let message = format!(
-                        "{} needs version 0.4 on every node. Finish the upgrade (gslbctl status), then try again",
-                        envelope.proposal.summary()
-                    );
-                    return Ok(Reply::refused(RefusalCode::UpgradeUnfinished, message));
+                    return Ok(needs_upgrade(&envelope.proposal));
                 }
                 Attempt::Unsupported(reason) => return Err(ProposeError::Unsupported { reason }),
             }
@@ -269,7 +265,8 @@ impl Core {
         // dry run.
         let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT_TIMEOUT);
         envelope.stamp_ms = self.stamp().await;
-        let write = raft.client_write(LogData(envelope.encode().into()));
+        let entry = envelope.encode_in(self.view.state().generation);
+        let write = raft.client_write(LogData(entry.into()));
         match timeout_at(deadline, write).await {
             Ok(Ok(written)) => match written.data.0 {
                 Some(reply) => Attempt::Done(reply),

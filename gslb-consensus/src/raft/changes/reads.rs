@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::raft::core::Core;
 use crate::raft::errors::ReadError;
 use crate::raft::transport::client::Lane;
+use crate::raft::types::Raft;
 use gslb_state::State;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -51,8 +52,7 @@ impl Core {
         let leader = self.metrics().and_then(|metrics| metrics.current_leader);
         let leader = leader.ok_or("no leader is known")?;
         if leader == self.identity.node_id {
-            let read = raft.get_read_log_id(ReadPolicy::ReadIndex).await;
-            return read.map(|(id, _)| id.index()).map_err(|error| error.to_string());
+            return confirmed_index(&raft).await.map_err(str::to_owned);
         }
         let path = "/cluster/v1/read-index";
         let answer = tokio::select! {
@@ -66,4 +66,10 @@ impl Core {
         }
         text.parse().map_err(|_| format!("node {leader} answered {text:?}"))
     }
+}
+
+/// Returns the log index that a linearizable read must wait for, once a majority has confirmed this node as leader.
+pub(crate) async fn confirmed_index(raft: &Raft) -> Result<u64, &'static str> {
+    let read = raft.get_read_log_id(ReadPolicy::ReadIndex).await;
+    read.map(|(id, _)| id.index()).map_err(|_| "no majority of the voters confirms the leader")
 }

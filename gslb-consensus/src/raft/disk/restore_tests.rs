@@ -147,7 +147,7 @@ async fn restored_generation_1_is_raised_once() {
     let lab = TestCluster::new();
     restored(&lab, 1, &generation_1_backup(), true).unwrap();
     let one = lab.start(1);
-    let raised = |state: &State| state.generation == Generation::NEWEST;
+    let raised = |state: &State| state.generation == Generation::LAST_AUTOMATIC;
     until(&one, "it is raised", |_, state| raised(state)).await;
     let upgrade_records = |state: &State| {
         state.audit.entries.iter().filter(|entry| entry.change.starts_with("generation")).count()

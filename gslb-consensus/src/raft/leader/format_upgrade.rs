@@ -1,9 +1,8 @@
-//! Raises the cluster's format generation, which determines the formats that nodes write. The leader raises it once
-//! every member supports the newer generation. Every observer that has reported within the last hour must support it
-//! too.
+//! Raises the cluster's format generation, which determines the formats that nodes write. Every member must support the
+//! newer generation.
 //!
-//! The leader checks this when it is elected, when a command needs a newer generation, and every 2 s until the cluster
-//! is at the newest generation.
+//! A new cluster goes to the newest generation. An upgraded cluster goes up to [`Generation::LAST_AUTOMATIC`], once the
+//! observers that have reported within the last hour support it too. Later generations wait for `FinishUpgrade`.
 //!
 //! ```text
 //!  new leader, every 2 s while behind, a command that needs more
@@ -21,14 +20,19 @@ use openraft::ServerState;
 use reqwest::StatusCode;
 use tokio::time::timeout;
 
+use crate::raft::Cluster;
 use crate::raft::changes::propose::Origin;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::types::LogData;
+use gslb_identity::write_atomic;
 use gslb_state::command::SetGeneration;
 use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
 
 /// Interval at which the leader queries the members again while one of them runs an older version.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The file in the data directory that holds the generation from before the upgrade, as a decimal number.
+const ORIGIN_FILE: &str = "upgraded-from";
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -36,14 +40,14 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 type SupportedGenerations = BTreeMap<u64, Option<Generation>>;
 
 /// Raises the format generation whenever possible, until the node shuts down. The task is idle while another node is
-/// the leader, and once the cluster is at the newest generation.
+/// the leader, and once the cluster has reached the last automatic generation.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut status = core.status.subscribe();
     let mut last_logged = Vec::new();
     while !*core.closing.borrow() {
         status.mark_unchanged();
         let leads = core.metrics().is_some_and(|metrics| metrics.state == ServerState::Leader);
-        if leads && core.view.state().generation < Generation::NEWEST {
+        if leads && core.view.state().generation < Generation::LAST_AUTOMATIC {
             let behind = core.raise_generation().await;
             if behind != last_logged && !behind.is_empty() {
                 tracing::info!(behind = behind.join(", "), "new formats are not written yet");
@@ -59,14 +63,59 @@ pub(crate) async fn run(core: Arc<Core>) {
     }
 }
 
+/// Returns the refusal of a command that needs a newer generation than the cluster has.
+pub(in crate::raft) fn needs_upgrade(proposal: &Proposal) -> Reply {
+    let (change, needed) = (proposal.summary(), proposal.generation());
+    let command =
+        if needed > Generation::LAST_AUTOMATIC { "cluster finish-upgrade" } else { "status" };
+    let release = needed.formats().release;
+    let message = format!(
+        "{change} needs version {release} on every node. Finish the upgrade (gslbctl {command}), then try again"
+    );
+    Reply::refused(RefusalCode::UpgradeUnfinished, message)
+}
+
+/// Records the generation with which this node starts, if the leader will raise it without an operator. The replicated
+/// state cannot hold this fact while it has the format of 0.4.
+pub(in crate::raft) fn record_origin(core: &Core) {
+    let (state, path) = (core.view.state(), core.data_dir.join(ORIGIN_FILE));
+    if state.generation < Generation::LAST_AUTOMATIC
+        && !state.is_new()
+        && !path.exists()
+        && let Err(error) = write_atomic(&path, state.generation.to_string().as_bytes(), 0o600)
+    {
+        tracing::warn!(%error, path = %path.display(), "cannot record the previous format generation");
+    }
+}
+
+impl Cluster {
+    /// Returns the generation that the cluster had before its unfinished upgrade, or `None` if the upgrade is finished.
+    pub fn upgraded_from(&self) -> Option<Generation> {
+        let current = self.state().generation;
+        let recorded =
+            || std::fs::read_to_string(self.core.data_dir.join(ORIGIN_FILE)).ok()?.parse().ok();
+        (current < Generation::NEWEST).then(|| recorded().unwrap_or(current))
+    }
+}
+
 impl Core {
     /// Refuses a command that needs a newer format generation than the cluster has, after first trying to raise the
     /// generation.
     pub(in crate::raft) async fn refuse_unsupported(&self, proposal: &Proposal) -> Option<Reply> {
+        if let Command::FinishUpgrade(finish) = &proposal.command {
+            return self.refuse_finish(finish.raise.to).await;
+        }
+        // The first configuration would make a new cluster look like an upgraded one.
+        if matches!(proposal.command, Command::PutConfig(_)) && self.view.state().is_new() {
+            self.raise_generation().await;
+        }
         if proposal.is_known_in(self.view.state().generation) {
             return None;
         }
         let needed = proposal.generation();
+        if needed > Generation::LAST_AUTOMATIC && !self.view.state().is_new() {
+            return Some(needs_upgrade(proposal));
+        }
         let behind = self.raise_generation().await;
         let current = self.view.state().generation;
         (current < needed).then(|| {
@@ -84,17 +133,30 @@ impl Core {
         })
     }
 
+    /// Refuses to finish an upgrade unless every member supports the generation `to` right now. An older member would
+    /// keep its vote, but stop applying changes.
+    async fn refuse_finish(&self, to: Generation) -> Option<Reply> {
+        let supported = self.query_generations(&self.metrics()?).await;
+        let (_, behind) = common_generation(&supported, &self.view.state(), to);
+        let message = format!(
+            "cannot finish the upgrade: {}. Upgrade, start or remove these members",
+            behind.join(", ")
+        );
+        (!behind.is_empty()).then(|| Reply::refused(RefusalCode::UpgradeUnfinished, message))
+    }
+
     /// Raises the format generation to the newest one that all members and observers support, if this node is the
     /// leader. Returns a message for each node that blocks the upgrade.
     async fn raise_generation(&self) -> Vec<String> {
         let _guard = self.generation_lock.lock().await;
         let state = self.view.state();
         let Some(metrics) = self.metrics() else { return Vec::new() };
-        if state.generation == Generation::NEWEST || self.view.halted().is_some() {
+        if state.generation >= Generation::LAST_AUTOMATIC || self.view.halted().is_some() {
             return Vec::new();
         }
         let supported = self.query_generations(&metrics).await;
-        let (mut to, mut behind) = common_generation(&supported, &state);
+        let wanted = if state.is_new() { Generation::NEWEST } else { Generation::LAST_AUTOMATIC };
+        let (mut to, mut behind) = common_generation(&supported, &state, wanted);
         if to > state.generation {
             let (observer_generation, observers_behind) =
                 self.common_observer_generation(&metrics).await;
@@ -147,19 +209,23 @@ impl Core {
     }
 }
 
-/// Returns the newest format generation that all members support, and a message for each member that is older or
-/// unreachable.
-fn common_generation(supported: &SupportedGenerations, state: &State) -> (Generation, Vec<String>) {
+/// Returns the newest format generation up to `wanted` that all members support, and a message for each member that is
+/// older or unreachable.
+fn common_generation(
+    supported: &SupportedGenerations,
+    state: &State,
+    wanted: Generation,
+) -> (Generation, Vec<String>) {
     let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
     let lowest = supported.values().map(|generation| generation.unwrap_or_default()).min();
     let describe = |(id, generation): (&u64, &Option<Generation>)| match generation {
         None => Some(format!("{} is unreachable", name(id))),
-        Some(generation) if *generation < Generation::NEWEST => {
+        Some(generation) if *generation < wanted => {
             Some(format!("{} runs an older version (format generation {generation})", name(id)))
         }
         Some(_) => None,
     };
-    let to = lowest.unwrap_or_default().min(Generation::NEWEST);
+    let to = lowest.unwrap_or_default().min(wanted);
     (to, supported.iter().filter_map(describe).collect())
 }
 
@@ -186,7 +252,20 @@ mod tests {
         for (case, supported, to, behind) in cases {
             let supported = (1..).zip(supported.iter().copied()).collect();
             let behind = behind.iter().map(|text| (*text).to_owned()).collect();
-            assert_eq!(common_generation(&supported, &state), (to, behind), "{case}");
+            assert_eq!(common_generation(&supported, &state, newest), (to, behind), "{case}");
         }
+    }
+
+    #[test]
+    fn refusal_of_a_new_command_names_finish_upgrade() {
+        let raise = SetGeneration { to: Generation::NEWEST };
+        let new = Proposal::from(Command::FinishUpgrade(gslb_state::command::FinishUpgrade {
+            raise,
+            reason: String::new(),
+        }));
+        assert!(!new.is_known_in(Generation::LAST_AUTOMATIC));
+        let Reply::Refused { code, message, .. } = needs_upgrade(&new) else { panic!() };
+        assert_eq!(code, RefusalCode::UpgradeUnfinished);
+        assert!(message.contains("(gslbctl cluster finish-upgrade)"), "{message}");
     }
 }

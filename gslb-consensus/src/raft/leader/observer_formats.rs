@@ -100,7 +100,7 @@ fn common_generation(
     let counted =
         newest.iter().filter_map(|(id, report)| Some((state.observers.get(id)?, report.1)));
     let to = counted.clone().map(|(_, generation)| generation).min().unwrap_or(Generation::NEWEST);
-    let late = counted.filter(|(_, generation)| *generation < Generation::NEWEST);
+    let late = counted.filter(|(_, generation)| *generation < Generation::LAST_AUTOMATIC);
     let late = late.map(|(observer, generation)| {
         format!("observer {} runs an older version (format generation {generation})", observer.name)
     });

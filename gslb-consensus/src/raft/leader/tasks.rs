@@ -13,7 +13,7 @@ use crate::raft::types::Raft;
 use gslb_state::anycast::{Condition, ReportAnnouncer};
 use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
 use gslb_state::safety::SetRules;
-use gslb_state::{Command, Generation, NodeRecord, Reply, State};
+use gslb_state::{Command, Feature, NodeRecord, Reply, State};
 
 /// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -144,7 +144,7 @@ impl Core {
     async fn record_site(self: &Arc<Self>) {
         let (state, node) = (self.view.state(), self.identity.node_id);
         let known = state.sites.get(&node).map_or("", String::as_str);
-        let can_record = state.nodes.contains_key(&node) && state.generation > Generation::FIRST;
+        let can_record = state.nodes.contains_key(&node) && state.has(Feature::NodeSites);
         if can_record && known != self.site {
             let set = SetSite { node, site: self.site.clone() };
             self.propose_internal(Command::SetSite(set), &self.actor()).await;

@@ -11,7 +11,7 @@ use openraft::ServerState;
 use super::routes::STANDING;
 use super::standing::Standing;
 use crate::raft::core::Core;
-use gslb_state::Generation;
+use gslb_state::Feature;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -30,7 +30,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
 impl Core {
     fn absent_members(&self) -> BTreeSet<u64> {
         let state = self.view.state();
-        if !state.nodes.is_empty() && state.generation < Generation::FIFTEENTH {
+        if !state.nodes.is_empty() && !state.has(Feature::Takeover) {
             return BTreeSet::new();
         }
         let present: BTreeSet<u64> = match self.metrics().filter(|_| self.has_fresh_quorum()) {

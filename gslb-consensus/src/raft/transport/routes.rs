@@ -11,7 +11,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use futures::StreamExt;
-use openraft::ReadPolicy;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
 };
@@ -23,6 +22,7 @@ use super::wire::Wire;
 use crate::background::in_background;
 use crate::follow;
 use crate::raft::changes::propose::Attempt;
+use crate::raft::changes::reads::confirmed_index;
 use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
 use crate::raft::emergency;
@@ -339,9 +339,7 @@ async fn propose(call: Call) -> Answer {
 
 /// Returns the log index that a linearizable read must wait for, freshly confirmed by a quorum.
 async fn read_index(call: Call) -> Result<String, Refusal> {
-    let (id, _) =
-        call.raft.get_read_log_id(ReadPolicy::ReadIndex).await.map_err(Refusal::unavailable)?;
-    Ok(id.index().to_string())
+    Ok(confirmed_index(&call.raft).await.map_err(Refusal::unavailable)?.to_string())
 }
 
 /// Handles a request to transfer leadership from this node to node `to`.

@@ -8,7 +8,7 @@
 use super::{Grant, Role};
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
-use crate::{Envelope, Generation, Proof, Proposal, Reply, State};
+use crate::{Envelope, Feature, Proof, Proposal, Reply, State};
 use gslb_model::RegionId;
 
 impl State {
@@ -71,7 +71,7 @@ impl State {
         let object = object.unwrap_or_else(|| proposal.summary_in(self.generation));
         // Choose the wording by format generation. The refusal is replicated, so all members must produce the same
         // text.
-        let remedy = match self.generation >= Generation::FOURTEENTH {
+        let remedy = match self.has(Feature::ReporterRole) {
             true => format!("it needs the role operator {needs}"),
             false => "ask an admin".to_owned(),
         };

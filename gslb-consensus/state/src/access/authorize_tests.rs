@@ -338,7 +338,7 @@ fn full() -> Bench {
 #[test]
 fn generation_1_state_matches_golden_format_3() {
     let bench = full();
-    let golden = include_bytes!("../snapshot/golden/state-3.bin");
+    let golden = include_bytes!("../formats/released/golden/state-3.bin");
     assert_eq!(bench.state.encode(), golden);
     assert_eq!(State::decode(golden), Ok(bench.state));
 }
@@ -348,7 +348,7 @@ fn generation_2_state_matches_golden_format_4() {
     let mut bench = full();
     let set = SetGeneration { to: Generation::SECOND };
     bench.done_as(Proof::Node, "leader", Command::SetGeneration(set));
-    let golden = include_bytes!("../snapshot/golden/state-4.bin");
+    let golden = include_bytes!("../formats/released/golden/state-4.bin");
     assert_eq!(bench.state.encode(), golden);
     assert_eq!(State::decode(golden), Ok(bench.state));
 }
@@ -379,7 +379,7 @@ fn state_of_newer_generation_asks_for_upgrade() {
     let bytes = State { generation: later, ..full().state }.encode();
     let error = State::decode(&bytes).unwrap_err().to_string();
     let wanted = format!(
-        "a snapshot is of generation {later}, this version reads up to {newest}; this node must be upgraded before it \
+        "a snapshot cannot be read: the cluster is at generation {later}, this version reads up to {newest}; this node must be upgraded before it \
          can follow"
     );
     assert_eq!(error, wanted);

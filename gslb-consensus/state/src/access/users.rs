@@ -3,7 +3,7 @@
 use super::{PutUser, RemoveUser};
 use crate::command::change::{Sender, or_none};
 use crate::expiry::Expired;
-use crate::{Command, Generation, Reply, State};
+use crate::{Command, Feature, Generation, Reply, State};
 use gslb_model::limits::SCOPE_MAX;
 use gslb_model::{DnsName, RegionId};
 use serde::{Deserialize, Serialize};
@@ -79,7 +79,7 @@ impl Role {
 
     /// Returns the first format generation that supports this role.
     pub(crate) fn generation(self) -> Generation {
-        if self == Self::Reporter { Generation::FOURTEENTH } else { Generation::FIRST }
+        if self == Self::Reporter { Feature::ReporterRole } else { Feature::Basics }.generation()
     }
 
     fn rank(self) -> u8 {

@@ -2,7 +2,7 @@
 
 use super::verdicts::{AddressHealth, AddressVerdict};
 use crate::hosts::PreviousTargets;
-use crate::{Generation, Hosts, State};
+use crate::{Feature, Hosts, State};
 use gslb_model::{Config, EndpointId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -32,7 +32,7 @@ impl State {
     /// An endpoint qualifies if answers contain the addresses behind its alias, and probes go to the same host name.
     pub fn probed_addresses(&self) -> BTreeMap<EndpointId, Vec<IpAddr>> {
         let mut found = BTreeMap::new();
-        if self.generation < Generation::FIFTEENTH {
+        if !self.has(Feature::AddressHealth) {
             return found;
         }
         let pools = self.config.pools_answered_with_addresses().into_iter();

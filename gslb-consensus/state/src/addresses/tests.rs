@@ -81,10 +81,10 @@ fn quorum_decides_each_address() {
     bench.state.keep_old_meanings();
     vote(&mut bench, &[1], false, &[A]);
     assert_eq!(excluded(&bench.state), NONE);
-    assert!(Versions::for_state(&bench.state).contains(5));
+    assert!(Versions::before_finish(&bench.state).contains(5));
     vote(&mut bench, &[2], false, &[A]);
     assert_eq!(excluded(&bench.state), [A]);
-    assert!(!Versions::for_state(&bench.state).contains(5));
+    assert!(!Versions::before_finish(&bench.state).contains(5));
     vote(&mut bench, &[1], true, &[A]);
     assert_eq!(excluded(&bench.state), NONE);
 }

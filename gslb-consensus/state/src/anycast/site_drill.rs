@@ -11,9 +11,9 @@
 use super::sites::{Route, SiteOverride, SiteOverrideKind};
 use crate::audit::{cluster_action, push_newest};
 use crate::command::change::{Change, Sender, describe_both, or_none};
-use crate::command::codec::append;
 use crate::drill::record::hash_report;
 use crate::drill::{End, Ended};
+use crate::formats::released::codec::append;
 use crate::{AuditEntry, Command, Generation, Proposal, Reply, Revision, State};
 use gslb_model::limits::{DRILL_MS_MIN, DRILL_REPORTS_MAX, OVERRIDE_MS_MAX};
 use serde::{Deserialize, Serialize};

@@ -1,11 +1,8 @@
 //! The interface between a command and the log, authorization, safety checks, the audit trail and `undo`.
 
-use super::codec::{UnknownFormat, append, from_bytes};
 use crate::config::changed_objects::ChangedObject;
 use crate::{Caller, Envelope, Generation, Reply, Role, State};
 use gslb_model::{Config, Pool, PoolId, RegionId};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
 /// The behaviour of one kind of command. The command's entry in `command::table` defines its required role, its scope
@@ -102,22 +99,6 @@ pub(crate) struct Sender<'e> {
 impl<'e> Sender<'e> {
     pub(crate) fn from_envelope(envelope: &'e Envelope) -> Self {
         Self { name: &envelope.actor, caller: envelope.caller.as_ref() }
-    }
-}
-
-/// The log encoding of a command. By default, a command is stored as its kind number and its postcard serialization.
-pub(crate) trait InLog: Serialize + DeserializeOwned {
-    /// Returns the kind number. Some commands have several numbers, depending on their content.
-    fn kind(&self) -> u16;
-
-    /// Appends the encoded command body to `bytes`.
-    fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
-        append(self, bytes)
-    }
-
-    /// Decodes a body written by [`Self::append_to`].
-    fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
-        from_bytes(kind, body)
     }
 }
 

@@ -11,7 +11,6 @@
 //! one file and one line in `table`.
 
 pub(crate) mod change;
-pub(crate) mod codec;
 pub(crate) mod envelope;
 pub(crate) mod proposal;
 pub(crate) mod sessions;
@@ -19,10 +18,6 @@ pub(crate) mod sessions;
 mod pass_time;
 mod table;
 
-#[cfg(test)]
-mod codec_tests;
-
-pub use codec::UnknownFormat;
 pub use envelope::Envelope;
 pub use pass_time::PassTime;
 pub use proposal::{LastChange, Proposal};
@@ -31,7 +26,7 @@ pub use table::Command;
 
 pub use super::access::{PutToken, PutUser, RemoveToken, RemoveUser};
 pub use super::config::{PutConfig, PutStaged, StageChunk};
-pub use super::generation::SetGeneration;
+pub use super::generation::{FinishUpgrade, SetGeneration};
 pub use super::health::{AcceptBrake, ExpireProbingNode, ReportFailures, ReportProbes};
 pub use super::joining::{GrantCertificate, PutInvite, RemoveInvite, SealIssuer, SpendInvite};
 pub use super::nodes::{

@@ -1,19 +1,11 @@
 //! A proposed command, with its precondition and its override of safety rules.
 
 use super::change::{Change, Sender};
-use super::codec::{UnknownFormat, append, with_command};
 use super::{Command, PutConfig};
-use crate::{ApplyDetails, Generation, Reply, Revision, State};
+use crate::{ApplyDetails, Feature, Generation, Reply, Revision, State};
 use serde::{Deserialize, Serialize};
 
-/// Kind numbers of a proposal's two optional conditions: the precondition and the safety override. In the log, they
-/// precede the command.
-const EXPECT: u16 = 11;
-const OVERRIDE_SAFETY: u16 = 82;
-/// Kind number of the details of a configuration change, which also precede the command.
-const DETAILS: u16 = 202;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
     pub command: Command,
     /// A precondition on the weight, override or safety rule that the command affects. It identifies the last change to
@@ -68,7 +60,11 @@ impl From<&Self> for Proposal {
 impl Proposal {
     /// Returns the format generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
-        Generation::of_kind(self.kind()).max(self.command.generation())
+        let conditions = match postcard::to_stdvec(&self.details) {
+            Ok(_) => Generation::of_kind(self.kind()),
+            Err(_) => Feature::ExtensibleFormats.generation(),
+        };
+        conditions.max(self.command.generation())
     }
 
     pub fn is_known_in(&self, generation: Generation) -> bool {
@@ -167,7 +163,7 @@ impl Proposal {
         state: &mut State,
         by: Sender<'_>,
     ) -> Result<(), Reply> {
-        if state.generation < Generation::FIFTEENTH {
+        if !state.has(Feature::ApplyDetails) {
             return put.apply(state, by).map(drop);
         }
         state.check_rollback(self)?;
@@ -217,7 +213,7 @@ impl Proposal {
             Command::OverrideAddresses(change) => change.last_change(state),
             // Accept a precondition on a safety rule only from format generation 13 on. Older members refuse it, and
             // all members must reach the same result.
-            Command::SetRule(set) if state.generation >= Generation::THIRTEENTH => {
+            Command::SetRule(set) if state.has(Feature::RulePreconditions) => {
                 set.last_change(state)
             }
             _ => {
@@ -232,57 +228,6 @@ impl Proposal {
             Conflict,
             "the {object} {now}; you saw that it {seen}: look again (status), then decide again"
         )
-    }
-
-    pub(crate) fn kind(&self) -> u16 {
-        if self.details.is_empty() { self.kind_after_details() } else { DETAILS }
-    }
-
-    fn kind_after_details(&self) -> u16 {
-        if self.override_safety.is_some() { OVERRIDE_SAFETY } else { self.compared_kind() }
-    }
-
-    fn compared_kind(&self) -> u16 {
-        if self.expect.is_some() { EXPECT } else { self.command.kind() }
-    }
-
-    /// Appends the encoded proposal, except for its leading kind number. The details, the safety override and the
-    /// precondition come first if they are set, each followed by the kind number of the next item. The command body
-    /// comes last.
-    pub(crate) fn append_to(&self, mut bytes: Vec<u8>) -> Vec<u8> {
-        if !self.details.is_empty() {
-            bytes = append(&self.details, bytes);
-            bytes.extend(self.kind_after_details().to_le_bytes());
-        }
-        if let Some(reason) = &self.override_safety {
-            bytes = append(reason, bytes);
-            bytes.extend(self.compared_kind().to_le_bytes());
-        }
-        if let Some(seen) = &self.expect {
-            bytes = append(seen, bytes);
-            bytes.extend(self.command.kind().to_le_bytes());
-        }
-        self.command.append_to(bytes)
-    }
-
-    /// Decodes a proposal written by [`Self::append_to`].
-    pub(crate) fn read(mut kind: u16, mut body: &[u8]) -> Result<Self, UnknownFormat> {
-        let (mut override_safety, mut expect) = (None, None);
-        let mut details = ApplyDetails::default();
-        if kind == DETAILS {
-            (details, kind, body) = with_command(body)?;
-        }
-        if kind == OVERRIDE_SAFETY {
-            let reason: String;
-            (reason, kind, body) = with_command(body)?;
-            override_safety = Some(reason);
-        }
-        if kind == EXPECT {
-            let seen: LastChange;
-            (seen, kind, body) = with_command(body)?;
-            expect = Some(seen);
-        }
-        Ok(Self { command: Command::read(kind, body)?, expect, override_safety, details })
     }
 }
 

@@ -1,14 +1,19 @@
 //! The table of all commands, with their kind numbers in the log and their types. A number is never reused for another
-//! command. Numbers 11 and 82 are reserved for preconditions and safety overrides; see `proposal`.
+//! command. Numbers 11, 82 and 202 are reserved; see `formats::released::envelope`.
 
-use super::change::{Change, InLog, Rules, Scope};
-use super::codec::UnknownFormat;
+use super::change::{Change, Rules, Scope};
+use crate::formats::UnknownFormat;
+use crate::formats::released::commands::InLog;
 use crate::{
-    Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
+    Feature, Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
     audit_retention, config, dnssec, drill, emergency, generation, geoip, health, history, hosts,
     joining, latency, nodes, records, safety, secondaries, secondary_zones, takeover, traffic,
     tsig,
 };
+use gslb_model::check::required_generation;
+use serde::de::{Error as _, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::fmt;
 
 /// Generates the `Command` enum, its codec and its dispatch. Each command has one line of the form `number =
 /// Name(Type): RULES scope undo why`.
@@ -17,8 +22,8 @@ use crate::{
 /// `undo` is `final` for a command that cannot be undone. `why` is `silent` for a command that carries no reason for
 /// the audit trail.
 ///
-/// A command with several kind numbers is marked `custom` and selects the number from its content. An older version
-/// then sees an unknown number if it does not support that content.
+/// A command that is marked `custom` has its released layout in `formats::released::commands`. The extensible encoding
+/// uses only the first number. A new command needs one number, and grows by optional fields.
 macro_rules! commands {
     ($($($kind:literal)|+ = $name:ident($body:ty) $($custom:ident)?
         : $rules:ident $scope:ident $undo:ident $why:ident;)+) => {
@@ -68,9 +73,10 @@ macro_rules! commands {
                 }
             }
 
-            pub(crate) fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
+            /// Appends the body in its released layout. Fails if that layout cannot hold the command.
+            pub(crate) fn write(&self, bytes: &mut Vec<u8>) -> postcard::Result<()> {
                 match self {
-                    $(Self::$name(change) => change.append_to(bytes),)+
+                    $(Self::$name(change) => change.write(bytes),)+
                 }
             }
 
@@ -82,8 +88,35 @@ macro_rules! commands {
             }
         }
 
+        impl Serialize for Command {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                match self {
+                    $(Self::$name(change) => {
+                        <(u16, _)>::serialize(&(commands!(@first $($kind)+), change), serializer)
+                    })+
+                }
+            }
+        }
+
+        impl<'de> Visitor<'de> for KindAndBody {
+            type Value = Command;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a command")
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Command, A::Error> {
+                let command = match parts.next_element::<u16>()?.unwrap_or_default() {
+                    $(commands!(@first $($kind)+) => parts.next_element()?.map(Command::$name),)+
+                    other => return Err(A::Error::custom(UnknownFormat::of_kind(other).message)),
+                };
+                command.ok_or_else(|| A::Error::missing_field("body"))
+            }
+        }
+
         $(commands!(@kind $($kind)|+, $body, $($custom)?);)+
     };
+    (@first $kind:literal $($other:literal)*) => { $kind };
     (@scope $change:ident, $state:ident, cluster) => { Scope::Cluster };
     (@scope $change:ident, $state:ident, own) => { $change.scope($state) };
     (@undo $change:ident, $before:ident, final) => { None };
@@ -137,6 +170,7 @@ commands! {
     256 = ChooseSide(takeover::ChooseSide): ADMINISTRATION cluster final reason;
     257 = Rejoin(takeover::Rejoin): ADMINISTRATION cluster final silent;
     60 = SetGeneration(generation::SetGeneration) custom: ADMINISTRATION cluster final silent;
+    267 = FinishUpgrade(generation::FinishUpgrade): ADMINISTRATION cluster final reason;
     71 = SetSite(nodes::SetSite): ADMINISTRATION cluster final silent;
     // Safety rules do not apply when an operator accepts the failures that a mass-failure brake is holding back. The
     // command only lets probe results take effect.
@@ -203,12 +237,23 @@ commands! {
     216 = ConfirmConfig(history::ConfirmConfig): OPERATING own final reason;
 }
 
+struct KindAndBody;
+
+impl<'de> Deserialize<'de> for Command {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_tuple(2, KindAndBody)
+    }
+}
+
 impl Command {
     /// Returns the format generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
         let of_kind = Generation::of_kind(self.kind());
         match self {
-            Self::PutConfig(put) => of_kind.max(Generation::for_config(&put.config)),
+            Self::PutConfig(put) => of_kind.max(required_generation(&put.config)),
+            _ if self.write(&mut Vec::new()).is_err() => {
+                of_kind.max(Feature::ExtensibleFormats.generation())
+            }
             Self::PutToken(put) => of_kind.max(put.grant.role.generation()),
             Self::PutUser(put) => of_kind.max(put.grant.role.generation()),
             _ => of_kind,

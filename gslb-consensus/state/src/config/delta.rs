@@ -19,8 +19,8 @@
 //! type 1, and its cost is proportional to the size of the change. Any new item or part type requires a new version.
 
 use super::difference::Difference;
-use crate::command::codec::append;
 use crate::config::chunker::Chunker;
+use crate::formats::released::codec::append;
 use gslb_model::digest::sha256;
 use gslb_model::limits::CONFIG_BYTES_MAX;
 use gslb_model::zone::Records;

@@ -4,7 +4,6 @@ pub(crate) mod changed_objects;
 pub(crate) mod changes;
 pub(crate) mod chunk;
 pub(crate) mod delta;
-pub(crate) mod layout_1;
 pub(crate) mod staging;
 
 mod chunker;

@@ -1,15 +1,13 @@
 //! Replaces the whole configuration.
 
 use super::changed_objects::{changed_objects, describe_objects};
-use super::layout_1::PutConfigV1;
 use super::prepared::Replacement;
 use super::serials::{next_serials, raise_for_moved_records, retain_absent_zones};
 use crate::audit::cluster_action;
-use crate::command::change::{Change, InLog, Scope, Sender};
-use crate::command::codec::{append, from_bytes};
+use crate::command::change::{Change, Scope, Sender};
 use crate::command::proposal::overriding;
 use crate::history::{AppliedConfig, RevertTarget};
-use crate::{Generation, OverrideTarget, RefusalCode, Reply, Revision, State, UnknownFormat};
+use crate::{Feature, Generation, OverrideTarget, RefusalCode, Reply, Revision, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{Config, check};
 use serde::{Deserialize, Serialize};
@@ -48,36 +46,11 @@ impl PutConfig {
     }
 }
 
-/// Command kind for a configuration that the first binary encoding (layout 1) cannot represent.
-const KIND: u16 = 70;
-/// Command kind for a configuration in the first binary encoding (layout 1), which every version can read.
-const KIND_1: u16 = 1;
-
-impl InLog for PutConfig {
-    fn kind(&self) -> u16 {
-        if PutConfigV1::from_current(self).is_some() { KIND_1 } else { KIND }
-    }
-
-    fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
-        match PutConfigV1::from_current(self) {
-            Some(old) => append(&old, bytes),
-            None => append(self, bytes),
-        }
-    }
-
-    fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
-        match kind {
-            KIND_1 => from_bytes::<PutConfigV1>(kind, body).map(Self::from),
-            _ => from_bytes(kind, body),
-        }
-    }
-}
-
 impl Change for PutConfig {
     fn summary(&self, generation: Generation) -> String {
         let Config { zones, regions, pools, policies, names, .. } = &*self.config;
         let action = self.action();
-        let uses_singular = generation >= Generation::THIRTEENTH;
+        let uses_singular = generation.has(Feature::PlainWording);
         let count = |(count, one, many): (usize, &str, &str)| match count {
             1 if uses_singular => format!("1 {one}"),
             _ => format!("{count} {many}"),
@@ -156,8 +129,10 @@ impl PutConfig {
         let replacement =
             prepared.unwrap_or_else(|| Arc::new(Replacement::new(&state.config, &self.config)));
         let mut faults = replacement.errors.clone();
-        if state.generation < Generation::THIRTEENTH {
-            faults.extend(check::unsupported_by(Generation::SECOND.number(), &self.config).0);
+        if !state.has(Feature::MixedFamilies) {
+            faults.extend(
+                check::unsupported_by(Feature::ProtocolChecks.generation(), &self.config).0,
+            );
         }
         if faults.is_empty() {
             return Ok(replacement);
@@ -177,10 +152,10 @@ impl State {
     fn replace_config(&mut self, replacement: &Replacement) {
         let (next, zones) = (Arc::clone(&replacement.next), &replacement.zones_with_other_names);
         let mut serials = next_serials(&self.config, &next, zones, &self.serials);
-        if self.generation >= Generation::FOURTEENTH {
+        if self.has(Feature::SecondaryZones) {
             retain_absent_zones(self, &mut serials);
         }
-        if self.generation >= Generation::FIFTEENTH {
+        if self.has(Feature::SerialCatchUp) {
             raise_for_moved_records(self, &next, &mut serials);
         }
         Arc::make_mut(&mut self.weights).reconcile(&next);
@@ -205,7 +180,7 @@ impl State {
             self.overrides.keys().filter(|target| is_orphaned(target)).cloned().collect();
         // Skip the audit record in format generation 1. Older members do not write it, and all members must produce the
         // same audit trail.
-        let is_audited = self.generation > Generation::FIRST;
+        let is_audited = self.has(Feature::OverrideNotes);
         for target in orphaned {
             let before = self.describe_override(&target);
             let kind =

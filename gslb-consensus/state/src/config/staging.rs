@@ -11,7 +11,7 @@
 use super::{PutConfig, PutStaged};
 use crate::config::chunker::Chunker;
 use crate::config::delta;
-use crate::{ChunkBytes, ChunkName, Generation, Reply, State};
+use crate::{ChunkBytes, ChunkName, Feature, Reply, State};
 use gslb_model::Config;
 use gslb_model::limits::{CHUNK_BYTES_MAX, STAGED_BYTES_MAX, STAGED_CHUNKS_MAX, STAGED_MS};
 use serde::{Deserialize, Serialize};
@@ -76,7 +76,7 @@ pub struct ChunkedConfig {
 impl State {
     /// Computes the delta from the current configuration to that of `put` and splits it into chunks.
     pub fn chunk_config(&self, put: &PutConfig) -> ChunkedConfig {
-        let bytes = if self.generation < Generation::THIRTEENTH {
+        let bytes = if !self.has(Feature::RecordDeltas) {
             delta::delta(&self.config, &put.config)
         } else {
             delta::delta_by_object(&self.config, &put.config)

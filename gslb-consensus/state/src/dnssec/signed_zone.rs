@@ -2,6 +2,7 @@
 
 use super::{Disabling, KeptKey, KeyPlan, Rollover, ZoneSigning};
 use crate::State;
+use crate::formats::optional;
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -9,8 +10,6 @@ use std::sync::Arc;
 
 pub type SignedZones = BTreeMap<DnsName, SignedZone>;
 
-/// A signed zone. Fields marked `#[serde(skip)]` are not serialized with the zone, so observers do not receive them.
-/// Snapshots store each such field in a separate map.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedZone {
     pub algorithm: SigningAlgorithm,
@@ -25,22 +24,22 @@ pub struct SignedZone {
     pub ds_allowed: bool,
 
     /// The second key during a KSK rollover.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub rollover: Option<Rollover>,
     /// Whether the zone uses NSEC3 instead of NSEC for denial of existence.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub hides_names: bool,
     /// The ZSKs, if the zone uses a separate key to sign its records.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub zone_signing: Option<ZoneSigning>,
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub key_plan: Option<KeyPlan>,
     /// Set while DNSSEC is being disabled. The zone stays signed meanwhile, so that resolvers with cached keys can
     /// still validate it.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub disabling: Option<Disabling>,
     /// The keys of another side that has rejoined after a takeover.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub kept_keys: Vec<KeptKey>,
 }
 

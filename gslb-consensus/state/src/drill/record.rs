@@ -3,7 +3,7 @@
 use super::condition::Condition;
 use super::plan::{FULL_SHARE, PlannedStep, ramp_back};
 use crate::Revision;
-use crate::command::codec::append;
+use crate::formats::released::codec::append;
 use aws_lc_rs::digest::{SHA256, digest};
 use gslb_model::limits::DRILL_REFUSALS_MAX;
 use gslb_model::{PoolId, RegionId};

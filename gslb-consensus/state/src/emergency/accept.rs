@@ -4,7 +4,7 @@ use super::change::{Action, Seen};
 use super::merge::Moment;
 use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
 use crate::command::{AddressAction, AfterExpiry};
-use crate::{Command, Envelope, Generation, Health, Proof, Proposal, Reply, State, Subject};
+use crate::{Command, Envelope, Feature, Health, Proof, Proposal, Reply, State, Subject};
 use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_MS_MAX, REASON_LEN_MAX};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -100,7 +100,7 @@ impl EmergencyView {
         let (state, envelope) = (&*self.state, submission.envelope);
         let (command, now_ms) = (&envelope.proposal.command, envelope.stamp_ms);
         let for_ms = emergency_duration(command)?;
-        if state.generation < Generation::FIFTEENTH {
+        if !state.has(Feature::EmergencyChanges) {
             refuse!(
                 UpgradeUnfinished,
                 "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"

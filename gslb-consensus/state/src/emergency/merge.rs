@@ -7,7 +7,7 @@ use super::outcome::Verdict;
 use super::{DropCause, EmergencyChange, EmergencyTarget, TargetHistory};
 use crate::safety::{Remaining, has_single_region};
 use crate::traffic::WeightExpiry;
-use crate::{Generation, Override, Proof, Reply, Revision, RuntimeWeight, State};
+use crate::{Feature, Override, Proof, Reply, Revision, RuntimeWeight, State};
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{Pool, PoolId};
 use std::collections::BTreeMap;
@@ -237,8 +237,9 @@ impl State {
         }
         let is_worse = |ignores_health: bool| {
             let remaining = |state: &Self| {
-                // The state of an observer has no format generation.
-                let mut state = Self { generation: Generation::NEWEST, ..state.clone() };
+                // The state of an observer may lack the format generation.
+                let generation = state.generation.max(Feature::EmergencyChanges.generation());
+                let mut state = Self { generation, ..state.clone() };
                 if ignores_health {
                     (state.health, state.server_shares) = (Arc::default(), Arc::default());
                 }

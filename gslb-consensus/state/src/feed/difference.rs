@@ -1,17 +1,15 @@
 //! Computes the changes between two states that affect DNS answers.
 
+use super::effects::Weight;
 use super::frame::{Frame, Mark};
-use super::object::{DrillEffect, Key, Object, OverrideEffect, Weight};
+use super::object::{Key, Object, diff_structure, diff_traffic};
 use super::sum::Sum;
-use crate::addresses::Exclusions;
 use crate::traffic::weights::WeightKey;
-use crate::{Differing, Health, OverrideTarget, SharedMap, SlowStart, State, Weights};
-use gslb_model::zone::Records;
-use gslb_model::{DnsName, EndpointId, Pool, PoolId, RegionId};
+use crate::{Differing, SharedMap, State, Weights};
+use gslb_model::{Pool, PoolId, RegionId};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Size in bytes after which a frame is closed and further objects go into a new frame.
@@ -47,7 +45,9 @@ impl Difference {
             }
         };
         diff_config(old, new, &mut emit);
-        diff_runtime(old, new, &mut emit);
+        diff_structure(old, new, &mut emit);
+        diff_traffic(old, new, &mut emit);
+        diff_control(old, new, &mut emit);
         diff_emergencies(old, new, &mut emit);
         found
     }
@@ -81,7 +81,7 @@ impl Difference {
     }
 }
 
-type Emit<'a> = dyn FnMut(Option<Object>, Option<Object>) + 'a;
+pub(super) type Emit<'a> = dyn FnMut(Option<Object>, Option<Object>) + 'a;
 
 fn diff_config(old: &State, new: &State, emit: &mut Emit<'_>) {
     if !Arc::ptr_eq(&old.config, &new.config)
@@ -90,7 +90,7 @@ fn diff_config(old: &State, new: &State, emit: &mut Emit<'_>) {
         || old.dynamic_records.has_inner_underscores()
             != new.dynamic_records.has_inner_underscores()
     {
-        emit(Object::generation_15(old), Object::generation_15(new));
+        emit(Object::old_settings(old), Object::old_settings(new));
     }
     if Arc::ptr_eq(&old.config, &new.config)
         && Arc::ptr_eq(&old.previous_targets, &new.previous_targets)
@@ -121,25 +121,9 @@ fn followed_pools(state: &State) -> Cow<'_, BTreeMap<PoolId, Arc<Pool>>> {
     Cow::Owned(followed.collect())
 }
 
-/// Emits the changes outside the configuration.
-fn diff_runtime(old: &State, new: &State, emit: &mut Emit<'_>) {
-    diff_shared_maps(
-        &old.serials,
-        &new.serials,
-        |zone, value| Object::Serial(zone.clone(), *value),
-        emit,
-    );
-    if !Arc::ptr_eq(&old.weights, &new.weights) {
-        diff_weights(&old.weights, &new.weights, emit);
-    }
-    let set = |target: &OverrideTarget, value: &_| {
-        Object::Override(target.clone(), OverrideEffect::from(value))
-    };
-    diff_arc_maps(&old.overrides, &new.overrides, set, emit);
-    if !Arc::ptr_eq(&old.health, &new.health) {
-        let health = |id: &EndpointId, value: &Health| Object::Health(id.clone(), value.clone());
-        diff_maps(&old.health.agreed, &new.health.agreed, health, emit);
-    }
+/// Emits the control data that observers need.
+fn diff_control(old: &State, new: &State, emit: &mut Emit<'_>) {
+    emit(Object::generation(old), Object::generation(new));
     if !Arc::ptr_eq(&old.nodes, &new.nodes) {
         // Observers receive no witnesses, because a witness neither sends the feed nor accepts forwarded changes.
         // Lost nodes stay in the list, because an observer may still follow one of them.
@@ -149,46 +133,12 @@ fn diff_runtime(old: &State, new: &State, emit: &mut Emit<'_>) {
         });
         diff_maps(&before, &after, |id, value| Object::Member(*id, (*value).clone()), emit);
     }
-    let drill = |id: &u64, value: &_| Object::Drill(*id, DrillEffect::from(value));
-    diff_maps(&old.drills.running, &new.drills.running, drill, emit);
-    let kept = |region: &RegionId, kept: &u16| Object::LoadShedding(region.clone(), *kept);
-    diff_arc_maps(&old.load_shedding, &new.load_shedding, kept, emit);
-    let awaiting = |(pool, region): &(PoolId, RegionId), at: &u64| {
-        Object::AwaitingFailback(pool.clone(), region.clone(), *at)
-    };
-    diff_arc_maps(&old.awaiting_failback, &new.awaiting_failback, awaiting, emit);
-    let start = |(pool, region): &(PoolId, RegionId), start: &SlowStart| {
-        Object::SlowStart(pool.clone(), region.clone(), start.keep)
-    };
-    diff_arc_maps(&old.slow_starts, &new.slow_starts, start, emit);
-    if !Arc::ptr_eq(&old.disputed, &new.disputed) {
-        diff_sets(&old.disputed, &new.disputed, |id| Object::Disputed(id.clone()), emit);
-    }
     if !Arc::ptr_eq(&old.anycast, &new.anycast) {
         emit(Object::anycast(old), Object::anycast(new));
-    }
-    if !Arc::ptr_eq(&old.sticky, &new.sticky) {
-        emit(Object::sticky(old), Object::sticky(new));
     }
     if !Arc::ptr_eq(&old.takeovers, &new.takeovers) {
         emit(Object::takeovers(old), Object::takeovers(new));
     }
-    diff_arc_maps(&old.dnssec, &new.dnssec, Object::signed_zone, emit);
-    if !Arc::ptr_eq(&old.latency.measured, &new.latency.measured) {
-        emit(Object::measured(old), Object::measured(new));
-    }
-    let host = |name: &DnsName, value: &Vec<IpAddr>| Object::Host(name.clone(), value.clone());
-    diff_arc_maps(&old.hosts, &new.hosts, host, emit);
-    let excluded =
-        |id: &EndpointId, all: &Exclusions| Object::ExcludedAddresses(id.clone(), all.clone());
-    diff_arc_maps(&old.excluded_addresses, &new.excluded_addresses, excluded, emit);
-    let share = |id: &EndpointId, value: &u8| Object::ServerShare(id.clone(), *value);
-    diff_arc_maps(&old.server_shares, &new.server_shares, share, emit);
-    let records = |(zone, name): &(DnsName, DnsName), value: &Arc<Records>| {
-        Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(value))
-    };
-    diff_shared_maps(&old.dynamic_records, &new.dynamic_records, records, emit);
-    diff_shared_maps(&old.secondary_zones, &new.secondary_zones, Object::secondary_zone, emit);
     diff_arc_maps(&old.observers, &new.observers, |id, _| Object::Observer(*id), emit);
 }
 
@@ -204,7 +154,7 @@ fn diff_emergencies(old: &State, new: &State, emit: &mut Emit<'_>) {
     diff_arc_maps(&histories(old), &histories(new), Object::target_history, emit);
 }
 
-fn diff_weights(old: &Weights, new: &Weights, emit: &mut Emit<'_>) {
+pub(super) fn diff_weights(old: &Weights, new: &Weights, emit: &mut Emit<'_>) {
     let of_region =
         |id: &RegionId, value: &_| Object::Weight(id.clone(), None, Weight::from(value));
     diff_maps(&old.regions, &new.regions, of_region, emit);
@@ -217,7 +167,7 @@ fn diff_weights(old: &Weights, new: &Weights, emit: &mut Emit<'_>) {
 }
 
 /// Emits each element that is in only one of two sets.
-fn diff_sets<K: Ord>(
+pub(super) fn diff_sets<K: Ord>(
     old: &BTreeSet<K>,
     new: &BTreeSet<K>,
     object: impl Fn(&K) -> Object,
@@ -228,7 +178,7 @@ fn diff_sets<K: Ord>(
 }
 
 /// Reports each entry that differs between two maps, skipping the parts that they share.
-fn diff_shared_maps<K: Ord, V: PartialEq>(
+pub(super) fn diff_shared_maps<K: Ord, V: PartialEq>(
     old: &SharedMap<K, V>,
     new: &SharedMap<K, V>,
     object: impl Fn(&K, &V) -> Object,
@@ -240,7 +190,7 @@ fn diff_shared_maps<K: Ord, V: PartialEq>(
 }
 
 /// Emits the differences between two maps, unless both point to the same allocation.
-fn diff_arc_maps<K: Ord, V: PartialEq>(
+pub(super) fn diff_arc_maps<K: Ord, V: PartialEq>(
     old: &Arc<BTreeMap<K, V>>,
     new: &Arc<BTreeMap<K, V>>,
     object: impl Fn(&K, &V) -> Object,
@@ -252,7 +202,7 @@ fn diff_arc_maps<K: Ord, V: PartialEq>(
 }
 
 /// Iterates over two maps in parallel and emits each key whose values differ.
-fn diff_maps<K: Ord, V: PartialEq>(
+pub(super) fn diff_maps<K: Ord, V: PartialEq>(
     old: &BTreeMap<K, V>,
     new: &BTreeMap<K, V>,
     object: impl Fn(&K, &V) -> Object,

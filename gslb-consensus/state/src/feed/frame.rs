@@ -1,12 +1,14 @@
 //! The messages of the observer feed and their encoding.
 //!
 //! ```text
-//! length u32 (little endian) | Frame, encoded with postcard
+//! length u32 (little endian) | Frame, in the oldest encoding that can hold it
 //! ```
 
 use super::difference::FRAME_BYTES;
 use super::object::{Key, Object};
 use super::sum::Sum;
+use crate::formats::released::codec::write;
+use crate::formats::{Encoding, oldest};
 use crate::{Revision, Subject};
 use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
@@ -95,8 +97,7 @@ impl Frame {
     pub fn append(&self, bytes: &mut Vec<u8>) {
         let at = bytes.len();
         bytes.extend_from_slice(&[0; 4]);
-        // Postcard fails only on sequences of unknown length, which frames do not contain.
-        let body = postcard::to_stdvec(self).unwrap_or_default();
+        let body = oldest(self, write);
         bytes.extend_from_slice(&body);
         let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
         if let Some(head) = bytes.get_mut(at..at + 4) {
@@ -161,10 +162,11 @@ impl FrameDecoder {
             return Ok(Some(Frame::Objects { gone: Vec::new(), put }));
         }
         let Some(body) = rest.get(..length) else { return Ok(None) };
-        let frame = match postcard::take_from_bytes(body) {
-            Ok((frame, [])) => frame,
+        let (encoding, mut body) = Encoding::detect(body);
+        let frame = match encoding.take(&mut body) {
+            Ok(frame) if body.is_empty() => frame,
             Ok(_) => return Err("a frame has extra bytes".to_owned()),
-            Err(error) => return Err(format!("cannot read a frame: {error}")),
+            Err(error) => return Err(format!("cannot read a frame: {}", error.message)),
         };
         self.read += 4 + length;
         Ok(Some(frame))
@@ -174,14 +176,10 @@ impl FrameDecoder {
 /// Decodes all objects of a frame except the last, using only the frame's first bytes. Returns `None` if the last
 /// object cannot be skipped, for example because it is a pool.
 fn all_but_last(head: &[u8]) -> Option<Vec<Object>> {
-    let (count, mut rest) =
-        postcard::take_from_bytes::<u32>(head.strip_prefix(&PUT_PREFIX)?).ok()?;
-    let mut put = Vec::new();
-    for _ in 1..count {
-        let (object, tail) = postcard::take_from_bytes::<Object>(rest).ok()?;
-        put.push(object);
-        rest = tail;
-    }
+    let (encoding, head) = Encoding::detect(head);
+    let mut rest = head.strip_prefix(&PUT_PREFIX)?;
+    let count: u32 = encoding.take(&mut rest).ok()?;
+    let put = (1..count).map(|_| encoding.take(&mut rest).ok()).collect::<Option<_>>()?;
     (*rest.first()? != POOL_TAG).then_some(put)
 }
 

@@ -16,6 +16,7 @@
 
 mod assembly;
 mod difference;
+mod effects;
 mod frame;
 mod object;
 mod serving;

@@ -1,16 +1,22 @@
-//! The objects that the feed transfers.
+//! The objects that the feed transfers, and the field of the state that each belongs to.
 
+use super::difference::{
+    Emit, diff_arc_maps, diff_maps, diff_sets, diff_shared_maps, diff_weights,
+};
+use super::effects::{DrillEffect, OverrideEffect, Weight};
 use crate::addresses::Exclusions;
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
 use crate::emergency::{Emergencies, EmergencyTarget, SettledChanges, TargetHistory};
+use crate::formats::oldest;
+use crate::formats::released::codec::write;
 use crate::legacy::{Legacy, OldSettings};
 use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
 use crate::takeover::Takeovers;
 use crate::{
-    Drill, Health, NodeRecord, ObserverRecord, Override, OverrideKind, OverrideTarget, Revision,
-    RuntimeWeight, SlowStart, State,
+    Drill, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget, SlowStart, State,
+    Structure, Traffic,
 };
 use gslb_model::latency::Measured;
 use gslb_model::stored;
@@ -24,7 +30,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// One input to DNS answers. The variant order is part of the wire format, so only append variants.
+/// One input to DNS answers. The variant order is part of the wire format, so only append variants. A variant
+/// with several fields can gain optional fields, like a struct.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Object {
     Zone(Arc<Zone>),
@@ -74,7 +81,7 @@ pub enum Object {
     SecondaryZone(DnsName, Option<Arc<Zone>>),
     /// Marks that answers follow the rules of format generation 15, except for the listed objects. Requires feed
     /// version 6.
-    Generation15(OldSettings),
+    OldSettings(OldSettings),
     /// The inputs of the hash of the `sticky` filter. Requires feed version 6.
     Sticky(Arc<StickySeeds>),
     /// The addresses behind an endpoint's host name that answers omit. Requires feed version 6.
@@ -88,6 +95,8 @@ pub enum Object {
     /// The last changes of an override or a weight, which take precedence over older emergency changes. Requires feed
     /// version 6.
     TargetHistory(EmergencyTarget, TargetHistory),
+    /// The format generation of the cluster, from generation 16 on.
+    Generation(Generation),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -117,73 +126,13 @@ pub enum Key {
     ServerShare(EndpointId),
     SingleRecords(DnsName, DnsName),
     SecondaryZone(DnsName),
-    Generation15,
+    OldSettings,
     Sticky,
     ExcludedAddresses(EndpointId),
     Takeovers,
     SettledEmergencies,
     TargetHistory(EmergencyTarget),
-}
-
-/// The effect of a drill on a region, without the owner and reason.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DrillEffect {
-    region: RegionId,
-    pool: Option<PoolId>,
-    per_mille: u16,
-}
-
-/// A runtime weight, without the user who set it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Weight {
-    weight: u16,
-    declared: u16,
-    at_ms: u64,
-    changed: Revision,
-}
-
-/// An override without its owner and reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OverrideEffect {
-    kind: OverrideKind,
-    since_ms: u64,
-    expires_ms: Option<u64>,
-    changed: Revision,
-}
-
-impl From<&Drill> for DrillEffect {
-    fn from(drill: &Drill) -> Self {
-        Self { region: drill.region.clone(), pool: drill.pool.clone(), per_mille: drill.keep }
-    }
-}
-
-impl From<&RuntimeWeight> for Weight {
-    fn from(value: &RuntimeWeight) -> Self {
-        let RuntimeWeight { weight, declared, at_ms, changed, .. } = *value;
-        Self { weight, declared, at_ms, changed }
-    }
-}
-
-impl From<Weight> for RuntimeWeight {
-    fn from(value: Weight) -> Self {
-        let Weight { weight, declared, at_ms, changed } = value;
-        Self { weight, declared, actor: String::new(), at_ms, changed }
-    }
-}
-
-impl From<&Override> for OverrideEffect {
-    fn from(value: &Override) -> Self {
-        let Override { kind, since_ms, expires_ms, changed, .. } = *value;
-        Self { kind, since_ms, expires_ms, changed }
-    }
-}
-
-impl From<OverrideEffect> for Override {
-    fn from(value: OverrideEffect) -> Self {
-        let OverrideEffect { kind, since_ms, expires_ms, changed } = value;
-        let (reason, owner) = (String::new(), String::new());
-        Self { kind, reason, owner, since_ms, expires_ms, changed }
-    }
+    Generation,
 }
 
 impl Object {
@@ -209,6 +158,7 @@ impl Object {
             Self::SlowStart(pool, region, _) => Key::SlowStart(pool.clone(), region.clone()),
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
+            Self::Generation(_) => Key::Generation,
             Self::Sticky(_) => Key::Sticky,
             Self::Takeovers(_) => Key::Takeovers,
             Self::SettledEmergencies(_) => Key::SettledEmergencies,
@@ -216,7 +166,7 @@ impl Object {
             Self::Anycast(_) => Key::Anycast,
             Self::SignedZone(zone, _) => Key::SignedZone(zone.clone()),
             Self::Measured(_) => Key::Measured,
-            Self::Generation15(_) => Key::Generation15,
+            Self::OldSettings(_) => Key::OldSettings,
             Self::Host(name, _) => Key::Host(name.clone()),
             Self::ExcludedAddresses(id, _) => Key::ExcludedAddresses(id.clone()),
             Self::ServerShare(id, _) => Key::ServerShare(id.clone()),
@@ -244,54 +194,7 @@ impl Object {
 
     /// Encodes the object. Equal objects produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
-        // Postcard fails only on sequences of unknown length, which objects do not contain.
-        postcard::to_stdvec(self).unwrap_or_default()
-    }
-
-    /// Returns the anycast object, or `None` if no node announces routes.
-    pub(super) fn anycast(state: &State) -> Option<Self> {
-        let anycast = &state.anycast;
-        (!anycast.announcers.is_empty()).then(|| Self::Anycast(Arc::new(anycast.without_reasons())))
-    }
-
-    pub(super) fn measured(state: &State) -> Option<Self> {
-        let measured = &state.latency.measured;
-        (!measured.is_empty()).then(|| Self::Measured(Arc::clone(measured)))
-    }
-
-    pub(super) fn generation_15(state: &State) -> Option<Self> {
-        state.old_settings_for_feed().map(Self::Generation15)
-    }
-
-    pub(super) fn sticky(state: &State) -> Option<Self> {
-        (!state.sticky.is_empty()).then(|| Self::Sticky(Arc::clone(&state.sticky)))
-    }
-
-    pub(super) fn takeovers(state: &State) -> Option<Self> {
-        let takeovers = &state.takeovers;
-        (!takeovers.is_empty()).then(|| Self::Takeovers(Arc::new(takeovers.for_observers())))
-    }
-
-    pub(super) fn settled_emergencies(state: &State) -> Option<Self> {
-        let settled = &state.emergencies.settled;
-        (!settled.is_empty()).then(|| Self::SettledEmergencies(Arc::clone(settled)))
-    }
-
-    pub(super) fn target_history(target: &EmergencyTarget, history: &TargetHistory) -> Self {
-        Self::TargetHistory(target.clone(), *history)
-    }
-
-    pub(super) fn signed_zone(zone: &DnsName, signed: &SignedZone) -> Self {
-        Self::SignedZone(zone.clone(), Box::new(signed.for_observers()))
-    }
-
-    pub(super) fn secondary_zone(apex: &DnsName, secondary: &SecondaryZone) -> Self {
-        match secondary.zone.clone() {
-            Some(zone) if secondary.dnames.hide_names => {
-                Self::HidingZone(zone, secondary.dnames.clone())
-            }
-            zone => Self::SecondaryZone(apex.clone(), zone),
-        }
+        oldest(self, write)
     }
 
     pub(super) fn find(state: &State, key: &Key) -> Option<Self> {
@@ -339,7 +242,8 @@ impl Object {
             }
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
-            Key::Generation15 => Self::generation_15(state),
+            Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
+            Key::Generation => Self::generation(state),
             Key::ExcludedAddresses(id) => {
                 let found = state.excluded_addresses.get(id);
                 found.map(|all| Self::ExcludedAddresses(id.clone(), all.clone()))
@@ -401,8 +305,9 @@ impl Object {
             Self::Dial(region, pool) => {
                 Arc::make_mut(&mut state.weights).dials.insert((pool, region));
             }
-            Self::Generation15(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
+            Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
+            Self::Generation(generation) => state.generation = generation,
             Self::Sticky(seeds) => state.sticky = seeds,
             Self::Takeovers(takeovers) => state.takeovers = takeovers,
             Self::SettledEmergencies(settled) => emergencies(state).settled = settled,
@@ -462,9 +367,10 @@ impl Object {
                 let key = (pool.clone(), region.clone());
                 Arc::make_mut(&mut state.weights).dials.remove(&key);
             }
-            Key::Generation15 => state.legacy = Arc::default(),
+            Key::OldSettings => state.legacy = Arc::default(),
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
+            Key::Generation => state.generation = Generation::default(),
             Key::Sticky => state.sticky = Arc::default(),
             Key::Takeovers => state.takeovers = Arc::default(),
             Key::SettledEmergencies => emergencies(state).settled = Arc::default(),
@@ -478,6 +384,88 @@ impl Object {
             }
         }
     }
+}
+
+/// Emits the changes of the structure, except for the configuration.
+pub(super) fn diff_structure(old: &State, new: &State, emit: &mut Emit<'_>) {
+    let Structure {
+        serials,
+        dnssec,
+        latency,
+        hosts,
+        dynamic_records,
+        secondary_zones,
+        sticky,
+        // `diff_config` covers these three fields.
+        config: _,
+        previous_targets: _,
+        legacy: _,
+        // GeoIP data has its own frame.
+        places: _,
+    } = new.structure();
+    diff_shared_maps(&old.serials, serials, |zone, it| Object::Serial(zone.clone(), *it), emit);
+    diff_arc_maps(&old.dnssec, dnssec, Object::signed_zone, emit);
+    if !Arc::ptr_eq(&old.latency.measured, &latency.measured) {
+        emit(Object::measured(old), Object::measured(new));
+    }
+    diff_arc_maps(&old.hosts, hosts, |name, all| Object::Host(name.clone(), all.clone()), emit);
+    let records = |(zone, name): &(DnsName, DnsName), value: &Arc<Records>| {
+        Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(value))
+    };
+    diff_shared_maps(&old.dynamic_records, dynamic_records, records, emit);
+    diff_shared_maps(&old.secondary_zones, secondary_zones, Object::secondary_zone, emit);
+    if !Arc::ptr_eq(&old.sticky, sticky) {
+        emit(Object::sticky(old), Object::sticky(new));
+    }
+}
+
+pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
+    let Traffic {
+        weights,
+        overrides,
+        health,
+        drills,
+        load_shedding,
+        awaiting_failback,
+        slow_starts,
+        disputed,
+        excluded_addresses,
+        server_shares,
+        // The committed health already includes the effect of the brakes.
+        brakes: _,
+    } = new.traffic();
+    if !Arc::ptr_eq(&old.weights, weights) {
+        diff_weights(&old.weights, weights, emit);
+    }
+    diff_arc_maps(
+        &old.overrides,
+        overrides,
+        |at, it| Object::Override(at.clone(), it.into()),
+        emit,
+    );
+    if !Arc::ptr_eq(&old.health, health) {
+        let verdict = |id: &EndpointId, value: &Health| Object::Health(id.clone(), value.clone());
+        diff_maps(&old.health.agreed, &health.agreed, verdict, emit);
+    }
+    diff_maps(&old.drills.running, &drills.running, |id, it| Object::Drill(*id, it.into()), emit);
+    let kept = |region: &RegionId, kept: &u16| Object::LoadShedding(region.clone(), *kept);
+    diff_arc_maps(&old.load_shedding, load_shedding, kept, emit);
+    let awaiting = |(pool, region): &(PoolId, RegionId), at: &u64| {
+        Object::AwaitingFailback(pool.clone(), region.clone(), *at)
+    };
+    diff_arc_maps(&old.awaiting_failback, awaiting_failback, awaiting, emit);
+    let start = |(pool, region): &(PoolId, RegionId), start: &SlowStart| {
+        Object::SlowStart(pool.clone(), region.clone(), start.keep)
+    };
+    diff_arc_maps(&old.slow_starts, slow_starts, start, emit);
+    if !Arc::ptr_eq(&old.disputed, disputed) {
+        diff_sets(&old.disputed, disputed, |id| Object::Disputed(id.clone()), emit);
+    }
+    let excluded =
+        |id: &EndpointId, all: &Exclusions| Object::ExcludedAddresses(id.clone(), all.clone());
+    diff_arc_maps(&old.excluded_addresses, excluded_addresses, excluded, emit);
+    let share = |id: &EndpointId, value: &u8| Object::ServerShare(id.clone(), *value);
+    diff_arc_maps(&old.server_shares, server_shares, share, emit);
 }
 
 fn config(state: &mut State) -> &mut Config {

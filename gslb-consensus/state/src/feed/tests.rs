@@ -172,9 +172,15 @@ fn a_dial_reaches_an_observer_and_needs_version_4() {
     for (old, new, expected) in [(&plain, &turned, 200_000), (&turned, &back, 1_000_000)] {
         assert_eq!((dial(&followed(old, new)), dial(new)), (expected, expected));
     }
-    assert!(Versions::for_state(&plain).contains(1) && Versions::for_state(&plain).contains(4));
-    assert!(!Versions::for_state(&turned).contains(1) && Versions::for_state(&turned).contains(4));
-    let refused = Versions::for_state(&turned).negotiate(Versions { min: 1, max: 1 }).unwrap_err();
+    assert!(
+        Versions::before_finish(&plain).contains(1) && Versions::before_finish(&plain).contains(4)
+    );
+    assert!(
+        !Versions::before_finish(&turned).contains(1)
+            && Versions::before_finish(&turned).contains(4)
+    );
+    let refused =
+        Versions::before_finish(&turned).negotiate(Versions { min: 1, max: 1 }).unwrap_err();
     assert!(refused.contains("upgrade the follower"), "{refused}");
 }
 
@@ -195,7 +201,9 @@ fn anycast_feed_omits_owners_and_reasons() {
         state
     };
     let (early, now) = (state(1, &[1]), with(2));
-    assert!(Versions::for_state(&early).contains(1) && !Versions::for_state(&now).contains(1));
+    assert!(
+        Versions::before_finish(&early).contains(1) && !Versions::before_finish(&now).contains(1)
+    );
     let got = followed(&early, &now);
     assert_eq!(*got.anycast, now.anycast.without_reasons());
     // A relaying observer computes the same checksum.
@@ -224,7 +232,9 @@ fn signed_zone_feed_omits_private_keys() {
     assert_eq!(got.dnssec[&zone].dnskey(), signed.dnssec[&zone].dnskey());
     // The observer's copy of the state contains a signed zone, so it needs feed version 4. The observer therefore
     // cannot relay it to a follower with version 3.
-    assert!(!Versions::for_state(&got).contains(3) && Versions::for_state(&got).contains(4));
+    assert!(
+        !Versions::before_finish(&got).contains(3) && Versions::before_finish(&got).contains(4)
+    );
     assert!(followed(&signed, &back).dnssec.is_empty());
 }
 
@@ -375,7 +385,10 @@ fn order_in_a_subnet_rule_needs_version_6() {
         Bench::new(Generation::NEWEST, 1, &file.finish()).state
     };
     let (tied, ordered) = (with_field("regions"), with_field("order"));
-    assert!(Versions::for_state(&tied).contains(5) && !Versions::for_state(&ordered).contains(5));
+    assert!(
+        Versions::before_finish(&tied).contains(5)
+            && !Versions::before_finish(&ordered).contains(5)
+    );
     let received = take_all(&mut Assembly::default(), full(&ordered)).unwrap().unwrap();
     assert_eq!(received.config.policies["p"], ordered.config.policies["p"]);
 }

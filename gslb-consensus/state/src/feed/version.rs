@@ -1,37 +1,24 @@
 //! Negotiation of the feed version between two nodes.
 //!
-//! A node feeds a follower only while the follower's version can represent the whole state. Version 4 is needed for
-//! anycast routes, signed zones and traffic dials (runtime weights that scale a region's traffic). Version 5 is needed
-//! for secondary zones, dynamic records, measured RTTs, resolved host addresses and the percentages of healthy servers
-//! behind load balancers. Version 6 is needed for settings and answers that depend on format generation 15.
+//! A node feeds a follower only while the follower's version can represent the whole state. From generation 16 on,
+//! this is the feed version of the cluster's generation. Before that, it depends on the features in use.
 //!
-//! The sender's local probe results also need version 5, but they are simply not sent to an older follower. No release
-//! used versions 2 and 3.
+//! The sender's local probe results are simply not sent to an older follower. No release used versions 2 and 3.
 
-use crate::State;
+use crate::{Feature, Generation, State};
+use gslb_model::Filter;
 use std::fmt;
 use std::str::FromStr;
 
 /// The feed versions that this software supports.
-pub const VERSIONS: Versions = Versions { min: 1, max: 6 };
-
-/// The first released feed version with anycast routes, signed zones and traffic dials (runtime weights that scale a
-/// region's traffic). Followers of this version fetch the DNSSEC signatures.
-const SIGNED: u16 = 4;
-
-/// The first feed version with secondary zones, dynamic records, measured RTTs, resolved host addresses and the
-/// percentages of healthy servers behind load balancers.
-const MEASURED: u16 = 5;
-
-/// The first feed version with the data of format generation 15.
-const GENERATION_15: u16 = 6;
+pub const VERSIONS: Versions = Versions { min: 1, max: Generation::NEWEST.formats().feed };
 
 /// The first feed version that carries the sender's local probe results. The sender uses those results while it has no
 /// quorum.
-pub const PROBES: u16 = 5;
+pub const PROBES: u16 = Feature::FeedProbes.generation().formats().feed;
 
 /// The first feed version that carries the sender's local probe results for the addresses behind host names.
-pub const ADDRESS_PROBES: u16 = GENERATION_15;
+pub const ADDRESS_PROBES: u16 = Feature::AddressHealth.generation().formats().feed;
 
 /// An inclusive range of feed versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,16 +30,7 @@ pub struct Versions {
 impl Versions {
     /// Returns the versions that can represent `state`.
     pub fn for_state(state: &State) -> Self {
-        let is_old = state.dnssec.is_empty()
-            && state.anycast.announcers.is_empty()
-            && state.weights.dials.is_empty();
-        let min = match is_old {
-            _ if needs_version_6(state) => GENERATION_15,
-            _ if needs_version_5(state) => MEASURED,
-            true => VERSIONS.min,
-            false => SIGNED,
-        };
-        Self { min, ..VERSIONS }
+        Self { min: needed_generation(state).formats().feed, ..VERSIONS }
     }
 
     pub fn contains(self, version: u16) -> bool {
@@ -72,27 +50,34 @@ impl Versions {
     }
 }
 
-/// Returns whether the state contains data that version 5 cannot carry.
-fn needs_version_6(state: &State) -> bool {
-    let mut filters = state.config.policies.values().flat_map(|policy| &policy.filters);
-    filters.any(|filter| filter.required_generation() >= 15)
-        || state.config.pools.values().any(|pool| pool.has_endpoint_monitors())
-        || state.config.endpoints().any(|(_, endpoint)| endpoint.site.is_some())
-        || state.feeds_generation_15()
-        || state.secondary_zones.values().any(|known| known.dnames.hide_names)
-        || !state.sticky.is_empty()
-        || !state.takeovers.is_empty()
-        || !state.emergencies.settled.is_empty()
-        || !state.excluded_addresses.is_empty()
-}
-
-/// Returns whether the state contains data that version 4 cannot carry.
-fn needs_version_5(state: &State) -> bool {
-    !(state.latency.measured.is_empty()
-        && state.hosts.is_empty()
-        && state.server_shares.is_empty()
-        && state.secondary_zones.is_empty()
-        && state.dynamic_records.is_empty())
+/// Returns the oldest generation whose feed can carry the state.
+fn needed_generation(state: &State) -> Generation {
+    if state.has(Feature::GenerationInFeed) {
+        return state.generation;
+    }
+    let config = &state.config;
+    let mut filters = config.policies.values().flat_map(|policy| &policy.filters);
+    let uses = [
+        (Feature::Dnssec, !state.dnssec.is_empty()),
+        (Feature::Anycast, !state.anycast.announcers.is_empty()),
+        (Feature::Dials, !state.weights.dials.is_empty()),
+        (Feature::Latency, !state.latency.measured.is_empty()),
+        (Feature::HostNames, !state.hosts.is_empty()),
+        (Feature::BalancerChecks, !state.server_shares.is_empty()),
+        (Feature::SecondaryZones, !state.secondary_zones.is_empty()),
+        (Feature::DynamicRecords, !state.dynamic_records.is_empty()),
+        (Feature::SubnetOrder, filters.any(|filter| matches!(filter, Filter::SubnetOrder(_)))),
+        (Feature::EndpointMonitors, config.pools.values().any(|pool| pool.has_endpoint_monitors())),
+        (Feature::EndpointSites, config.endpoints().any(|(_, endpoint)| endpoint.site.is_some())),
+        (Feature::NewMeanings, state.feeds_generation_15()),
+        (Feature::Dnames, state.secondary_zones.values().any(|known| known.dnames.hide_names)),
+        (Feature::StickySeeds, !state.sticky.is_empty()),
+        (Feature::Takeover, !state.takeovers.is_empty()),
+        (Feature::EmergencyChanges, !state.emergencies.settled.is_empty()),
+        (Feature::AddressHealth, !state.excluded_addresses.is_empty()),
+    ];
+    let used = uses.into_iter().filter(|(_, is_used)| *is_used);
+    used.map(|(feature, _)| feature.generation()).max().unwrap_or_default()
 }
 
 impl fmt::Display for Versions {

@@ -3,7 +3,7 @@
 use super::{GeoIpRollouts, Rollout, names};
 use crate::command::change::{Change, Sender, describe_both};
 use crate::feed::GeoIpFileInfo;
-use crate::{Command, Generation, Reply, State};
+use crate::{Command, Feature, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ pub struct RollOutPlaces {
 
 impl Change for RollOutPlaces {
     fn summary(&self, generation: Generation) -> String {
-        let data = if generation >= Generation::FIFTEENTH { "GeoIP data" } else { "place data" };
+        let data = if generation.has(Feature::GeoIpWording) { "GeoIP data" } else { "place data" };
         format!("roll out {data}: {}", names(&self.files))
     }
 
@@ -47,14 +47,13 @@ impl RollOutPlaces {
     /// format generation 15, because older members record such a command as a rollout.
     pub(crate) fn cancellation(&self, before: &State) -> Option<String> {
         let pending = before.places.next.as_ref()?;
-        (before.generation >= Generation::FIFTEENTH && before.places.active.files == self.files)
-            .then(|| {
-                format!(
-                    "cancel the rollout of {} and keep {}",
-                    names(&pending.files),
-                    names(&self.files)
-                )
-            })
+        (before.has(Feature::GeoIpWording) && before.places.active.files == self.files).then(|| {
+            format!(
+                "cancel the rollout of {} and keep {}",
+                names(&pending.files),
+                names(&self.files)
+            )
+        })
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {

@@ -26,7 +26,7 @@
 //! sites confirm it. In a cluster with one site, all nodes that probe the endpoint must confirm it. An endpoint with
 //! `monitor = false` counts as a fallback.
 
-use crate::{Generation, State};
+use crate::{Feature, State};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -275,7 +275,7 @@ impl State {
     /// Drops the mass-failure brakes of removed or unmonitored pools after a configuration change, and re-evaluates the
     /// remaining brakes.
     pub(crate) fn reconcile_brakes(&mut self) {
-        if self.generation == Generation::FIRST || self.brakes.pools.is_empty() {
+        if !self.has(Feature::Brake) || self.brakes.pools.is_empty() {
             return;
         }
         let config = Arc::clone(&self.config);

@@ -1,7 +1,7 @@
 //! Detects health that may change soon, so that answers can use a shorter TTL in the meantime.
 
 use crate::drill::plan::FULL_SHARE;
-use crate::{Generation, State, StateSource};
+use crate::{Feature, State, StateSource};
 use gslb_model::{EndpointId, Pool, PoolId, RegionId};
 use std::fmt;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ impl State {
     /// Records whether any probing node's vote on an endpoint differs from its committed health.
     pub(crate) fn update_dispute(&mut self, endpoint: &EndpointId) {
         // Record nothing in format generation 1, because older members do not track disputes and would diverge.
-        if self.generation == Generation::FIRST {
+        if !self.has(Feature::Disputes) {
             return;
         }
         let up = self.health.is_up(endpoint);

@@ -53,9 +53,9 @@ fn confirmed_outage_moves_clients_to_unmonitored_endpoints() {
 fn setting_needs_generation_15_and_survives_export() {
     for setting in ["false", "\"strict\""] {
         let config = read(&with_setting(setting));
-        assert_eq!(check::required_generation(&config), 15);
+        assert_eq!(check::required_generation(&config).number(), 15);
         assert_eq!(read(&document::write(&config)), config);
-        assert!(!Versions::for_state(&all_up(&with_setting(setting)).state).contains(5));
+        assert!(!Versions::before_finish(&all_up(&with_setting(setting)).state).contains(5));
     }
 }
 

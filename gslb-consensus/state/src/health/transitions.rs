@@ -1,7 +1,7 @@
 //! The latest health transitions, each with its reason.
 
 use crate::audit::push_newest;
-use crate::{Generation, State};
+use crate::{Feature, State};
 use gslb_model::EndpointId;
 use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
 use serde::{Deserialize, Serialize};
@@ -72,7 +72,7 @@ impl State {
     /// Records the failures and recoveries among `touched` that leave the committed health unchanged because of the
     /// mass-failure brake. Records nothing before format generation 15, because older members would diverge.
     pub(super) fn record_held_transitions(&mut self, touched: &BTreeSet<EndpointId>) {
-        if self.generation < Generation::FIFTEENTH || touched.is_empty() {
+        if !self.has(Feature::HeldTransitions) || touched.is_empty() {
             return;
         }
         let (held, config) = (self.health_transitions.held(), Arc::clone(&self.config));
@@ -94,6 +94,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Generation;
     use crate::bench::Bench;
     use crate::health::verdict_tests::{ALL, traffic};
 

@@ -1,7 +1,8 @@
 //! The votes of probing nodes and the committed health derived from them.
 
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
-use crate::{Generation, HealthTransition, State};
+use crate::formats::optional;
+use crate::{Feature, HealthTransition, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,9 +20,8 @@ pub struct Vote {
     pub up: bool,
     pub since_ms: u64,
     pub reason: String,
-    /// Whether the vote is a failure that the node's own network cannot have caused. Stored only from snapshot format
-    /// 12 on.
-    #[serde(skip)]
+    /// Whether the vote is a failure that the node's own network cannot have caused.
+    #[serde(with = "optional")]
     pub is_confirmed: bool,
 }
 
@@ -51,26 +51,6 @@ impl HealthTable {
         let of_node =
             self.votes.iter_mut().filter_map(|(id, votes)| votes.remove(&node).map(|_| id.clone()));
         of_node.collect()
-    }
-
-    /// Returns, for each endpoint, the nodes that have confirmed its failure.
-    pub(crate) fn confirmed(&self) -> BTreeMap<&EndpointId, BTreeSet<u64>> {
-        let nodes = |votes: &BTreeMap<u64, Vote>| -> BTreeSet<u64> {
-            let confirmed = votes.iter().filter(|(_, vote)| vote.is_confirmed);
-            confirmed.map(|(node, _)| *node).collect()
-        };
-        let all = self.votes.iter().map(|(endpoint, votes)| (endpoint, nodes(votes)));
-        all.filter(|(_, nodes)| !nodes.is_empty()).collect()
-    }
-
-    /// Restores the confirmations returned by [`Self::confirmed`].
-    pub(crate) fn confirm(&mut self, confirmed: &BTreeMap<EndpointId, BTreeSet<u64>>) {
-        for (endpoint, nodes) in confirmed {
-            let votes = self.votes.get_mut(endpoint).into_iter().flatten();
-            for (node, vote) in votes {
-                vote.is_confirmed = nodes.contains(node);
-            }
-        }
     }
 
     /// Drops all votes and probing nodes, but keeps the committed health.
@@ -164,7 +144,7 @@ impl State {
             |id: &EndpointId| Some((id.clone(), self.voted_health(id, self.monitor_of(id)?)?));
         let mut due: Vec<(EndpointId, bool)> = endpoints.iter().filter_map(change).collect();
         // Skip the mass-failure brake in format generation 1, because older members lack it and would diverge.
-        if self.generation > Generation::FIRST {
+        if self.has(Feature::Brake) {
             due = self.apply_brake(pool, due);
         }
         self.commit_health(due);
@@ -227,7 +207,7 @@ impl State {
             return;
         }
         let since_ms = self.time_ms;
-        if self.generation > Generation::FIRST {
+        if self.has(Feature::HealthTransitions) {
             let transition = self.transition(endpoint, up, monitor);
             Arc::make_mut(&mut self.health_transitions).add(transition);
             if before == Some(true) {

@@ -4,7 +4,7 @@ use super::reverse_delta::{ReverseDelta, UndoRecord, unpack_summary};
 use super::revert::RevertTarget;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;
-use crate::{ChunkBytes, Generation, Revision, State};
+use crate::{ChunkBytes, Feature, Revision, State};
 use gslb_model::limits::{APPLIED_BYTES_MAX, APPLIED_MAX};
 use gslb_model::{Config, Monitor};
 use serde::{Deserialize, Serialize};
@@ -118,7 +118,7 @@ impl State {
     /// Returns whether the configuration history is recorded. This requires format generation 13, because older members
     /// do not record it.
     pub fn keeps_applied(&self) -> bool {
-        self.generation >= Generation::THIRTEENTH
+        self.has(Feature::Undo)
     }
 
     /// Adds a history entry for the configuration that was just applied. `before` is the state with the previous

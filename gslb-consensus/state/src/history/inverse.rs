@@ -1,8 +1,11 @@
 //! Inverse commands for changes other than configurations, such as weights, overrides, rules, schedules and users.
 
 use super::revert::{Revert, RevertTarget};
+use crate::formats::{Encoding, extensible, oldest};
 use crate::tsig::KEY_ACTOR;
-use crate::{ChunkBytes, Command, Generation, Proposal, Reply, Revision, State, UnknownFormat};
+use crate::{
+    ChunkBytes, Command, Feature, Generation, Proposal, Reply, Revision, State, UnknownFormat,
+};
 use gslb_model::limits::{
     INVERSES_MAX, REASON_LEN_MAX, UPDATE_INVERSE_BYTES_MAX, UPDATE_INVERSES_MAX,
 };
@@ -63,7 +66,11 @@ impl Inverse {
 
     fn command(&self) -> Result<Command, UnknownFormat> {
         let short = || UnknownFormat { message: "what undoes a change ends early".to_owned() };
-        let (kind, body) = self.command.as_slice().split_first_chunk::<2>().ok_or_else(short)?;
+        let (encoding, mut bytes) = Encoding::detect(self.command.as_slice());
+        if encoding == Encoding::Extensible {
+            return extensible::take(&mut bytes);
+        }
+        let (kind, body) = bytes.split_first_chunk::<2>().ok_or_else(short)?;
         Command::read(u16::from_le_bytes(*kind), body)
     }
 }
@@ -73,12 +80,15 @@ impl State {
     /// proposal was applied.
     pub(crate) fn record_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
         // Record nothing before format generation 13, because older members do not record inverses and would diverge.
-        if self.generation < Generation::THIRTEENTH {
+        if !self.has(Feature::Undo) {
             return;
         }
         let Some(inverse) = proposal.command.inverse(before) else { return };
         let (_, after) = proposal.command.before_and_after(before, self);
-        let bytes = inverse.append_to(inverse.kind().to_le_bytes().to_vec());
+        let bytes = oldest(&inverse, |command, bytes| {
+            bytes.extend(command.kind().to_le_bytes());
+            command.write(bytes)
+        });
         let inverse = Inverse {
             revision: self.revision(),
             at_ms: self.time_ms,

@@ -1,19 +1,20 @@
 //! The reverse delta, which turns a configuration back into its predecessor.
 
 use super::summary::summarize;
-use crate::command::codec::append;
 use crate::config::changes::Changes;
 use crate::config::delta;
+use crate::formats::released::codec::{append, write};
+use crate::formats::{Encoding, oldest, optional};
 use crate::traffic::WeightExpiries;
 use crate::traffic::weights::{WeightKey, describe_weight};
-use crate::{ChunkBytes, Generation, Override, OverrideTarget, RuntimeWeight, State, Weights};
+use crate::{ChunkBytes, Feature, Override, OverrideTarget, RuntimeWeight, State, Weights};
 use gslb_model::Config;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
 /// with a new format generation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct UndoRecord {
     pub(super) changes: Changes,
     pub(super) ended: DroppedSettings,
@@ -44,13 +45,20 @@ impl ReverseDelta {
     /// the change and the expiries of the dropped weights follow the record. Older versions ignore these trailing bytes.
     pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
         let ended = DroppedSettings::new(before, after);
-        let mut bytes = append(&(&ended, &self.delta), self.packed_changes.clone());
-        if after.generation >= Generation::FIFTEENTH {
-            bytes = append(&self.summary, bytes);
-            if !ended.weight_expiries.is_empty() {
-                bytes = append(&ended.weight_expiries, bytes);
+        let record = ((&self.changes, &ended, &self.delta), &self.summary);
+        let bytes = oldest(&record, |_, bytes| {
+            let mut ended = ended.clone();
+            let expiries = std::mem::take(&mut ended.weight_expiries);
+            bytes.extend(&self.packed_changes);
+            write(&(&ended, &self.delta), bytes)?;
+            if after.has(Feature::ChangeSummaries) {
+                write(&self.summary, bytes)?;
+                if !expiries.is_empty() {
+                    write(&expiries, bytes)?;
+                }
             }
-        }
+            Ok(())
+        });
         bytes.as_slice().into()
     }
 }
@@ -58,9 +66,9 @@ impl ReverseDelta {
 /// Reads the summary from the result of [`ReverseDelta::pack`], without copying the delta. For a record without a
 /// summary, lists the changed objects.
 pub(super) fn unpack_summary(bytes: &ChunkBytes) -> Option<String> {
-    let ((changes, _, _), rest): ((Changes, DroppedSettings, &[u8]), _) =
-        postcard::take_from_bytes(bytes.as_slice()).ok()?;
-    Some(postcard::from_bytes(rest).unwrap_or_else(|_| summarize(&changes, None)))
+    let (encoding, mut rest) = Encoding::detect(bytes.as_slice());
+    let (changes, _, _): (Changes, DroppedSettings, &[u8]) = encoding.take(&mut rest).ok()?;
+    Some(encoding.take(&mut rest).unwrap_or_else(|_| summarize(&changes, None)))
 }
 
 /// The overrides and runtime weights that a new configuration dropped, because it changed or removed their targets.
@@ -69,8 +77,8 @@ pub(super) struct DroppedSettings {
     /// The dropped overrides, with their original expiry.
     pub(super) overrides: BTreeMap<OverrideTarget, Override>,
     pub(super) weights: BTreeMap<WeightKey, (RuntimeWeight, bool)>,
-    /// The original expiries of the dropped weights that were temporary. They are encoded after the record.
-    #[serde(skip)]
+    /// The original expiries of the dropped weights that were temporary.
+    #[serde(with = "optional")]
     pub(super) weight_expiries: WeightExpiries,
 }
 
@@ -109,8 +117,9 @@ impl DroppedSettings {
 impl UndoRecord {
     /// Reads the result of [`ReverseDelta::pack`].
     pub(super) fn unpack(bytes: &ChunkBytes) -> Result<Self, String> {
-        let (mut record, rest): (Self, _) =
-            postcard::take_from_bytes(bytes.as_slice()).map_err(|error| error.to_string())?;
+        let (encoding, mut rest) = Encoding::detect(bytes.as_slice());
+        let (changes, ended, delta) = encoding.take(&mut rest).map_err(|error| error.message)?;
+        let mut record = Self { changes, ended, delta };
         if let Ok((_summary, expiries)) = postcard::from_bytes::<(&str, WeightExpiries)>(rest) {
             record.ended.weight_expiries = expiries;
         }

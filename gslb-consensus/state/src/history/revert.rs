@@ -1,7 +1,6 @@
 //! Undoes one applied configuration, or restores an earlier one.
 
 use super::reverse_delta::UndoRecord;
-use crate::Generation;
 use crate::audit::cluster_action;
 use crate::command::PutConfig;
 use crate::command::change::{Change, NONE, Scope, Sender};
@@ -11,6 +10,7 @@ use crate::{
     AuditEntry, Command, Override, OverrideTarget, Proposal, RefusalCode, Reply, Revision,
     RuntimeWeight, State,
 };
+use crate::{Feature, Generation};
 use gslb_model::Config;
 use gslb_model::limits::OVERRIDES_MAX;
 use serde::{Deserialize, Serialize};
@@ -150,7 +150,7 @@ impl State {
             // A temporary weight gets the time that it had left. A cluster that was restored from a backup of format
             // generation 14 cannot store an expiry yet.
             let expiry = back.ended.weight_expiries.get(&key);
-            if expiry.is_some() && self.generation < Generation::FIFTEENTH {
+            if expiry.is_some() && !self.has(Feature::TemporaryWeights) {
                 continue;
             }
             let expiry = expiry.map(|expiry| WeightExpiry {

@@ -2,6 +2,7 @@
 
 use crate::command::change::or_none;
 use crate::expiry::Expired;
+use crate::formats::optional;
 use crate::{NodeRecord, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -36,8 +37,8 @@ pub struct Invite {
     /// Expiry in cluster time (ms since 1970).
     pub expires_ms: u64,
     pub spent: Option<Spent>,
-    /// Whether the node joins as a witness. Snapshots store this field separately, because old formats lack it.
-    #[serde(skip)]
+    /// Whether the node joins as a witness.
+    #[serde(with = "optional")]
     pub is_witness: bool,
 }
 

@@ -20,6 +20,7 @@ pub use hold_latency::HoldLatency;
 pub use put_measured::PutMeasured;
 pub use use_measured::UseMeasured;
 
+use crate::formats::optional;
 use gslb_model::latency::Measured;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -35,8 +36,8 @@ pub struct Latency {
     pub at_ms: u64,
     pub held: Option<LatencyHold>,
     /// Time of the last rollback in ms of cluster time, or 0. Nodes discard the samples that they received before it.
-    /// It is set from generation 15 on, and stored separately in snapshot format 13.
-    #[serde(skip)]
+    /// It is set from generation 15 on.
+    #[serde(with = "optional")]
     pub rolled_back_ms: u64,
 }
 

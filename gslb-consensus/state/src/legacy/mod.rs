@@ -15,7 +15,7 @@ mod switches;
 pub use host_names::pools_that_count_addresses;
 
 use crate::history::RevertTarget;
-use crate::{Generation, State};
+use crate::{Feature, Generation, State};
 use gslb_model::{Config, Filter, LoadLimits, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,10 +27,10 @@ use switches::Switches;
 pub struct Legacy {
     pools: BTreeMap<PoolId, Switches>,
     regions: BTreeMap<RegionId, Switches>,
-    /// Whether an observer has received this value from a cluster at generation 15 or later. The state of an observer
-    /// has no generation of its own.
+    /// Whether an observer has received this value from a cluster at generation 15 or later. The feed carries the
+    /// generation itself only from generation 16 on.
     #[serde(skip)]
-    is_from_feed: bool,
+    pub(crate) is_from_feed: bool,
 }
 
 /// The objects that have the old meaning at one revision.
@@ -100,10 +100,18 @@ fn limits_of(config: &Config, region: &RegionId) -> Option<LoadLimits> {
 }
 
 impl State {
-    /// Returns whether answers follow the rules of generation 15. Unlike `generation`, this is also valid on an
-    /// observer, for the configurations that `steering_depends_on_generation` lists.
-    pub fn steers_as_generation_15(&self) -> bool {
-        self.generation >= Generation::FIFTEENTH || self.legacy.is_from_feed
+    /// Returns the generation whose rules the answers follow. Unlike `generation`, this is also valid on the observers
+    /// of a cluster at generation 15, for the configurations that `steering_depends_on_generation` lists.
+    pub fn steering_generation(&self) -> Generation {
+        match self.legacy.is_from_feed {
+            true => self.generation.max(Feature::NewMeanings.generation()),
+            false => self.generation,
+        }
+    }
+
+    /// Returns whether the answers use a feature, on a member and on an observer.
+    pub fn steers_with(&self, feature: Feature) -> bool {
+        self.steering_generation().has(feature)
     }
 
     /// Returns whether `partial_weight` of a pool only scales the rounded weight between equally ranked regions,
@@ -118,12 +126,13 @@ impl State {
     }
 
     fn is_old_pool(&self, pool: &PoolId) -> bool {
-        !self.steers_as_generation_15() || self.legacy.pools.get(pool).is_some_and(Switches::is_old)
+        !self.steers_with(Feature::NewMeanings)
+            || self.legacy.pools.get(pool).is_some_and(Switches::is_old)
     }
 
     /// Returns whether `limits.connections` of a region counts backend connections instead of client connections.
     pub fn counts_backend_connections(&self, region: &RegionId) -> bool {
-        !self.steers_as_generation_15()
+        !self.steers_with(Feature::NewMeanings)
             || self.legacy.regions.get(region).is_some_and(Switches::is_old)
     }
 
@@ -187,10 +196,11 @@ impl State {
     /// Returns whether the feed has the marker of generation 15.
     pub(crate) fn feeds_generation_15(&self) -> bool {
         self.legacy.is_from_feed
-            || (self.generation >= Generation::FIFTEENTH && self.steering_depends_on_generation())
+            || self.has(Feature::GenerationInFeed)
+            || (self.has(Feature::NewMeanings) && self.steering_depends_on_generation())
     }
 
-    /// Returns whether any answer may depend on [`Self::steers_as_generation_15`].
+    /// Returns whether any answer may depend on a feature of generation 15.
     fn steering_depends_on_generation(&self) -> bool {
         let config = &self.config;
         let merged_ranks = |filter: &Filter| filter.merges_ranks_of(config.regions.len());

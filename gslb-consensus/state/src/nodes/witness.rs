@@ -7,7 +7,6 @@ use crate::command::PutInvite;
 use crate::command::change::{Change, Sender};
 use crate::{Generation, NodeRecord, Reply, State};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Adds a witness with a new ID.
@@ -75,12 +74,6 @@ impl State {
     pub fn serving_members(&self) -> impl Iterator<Item = (u64, &NodeRecord)> {
         let members = self.nodes.iter().map(|(id, record)| (*id, record));
         members.filter(|(id, _)| self.is_serving_member(*id))
-    }
-
-    /// Returns the names of the nodes that are invited as witnesses, as snapshots store them.
-    pub(crate) fn witness_invites(&self) -> BTreeSet<&str> {
-        let invites = self.joining.invites.iter().filter(|(_, invite)| invite.is_witness);
-        invites.map(|(name, _)| name.as_str()).collect()
     }
 
     pub(crate) fn mark_witness_invite(&mut self, name: &str) {

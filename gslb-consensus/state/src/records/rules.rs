@@ -1,6 +1,6 @@
 //! The rules for dynamic records that changed with format generation 15.
 
-use crate::{Generation, State};
+use crate::{Feature, State};
 use gslb_model::DnsName;
 use gslb_model::zone::{is_same_rdata, lowercase_names};
 use std::borrow::Cow;
@@ -11,25 +11,25 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordRules {
     /// RDATA is compared byte by byte. A name that matches a steered wildcard must begin with an underscore.
-    Generation14,
+    Strict,
     /// Names in RDATA are compared without regard to case. A name that matches a steered wildcard may have its
     /// underscore label anywhere below the wildcard's parent (RFC 8552).
-    Generation15,
+    Relaxed,
 }
 
 impl RecordRules {
     /// Returns the form in which RDATA is compared.
     pub(super) fn comparable(self, rtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
         match self {
-            Self::Generation14 => Cow::Borrowed(rdata),
-            Self::Generation15 => lowercase_names(rtype, rdata),
+            Self::Strict => Cow::Borrowed(rdata),
+            Self::Relaxed => lowercase_names(rtype, rdata),
         }
     }
 
     pub(super) fn is_same(self, rtype: u16, one: &[u8], other: &[u8]) -> bool {
         match self {
-            Self::Generation14 => one == other,
-            Self::Generation15 => is_same_rdata(rtype, one, other),
+            Self::Strict => one == other,
+            Self::Relaxed => is_same_rdata(rtype, one, other),
         }
     }
 
@@ -41,11 +41,9 @@ impl RecordRules {
         wildcard: &DnsName,
     ) -> Option<&'static str> {
         let (labels, rule) = match self {
-            Self::Generation14 => {
-                (1, "only names that begin with an underscore can be added there")
-            }
+            Self::Strict => (1, "only names that begin with an underscore can be added there"),
             // An underscore in the wildcard's own name does not count, because every matching name has it.
-            Self::Generation15 => (
+            Self::Relaxed => (
                 (name.depth() + 1).saturating_sub(wildcard.depth()),
                 "only names with an underscore label, such as s1._domainkey, can be added there",
             ),
@@ -67,16 +65,16 @@ pub(super) fn has_inner_underscore(name: &DnsName) -> bool {
 impl State {
     /// Returns the rules that apply to this state, on a member and on an observer.
     pub fn record_rules(&self) -> RecordRules {
-        if self.steers_as_generation_15() {
-            RecordRules::Generation15
+        if self.steers_with(Feature::RelaxedRecordRules) {
+            RecordRules::Relaxed
         } else {
-            RecordRules::Generation14
+            RecordRules::Strict
         }
     }
 
     /// Returns whether names in RDATA may be proposed in their own letter case. Older nodes expect lower case.
     pub fn keeps_letter_case(&self) -> bool {
-        self.generation >= Generation::FIFTEENTH
+        self.has(Feature::RelaxedRecordRules)
     }
 
     /// Raises the serial of each zone that serves other dynamic records than it did under the rules of `before`.
@@ -105,6 +103,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Generation;
     use crate::bench::Bench;
     use crate::feed::{Serving, Versions};
     use crate::generation::SetGeneration;
@@ -178,7 +177,7 @@ mod tests {
             [("_a.b", [true, true]), ("a._b", [false, true]), ("a.b_", [false, false])]
         {
             let name = format!("{labels}._tcp.a.example.").parse().unwrap();
-            let found = [RecordRules::Generation14, RecordRules::Generation15]
+            let found = [RecordRules::Strict, RecordRules::Relaxed]
                 .map(|rules| rules.underscore_error(&name, &wildcard).is_none());
             assert_eq!(found, allowed, "{labels}");
         }

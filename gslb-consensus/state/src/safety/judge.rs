@@ -3,7 +3,7 @@
 use super::remaining::{Remaining, has_single_region};
 use super::rule::Rule;
 use crate::command::change::Scope;
-use crate::{Command, Generation, Proposal, Reply, SafetyRule, State, WeightKey};
+use crate::{Command, Feature, Proposal, Reply, SafetyRule, State, WeightKey};
 use gslb_model::{Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -198,10 +198,10 @@ impl State {
         // In older format generations, check only the commands that older members check, so that all members reach the
         // same result.
         let is_checked = match self.generation {
-            Generation::FIRST => false,
+            generation if !generation.has(Feature::LastRegionCheck) => false,
             // Do not check a command that clears an override. It only lets probe results apply again, and probe results
             // are never refused.
-            generation if generation >= Generation::THIRTEENTH => match command {
+            generation if generation.has(Feature::StrictLastRegionCheck) => match command {
                 Command::ClearOverride(_) => false,
                 Command::OverrideAddresses(change) => !change.only_clears(),
                 other => other.moves_traffic(),
@@ -261,7 +261,7 @@ impl State {
     fn first_region_takes_traffic(&self, pool: &Pool) -> bool {
         // Skip the shortcut before format generation 13. The shortcut counts every forced-up endpoint as up, but older
         // generations count it only if it also passes its probes.
-        let first = pool.endpoints.first().filter(|_| self.generation >= Generation::THIRTEENTH);
+        let first = pool.endpoints.first().filter(|_| self.has(Feature::StrictLastRegionCheck));
         let region = first.map(|endpoint| self.region_in(pool, &endpoint.region));
         region.is_some_and(|region| region.is_up() && region.weight > 0)
     }

@@ -8,8 +8,8 @@ use crate::drill::StartDrill;
 use crate::drill::pools_of;
 use crate::history::RevertTarget;
 use crate::{
-    Command, EndpointState, Generation, OverrideKind, OverrideTarget, Proposal, RegionInPool,
-    Reply, State,
+    Command, EndpointState, Feature, OverrideKind, OverrideTarget, Proposal, RegionInPool, Reply,
+    State,
 };
 use gslb_model::{AllDown, Endpoint, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,7 +55,7 @@ impl State {
         };
         // From format generation 13 on, a forced-up endpoint counts as up even if it fails its probes. In older
         // generations, such an endpoint counts as up only if `gone` is set, as in the checks for drills.
-        let counts_forced = self.generation >= Generation::THIRTEENTH || gone.is_some();
+        let counts_forced = self.has(Feature::StrictLastRegionCheck) || gone.is_some();
         let is_up = |endpoint: &Endpoint| {
             state(endpoint) == EndpointState::Up
                 && (counts_forced || self.health.is_up(&endpoint.id))
@@ -63,7 +63,7 @@ impl State {
         // A region that awaits failback counts, because it still serves as a last resort. Before format generation 14,
         // checks for drills do not count it.
         let waits = |status: &RegionInPool| {
-            status.awaits_failback && gone.is_some() && self.generation < Generation::FOURTEENTH
+            status.awaits_failback && gone.is_some() && !self.has(Feature::FailbackAwareDrills)
         };
         let mut best: BTreeMap<&RegionId, EndpointState> = BTreeMap::new();
         for endpoint in &pool.endpoints {
@@ -97,7 +97,7 @@ impl State {
         pool: Option<&PoolId>,
     ) -> Vec<&Arc<Pool>> {
         let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if self.generation >= Generation::FOURTEENTH
+        if self.has(Feature::DrillsSpareLocalPools)
             && pools.iter().any(|pool| !is_confined_to(pool, region))
         {
             pools.retain(|pool| !is_confined_to(pool, region));
@@ -110,8 +110,7 @@ impl State {
         // Drills skip single-region pools from format generation 14 on. Also skip them in generation 1, because an
         // observer's state always has that generation, and an observer receives such drills only from members that skip
         // these pools. A real cluster of generation 1 is unaffected, because it has no drills.
-        let is_known =
-            self.generation >= Generation::FOURTEENTH || self.generation == Generation::FIRST;
+        let is_known = self.has(Feature::DrillsSpareLocalPools) || !self.has(Feature::Drills);
         is_known && self.config.pools.get(pool).is_some_and(|pool| is_confined_to(pool, region))
     }
 

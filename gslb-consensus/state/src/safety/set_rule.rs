@@ -1,7 +1,7 @@
 //! Creates, replaces or removes a safety rule.
 
 use super::{Rule, SafetyRule};
-use crate::command::change::{Change, InLog, Sender, describe_both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Command, Generation, Reply, Revision, State};
 use gslb_model::limits::{ID_LEN_MAX, REASON_LEN_MAX, RULES_MAX};
 use serde::{Deserialize, Serialize};
@@ -76,18 +76,6 @@ impl SetRule {
             previous.map_or("undo", |previous| &previous.reason),
         );
         Self { name: self.name.clone(), rule, reason: reason.to_owned() }
-    }
-}
-
-/// Newer kinds of rules are logged under separate command kinds, so that older versions can detect them as unsupported.
-impl InLog for SetRule {
-    fn kind(&self) -> u16 {
-        match &self.rule {
-            Some(Rule::MaxRemoval) => 112,
-            Some(Rule::SitesAtLeast(..) | Rule::SitesNeverTogether(_)) => 141,
-            Some(Rule::ProtectAnswers | Rule::ProbeFirst) => 203,
-            _ => 89,
-        }
     }
 }
 

@@ -61,7 +61,7 @@ mod tests {
         let hides = state.dnames_hide_names(&name(APEX));
         assert_eq!(State::decode(&state.encode()).unwrap().secondary_zones, state.secondary_zones);
         assert_eq!(Serving::from_state(state).state().dnames_hide_names(&name(APEX)), hides);
-        assert_eq!(Versions::for_state(state).min, if hides { 6 } else { 5 });
+        assert_eq!(Versions::before_finish(state).min, if hides { 6 } else { 5 });
         hides
     }
 
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn feed_version_6_is_needed_only_while_a_name_is_hidden() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
+        let mut bench = Bench::new(Generation::FIFTEENTH, 1, &traffic_file());
         put(&mut bench, APEX, 1, "d DNAME b.example.\nd TXT x\ne TXT x");
         assert!(!hides(&bench.state));
         bench.put(&traffic_file().replace("www.a", "www.d.a"));

@@ -22,7 +22,6 @@ mod note_refresh;
 mod put_transfer;
 mod retransfer;
 mod served;
-mod stored;
 mod zone_map;
 
 #[cfg(test)]
@@ -40,6 +39,7 @@ pub use retransfer::Retransfer;
 pub use zone_map::{SecondaryZones, Size};
 
 use crate::State;
+use crate::formats::optional;
 use gslb_model::zone::Primaries;
 use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Serialize};
@@ -62,21 +62,20 @@ pub struct SecondaryZone {
     pub failure: Option<String>,
     /// The catalog that lists this zone. `None` if the traffic file defines the zone.
     pub member_of: Option<Member>,
-    // Snapshots store the following fields separately, because old snapshot formats lack them.
     /// A newer version that is not served until an operator accepts it.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub held: Option<Arc<HeldTransfer>>,
     /// The last harmful transfer that was served without being held.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub served_loss: Option<Arc<ServedLoss>>,
     /// Whether the pending full transfer must not lower the serial, because only the zone's settings have changed.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub refuses_older_serial: bool,
     /// The version that was served until the zone expired. It is kept for export until the next transfer.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub expired: Option<Arc<Zone>>,
     /// The DNAME records of the served version.
-    #[serde(skip)]
+    #[serde(with = "optional")]
     pub dnames: Dnames,
 }
 

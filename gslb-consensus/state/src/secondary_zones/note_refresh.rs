@@ -3,7 +3,7 @@
 use super::Dnames;
 use super::zone_map::Catalogs;
 use crate::command::change::{Change, Sender};
-use crate::{Generation, Reply, State};
+use crate::{Feature, Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -40,7 +40,8 @@ impl Change for NoteRefresh {
             expired = Some(known.clone());
             (known.held, known.refuses_older_serial) = (None, false);
             known.dnames = Dnames::default();
-            known.expired = known.zone.take().filter(|_| state.generation >= Generation::FIFTEENTH);
+            known.expired =
+                known.zone.take().filter(|_| state.generation.has(Feature::GuardedTransfers));
             (known.needs_full_transfer, known.index) = (true, state.index);
             zones.catalogs = Catalogs::Unsettled;
         }

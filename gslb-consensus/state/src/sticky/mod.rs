@@ -10,7 +10,7 @@
 mod chains;
 mod salts;
 
-use crate::{Command, Generation, State};
+use crate::{Command, Feature, State};
 use gslb_model::{Config, DnsName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -46,8 +46,8 @@ impl State {
         let history = has_sticky_policy(&self.config).then(|| self.draw_history());
         // Older snapshot formats cannot store the number. The restored node is the only member, so no other member has
         // to support the generation.
-        if history.is_some() && self.generation < Generation::FIFTEENTH {
-            self.raise_generation(Generation::FIFTEENTH);
+        if history.is_some() && !self.has(Feature::StickySeeds) {
+            self.raise_generation(Feature::StickySeeds.generation());
         }
         Arc::make_mut(&mut self.sticky).history = history;
     }
@@ -65,7 +65,7 @@ impl State {
 
     /// Assigns salts so that the sticky names of each chain choose their regions independently.
     pub(crate) fn update_sticky_salts(&mut self, before: &Config) {
-        if self.generation < Generation::FIFTEENTH {
+        if !self.has(Feature::StickySeeds) {
             return;
         }
         let salts = match has_sticky_policy(&self.config) {

@@ -8,7 +8,7 @@ use super::Side;
 use super::record::Fork;
 use crate::audit::push_newest;
 use crate::emergency::EmergencyId;
-use crate::{Caller, Command, Envelope, Generation, Revision, State};
+use crate::{Caller, Command, Envelope, Feature, Revision, State};
 use gslb_model::limits::{DISCARDED_LISTS_MAX, RECENT_CHANGES_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
@@ -96,7 +96,7 @@ fn is_automatic(envelope: &Envelope) -> bool {
 impl State {
     /// Records the command that was just audited, unless it is automatic.
     pub(crate) fn note_change(&mut self, envelope: &Envelope) {
-        if self.generation >= Generation::FIFTEENTH && !is_automatic(envelope) {
+        if self.has(Feature::Takeover) && !is_automatic(envelope) {
             self.note_audited_change(None);
         }
     }
@@ -136,7 +136,7 @@ impl State {
             return (Vec::new(), 0);
         };
         // Older generations do not record their changes, so every log entry after the fork may be one.
-        if self.generation < Generation::FIFTEENTH {
+        if !self.has(Feature::Takeover) {
             return (Vec::new(), self.index.saturating_sub(fork.committed_index));
         }
         let tails = other.takeovers.iter().flat_map(|takeover| &takeover.fork.tail);

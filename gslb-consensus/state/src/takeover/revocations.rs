@@ -4,9 +4,9 @@
 //! one side has revoked would look like one that the other side has added.
 
 use crate::audit::push_newest;
-use crate::command::codec::append;
+use crate::formats::released::codec::append;
 use crate::tsig::TsigKey;
-use crate::{Generation, State, User};
+use crate::{Feature, State, User};
 use gslb_model::DnsName;
 use gslb_model::digest::sha256;
 use gslb_model::limits::REVOCATIONS_MAX;
@@ -71,7 +71,7 @@ impl Revocations {
 impl State {
     /// Records the objects that the last command has ended. `before` is the state before that command.
     pub(crate) fn note_revocations(&mut self, before: &Self) {
-        if self.generation < Generation::FIFTEENTH {
+        if !self.has(Feature::Takeover) {
             return;
         }
         let ended: Vec<Fingerprint> =

@@ -1,7 +1,7 @@
 //! Builds the state with which the survivors of a takeover continue.
 
 use super::{Author, Takeover, TakeoverId};
-use crate::{AuditEntry, Generation, Proof, Reply, Role, State};
+use crate::{AuditEntry, Feature, Proof, Reply, Role, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -72,7 +72,7 @@ impl State {
 
     fn check_takeover(&self, request: &TakeoverRequest) -> Result<(), Reply> {
         let TakeoverRequest { by, survivors, .. } = request;
-        if self.generation < Generation::FIFTEENTH {
+        if !self.has(Feature::Takeover) {
             refuse!(
                 UpgradeUnfinished,
                 "a takeover needs format generation 15, but the cluster is at generation {}: restore a backup \

@@ -1,8 +1,8 @@
 //! Clears an override.
 
 use super::OverrideTarget;
-use crate::command::change::{Change, InLog, Scope, Sender, describe_both};
-use crate::{Command, Generation, Reply, State};
+use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::{Command, Feature, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -31,13 +31,6 @@ impl Change for ClearOverride {
     }
 }
 
-/// Pool overrides use a separate command kind, because format generation 1 does not support them.
-impl InLog for ClearOverride {
-    fn kind(&self) -> u16 {
-        if matches!(self.target, OverrideTarget::Pool(..)) { 81 } else { 4 }
-    }
-}
-
 impl ClearOverride {
     pub(crate) fn scope(&self, state: &State) -> Scope {
         self.target.scope(state).within()
@@ -62,7 +55,7 @@ impl State {
             }
             // Omit the hint about endpoints in format generation 1, because older members lack it and all members must
             // return the same reply.
-            OverrideTarget::Endpoint(id) if self.generation > Generation::FIRST => {
+            OverrideTarget::Endpoint(id) if self.has(Feature::OverrideNotes) => {
                 let (_, endpoint) = self.config.endpoint(id)?;
                 let is_here = endpoint.is_in(region);
                 is_here.then(|| format!("; one stands on endpoint {id}: gslbctl clear {id}"))

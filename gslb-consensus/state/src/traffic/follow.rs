@@ -6,7 +6,7 @@
 //! ```
 
 use crate::command::change::Scope;
-use crate::{Command, Generation, State};
+use crate::{Command, Feature, State};
 use gslb_model::Pool;
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ impl State {
         // Before format generation 13, recompute every pool, as older members do. Recomputing only the touched pools
         // should give the same result, but any difference would make the members diverge.
         let touched =
-            if self.generation < Generation::THIRTEENTH { &Scope::Cluster } else { touched };
+            if !self.has(Feature::ScopedReconciliation) { &Scope::Cluster } else { touched };
         let config = Arc::clone(&self.config);
         self.prune_slow_starts();
         for pool in touched.pools(&config) {

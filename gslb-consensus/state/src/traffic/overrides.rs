@@ -3,7 +3,7 @@
 use super::{ClearOverride, OverrideAddresses, SetOverride};
 use crate::command::change::{Scope, or_none};
 use crate::expiry::Expired;
-use crate::{Command, Generation, Reply, Revision, State};
+use crate::{Command, Feature, Reply, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
 use gslb_model::{Config, EndpointId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -154,7 +154,7 @@ impl State {
         let mut positions = BTreeMap::new();
         for (target, entry) in overrides {
             match target {
-                OverrideTarget::Endpoint(id) if self.generation >= Generation::FIFTEENTH => {
+                OverrideTarget::Endpoint(id) if self.has(Feature::AddressOverrides) => {
                     let key = (entry.changed, entry.describe());
                     let at = *positions.entry(key).or_insert(groups.len());
                     match groups.get_mut(at) {

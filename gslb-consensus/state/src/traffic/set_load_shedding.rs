@@ -2,7 +2,7 @@
 
 use super::load_shedding::FULL_SHARE;
 use crate::command::change::{Change, Sender, describe_both};
-use crate::{Generation, Reply, State};
+use crate::{Feature, Generation, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ impl Change for SetLoadShedding {
                 "every region keeps all its answers again"
             );
         }
-        if generation >= Generation::THIRTEENTH {
+        if generation.has(Feature::PlainWording) {
             return format!("load shedding: {}", describe_shedding(&self.kept));
         }
         let kept = self.kept.iter();
@@ -53,7 +53,7 @@ impl Change for SetLoadShedding {
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
         let describe = |state: &State| {
             let kept = &state.load_shedding;
-            if state.generation < Generation::THIRTEENTH {
+            if !state.has(Feature::PlainWording) {
                 return match kept.is_empty() {
                     true => "every region keeps all its answers".to_owned(),
                     false => format!("kept, per mille: {kept:?}"),

@@ -1,7 +1,7 @@
 //! Sets an override: drain, force up, force down.
 
 use super::{ClearOverride, Override, OverrideKind, OverrideTarget};
-use crate::command::change::{Change, InLog, Scope, Sender, describe_both};
+use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{OVERRIDE_MS_MAX, OVERRIDES_MAX, REASON_LEN_MAX};
 use serde::{Deserialize, Serialize};
@@ -37,13 +37,6 @@ impl Change for SetOverride {
         };
         Arc::make_mut(&mut state.overrides).insert(self.target.clone(), new);
         Ok(None)
-    }
-}
-
-/// Pool overrides use a separate command kind, because format generation 1 does not support them.
-impl InLog for SetOverride {
-    fn kind(&self) -> u16 {
-        if matches!(self.target, OverrideTarget::Pool(..)) { 80 } else { 3 }
     }
 }
 

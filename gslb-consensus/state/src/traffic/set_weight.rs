@@ -1,9 +1,9 @@
 //! Sets or clears a runtime weight.
 
 use super::{PreviousWeight, RuntimeWeight, WeightExpiry, WeightKey};
-use crate::command::change::{Change, InLog, Scope, Sender, describe_both};
-use crate::command::codec::{append, from_bytes};
-use crate::{Command, Generation, Reply, Revision, State, UnknownFormat};
+use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::formats::optional;
+use crate::{Command, Feature, Generation, Reply, Revision, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::{OVERRIDE_MS_MAX, WEIGHT_MAX};
 use gslb_model::{PoolId, RegionId};
@@ -18,11 +18,11 @@ pub struct SetWeight {
     pub weight: Option<u16>,
     pub reason: String,
     /// Whether the weight is a traffic dial, which scales all traffic steered to the region. Otherwise it only splits
-    /// traffic among equally ranked regions. This flag is encoded in the command kind.
-    #[serde(skip)]
+    /// traffic among equally ranked regions.
+    #[serde(with = "optional")]
     pub dial: bool,
-    /// Makes the weight temporary. Only the command kind for temporary weights encodes this field.
-    #[serde(skip)]
+    /// Makes the weight temporary.
+    #[serde(with = "optional")]
     pub limit: Option<TimeLimit>,
 }
 
@@ -41,37 +41,6 @@ pub enum AfterExpiry {
     Previous,
     /// This runtime weight, or no runtime weight. An undo uses this variant to restore a temporary weight as it was.
     Fixed(Option<Box<PreviousWeight>>),
-}
-
-/// Command kind for a weight that is a traffic dial. Its body is the same as for a plain weight.
-const KIND_DIAL: u16 = 110;
-const KIND_SHARE: u16 = 2;
-/// Command kind for a temporary weight. Its body ends with `dial` and the time limit.
-const KIND_TEMPORARY: u16 = 241;
-
-impl InLog for SetWeight {
-    fn kind(&self) -> u16 {
-        match self.limit {
-            Some(_) => KIND_TEMPORARY,
-            None if self.is_dial() => KIND_DIAL,
-            None => KIND_SHARE,
-        }
-    }
-
-    fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
-        match &self.limit {
-            Some(limit) => append(&(self, self.dial, limit), bytes),
-            None => append(self, bytes),
-        }
-    }
-
-    fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
-        if kind == KIND_TEMPORARY {
-            let (set, dial, limit): (Self, bool, TimeLimit) = from_bytes(kind, body)?;
-            return Ok(Self { dial, limit: Some(limit), ..set });
-        }
-        Ok(Self { dial: kind == KIND_DIAL, ..from_bytes(kind, body)? })
-    }
 }
 
 impl Change for SetWeight {
@@ -172,7 +141,7 @@ impl SetWeight {
             refuse!(NotFound, "there is no pool {pool} with endpoints in region {}", self.region);
         }
         let Some(limit) = &self.limit else { return Ok(()) };
-        if state.generation < Generation::FIFTEENTH {
+        if !state.has(Feature::TemporaryWeights) {
             refuse!(
                 UpgradeUnfinished,
                 "set-weight --for needs version 0.4 on every node: finish the upgrade first"

@@ -130,11 +130,11 @@ fn endpoint_belongs_to_operator_of_its_site() {
 fn site_must_exist_needs_generation_15_and_survives_export() {
     let text = traffic(&ENDPOINTS);
     let config = read(&text);
-    assert_eq!(check::required_generation(&config), 15);
+    assert_eq!(check::required_generation(&config).number(), 15);
     assert_eq!(read(&document::write(&config)), config);
-    assert!(!Versions::for_state(&cluster().state).contains(5));
+    assert!(!Versions::before_finish(&cluster().state).contains(5));
     let own_regions = ENDPOINTS.map(|[pool, id, region, _]| [pool, id, region, region]);
-    assert!(check::required_generation(&read(&traffic(&own_regions))) < 15);
+    assert!(check::required_generation(&read(&traffic(&own_regions))).number() < 15);
     let misspelled = text.replace("site = \"iad\"", "site = \"iaf\"");
     let errors = document::read(&misspelled, None, &|_| Err(String::new())).unwrap_err();
     assert!(errors.to_string().contains("[i1].site: there is no region iaf"), "{errors}");

@@ -5,6 +5,7 @@
 //! generation 13 only split traffic among equally ranked regions until they are set again.
 
 use super::{WeightExpiries, WeightExpiry};
+use crate::formats::optional;
 use crate::{Revision, State};
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{Config, Pool, PoolId, RegionId};
@@ -41,12 +42,11 @@ pub struct Weights {
     pub regions: BTreeMap<RegionId, RuntimeWeight>,
     /// Per-pool weights, which take precedence over the weight of the region.
     pub pools: BTreeMap<(PoolId, RegionId), RuntimeWeight>,
-    /// The keys in `regions` and `pools` whose weights are traffic dials. Snapshot format 4 does not store them; see
-    /// `snapshot`.
-    #[serde(skip)]
+    /// The keys in `regions` and `pools` whose weights are traffic dials.
+    #[serde(with = "optional")]
     pub dials: Dials,
-    /// The expiries of the temporary weights in `regions` and `pools`. Snapshots store them from format 13 on.
-    #[serde(skip)]
+    /// The expiries of the temporary weights in `regions` and `pools`.
+    #[serde(with = "optional")]
     pub expiries: WeightExpiries,
 }
 

@@ -13,6 +13,7 @@ mod old_meaning;
 mod sites;
 mod status;
 mod takeover;
+mod upgrade;
 mod xdp;
 
 pub use access::*;
@@ -25,4 +26,5 @@ pub use old_meaning::*;
 pub use sites::*;
 pub use status::*;
 pub use takeover::*;
+pub use upgrade::*;
 pub use xdp::*;

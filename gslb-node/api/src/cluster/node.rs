@@ -312,6 +312,9 @@ pub struct NodeLine {
     /// The Git commit from which the node was built. Absent if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
+    /// Whether the node is an observer that receives no changes, because the upgrade was finished without it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub too_old: bool,
 }
 
 impl NodeLine {

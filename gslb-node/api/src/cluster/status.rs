@@ -80,9 +80,68 @@ pub struct StatusReply {
     /// A stable, machine-readable code for each entry of `warnings`, in the same order.
     #[serde(default)]
     pub codes: Vec<WarningCode>,
+    /// The entries of `warnings` with their severity, followed by notes that need no urgent action. Nodes before
+    /// version 0.5 send none.
+    #[serde(default)]
+    pub findings: Vec<StatusFinding>,
+}
+
+/// A warning or a note in the status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatusFinding {
+    /// The subject of the finding.
+    pub code: WarningCode,
+    /// The effect on `status --check`: none for `note`, at least 1 for `warning`, and 2 for `critical`.
+    pub severity: FindingSeverity,
+    /// The description, for people.
+    pub text: String,
+}
+
+string_enum! {
+    /// The severity of a [`StatusFinding`]. An unknown value counts as a warning.
+    pub enum FindingSeverity {
+        Note = "note",
+        Warning = "warning",
+        Critical = "critical",
+    }
+}
+
+impl WarningCode {
+    /// Returns the usual severity of a warning with this code.
+    pub fn severity(&self) -> FindingSeverity {
+        match self {
+            Self::ClusterSplit
+            | Self::UnconfirmedLoss
+            | Self::AllDown
+            | Self::FenceDown
+            | Self::Servfail
+            | Self::VerdictsFrozen
+            | Self::ParentDs
+            | Self::TransferHeld => FindingSeverity::Critical,
+            _ => FindingSeverity::Warning,
+        }
+    }
 }
 
 impl StatusReply {
+    /// Returns the texts of the findings that have a severity. For an older node, the severity follows from the code.
+    pub fn texts(&self, severity: &FindingSeverity) -> Vec<&String> {
+        if self.findings.is_empty() {
+            let coded = self.codes.iter().zip(&self.warnings);
+            return coded
+                .filter(|(code, _)| code.severity() == *severity)
+                .map(|(_, text)| text)
+                .collect();
+        }
+        self.findings.iter().filter(|it| it.severity == *severity).map(|it| &it.text).collect()
+    }
+
+    /// Returns the notes, which name at most `listed_max` objects with an old meaning.
+    pub fn notes(&self, listed_max: usize) -> Vec<String> {
+        let old = self.old_meaning.iter().flat_map(|old| old.describe(listed_max));
+        self.texts(&FindingSeverity::Note).into_iter().cloned().chain(old).collect()
+    }
+
     /// Iterates over the nodes that answer DNS queries.
     pub fn serving_nodes(&self) -> impl Iterator<Item = &NodeStatus> {
         self.nodes.iter().filter(|status| status.node.serves())
@@ -256,5 +315,6 @@ string_enum! {
         ZoneKeys = "zone_keys",
         Certificate = "certificate",
         Xdp = "xdp",
+        UpgradeUnfinished = "upgrade_unfinished",
     }
 }

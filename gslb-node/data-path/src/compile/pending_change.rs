@@ -4,41 +4,11 @@
 //! state* only changes decision tables: health, overrides, weights, drills and load shedding. While a new structure is
 //! being built, a node serves the previous structure with the latest traffic state.
 
-use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId, Target, differing};
-use gslb_state::{Generation, Override, OverrideKind, OverrideTarget, State};
+use super::pool::changed_pools::keep_removed_objects;
+use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, Target, differing};
+use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// Returns whether two states share their structure: the configuration, records, keys, latency table and GeoIP data.
-/// These are compared by pointer, so equal copies count as different.
-pub fn has_same_structure(one: &State, other: &State) -> bool {
-    one.history == other.history
-        && Arc::ptr_eq(&one.config, &other.config)
-        && Arc::ptr_eq(&one.legacy, &other.legacy)
-        && Arc::ptr_eq(&one.sticky, &other.sticky)
-        && Arc::ptr_eq(&one.serials, &other.serials)
-        && Arc::ptr_eq(&one.dynamic_records, &other.dynamic_records)
-        && Arc::ptr_eq(&one.secondary_zones, &other.secondary_zones)
-        && Arc::ptr_eq(&one.hosts, &other.hosts)
-        && Arc::ptr_eq(&one.previous_targets, &other.previous_targets)
-        && Arc::ptr_eq(&one.dnssec, &other.dnssec)
-        && Arc::ptr_eq(&one.latency.measured, &other.latency.measured)
-        && one.places.active.files == other.places.active.files
-}
-
-pub fn has_same_traffic(one: &State, other: &State) -> bool {
-    (Arc::ptr_eq(&one.health, &other.health) || one.health.agreed == other.health.agreed)
-        && one.overrides == other.overrides
-        && one.weights == other.weights
-        && (Arc::ptr_eq(&one.drills, &other.drills) || one.drills.running == other.drills.running)
-        && one.brakes == other.brakes
-        && one.load_shedding == other.load_shedding
-        && one.awaiting_failback == other.awaiting_failback
-        && one.slow_starts == other.slow_starts
-        && one.excluded_addresses == other.excluded_addresses
-        && one.disputed == other.disputed
-        && one.server_shares == other.server_shares
-}
 
 /// The result of combining two states.
 #[derive(Debug)]
@@ -49,38 +19,24 @@ pub struct Combined {
     pub defers_override: bool,
 }
 
-/// Returns `latest` with the configuration, records, keys, latency table and GeoIP data of `active`.
-pub fn with_structure_of(latest: &State, active: &State) -> Combined {
-    let mut combined = with_zones_of(latest, active);
-    combined.state.dnssec = Arc::clone(&active.dnssec);
-    combined.state.latency = Arc::clone(&active.latency);
-    combined.state.places = Arc::clone(&active.places);
+/// Returns `latest` with the configuration and records of `active`, but with its own keys, latency table and GeoIP data.
+pub fn with_zones_of(latest: &State, active: &State) -> Combined {
+    let mut combined = with_structure_of(latest, active);
+    combined.state.dnssec = Arc::clone(&latest.dnssec);
+    combined.state.latency = Arc::clone(&latest.latency);
+    combined.state.places = Arc::clone(&latest.places);
     combined
 }
 
-/// Returns `latest` with the configuration and records of `active`.
+/// Returns `latest` with the structure of `active`.
 ///
 /// If the new configuration removes or changes an object, the object keeps its health, overrides and other traffic
 /// state from `active`. The values in `latest` would be wrong: a removed object has none, and the health of a changed
 /// endpoint refers to its new address.
-pub fn with_zones_of(latest: &State, active: &State) -> Combined {
-    let mut state = State {
-        config: Arc::clone(&active.config),
-        config_index: active.config_index,
-        sticky: Arc::clone(&active.sticky),
-        serials: Arc::clone(&active.serials),
-        dynamic_records: Arc::clone(&active.dynamic_records),
-        secondary_zones: Arc::clone(&active.secondary_zones),
-        hosts: Arc::clone(&active.hosts),
-        previous_targets: Arc::clone(&active.previous_targets),
-        legacy: Arc::clone(&active.legacy),
-        ..latest.clone()
-    };
-    // The list of settings with the old meaning is valid only together with its generation.
-    state.generation = match active.steers_as_generation_15() {
-        true => state.generation.max(Generation::FIFTEENTH),
-        false => state.generation.min(Generation::FOURTEENTH),
-    };
+pub fn with_structure_of(latest: &State, active: &State) -> Combined {
+    let mut state = latest.clone().with_structure(active.structure());
+    // A structure is compiled for the steering rules of one generation.
+    (state.config_index, state.generation) = (active.config_index, active.steering_generation());
     keep_excluded_addresses(&mut state, active, latest);
     if Arc::ptr_eq(&latest.config, &active.config) {
         return Combined { state, defers_override: false };
@@ -88,26 +44,9 @@ pub fn with_zones_of(latest: &State, active: &State) -> Combined {
     let pending = &*latest.config;
     keep_endpoint_states(&mut state, active, pending);
     keep_weights(&mut state, active, pending);
-    let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
-    keep(&mut state.slow_starts, &active.slow_starts, is_removed);
-    keep(&mut state.awaiting_failback, &active.awaiting_failback, is_removed);
-    keep(&mut state.load_shedding, &active.load_shedding, |id| !pending.regions.contains_key(id));
-    keep(&mut state.overrides, &active.overrides, |target| !target.exists(pending));
+    keep_removed_objects(&mut state, active, pending);
     let defers_override = defer_overrides(&mut state, active, latest);
     Combined { state, defers_override }
-}
-
-/// Copies the entries of `active` that are missing from `map` because the pending configuration dropped them.
-fn keep<K: Ord + Clone, V: Clone>(
-    map: &mut Arc<BTreeMap<K, V>>,
-    active: &BTreeMap<K, V>,
-    is_dropped: impl Fn(&K) -> bool,
-) {
-    for (key, value) in active {
-        if !map.contains_key(key) && is_dropped(key) {
-            Arc::make_mut(map).insert(key.clone(), value.clone());
-        }
-    }
 }
 
 /// Returns whether `pending` changes or removes a pool of the active configuration.
@@ -251,6 +190,7 @@ fn affected_pools<'c>(config: &'c Config, target: &OverrideTarget) -> Vec<&'c Ar
 mod tests {
     use super::*;
     use crate::tests::{set_health, state, two_regions, with_override};
+    use gslb_model::RegionId;
     use gslb_state::command::{PutConfig, SetWeight};
     use gslb_state::{Command, EndpointState};
     use gslb_test_traffic::TrafficFile;
@@ -272,9 +212,9 @@ mod tests {
         let active = state(&two_regions());
         let mut latest = applied(&active, &two_regions().replace(F2, ""));
         set_health(&mut latest, &["i1"], false);
-        assert!(!has_same_structure(&latest, &active) && !has_same_traffic(&latest, &active));
+        assert!(!latest.has_same_structure(&active) && !latest.has_same_traffic(&active));
         let combined = with_structure_of(&latest, &active).state;
-        assert!(has_same_structure(&combined, &active));
+        assert!(combined.has_same_structure(&active));
         assert_eq!(endpoint_state(&combined, "i1"), EndpointState::Sick);
     }
 

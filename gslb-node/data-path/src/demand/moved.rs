@@ -26,15 +26,9 @@ pub struct Moved<'s> {
 /// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
 pub(super) fn baseline_state(state: &State) -> State {
     State {
-        health: Arc::default(),
-        excluded_addresses: Arc::default(),
-        overrides: Arc::default(),
-        drills: Arc::default(),
-        load_shedding: Arc::default(),
-        awaiting_failback: Arc::default(),
-        weights: Arc::default(),
-        slow_starts: Arc::default(),
-        ..state.clone()
+        server_shares: Arc::clone(&state.server_shares),
+        disputed: Arc::clone(&state.disputed),
+        ..state.clone().with_traffic(State::default().traffic())
     }
 }
 

@@ -4,7 +4,7 @@ use super::sampled_query::SampledQuery;
 use crate::compile::Steered;
 use geo::Prefix;
 use gslb_model::{Filter, Policy, PolicyId};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use std::collections::{BTreeSet, HashMap};
 
 /// The prefixes of the `subnet` rules of each steered name.
@@ -20,7 +20,7 @@ impl<'s> RuleNetworks<'s> {
     pub(super) fn new(state: &'s State) -> Self {
         let mut networks = Self::default();
         // Load shedding uses the tally, so older generations keep counting by location alone.
-        if !state.steers_as_generation_15() {
+        if !state.steers_with(Feature::FullRanking) {
             return networks;
         }
         let is_subnet =

@@ -5,7 +5,7 @@ use geo::{ClassTable, Place, PlaceTable, Prefix};
 use gslb_model::latency::Measured;
 use gslb_model::limits::FILTERS_MAX;
 use gslb_model::{Client, Config, Filter, PerRegion, Policy, Pool, Region};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use smallvec::SmallVec;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ impl Classifier {
         Self {
             policy: policy.cloned(),
             regions,
-            refines_classes: merges && state.steers_as_generation_15(),
+            refines_classes: merges && state.steers_with(Feature::FullRanking),
             measured: latency.map(|_| Arc::clone(&state.latency.measured)),
         }
     }

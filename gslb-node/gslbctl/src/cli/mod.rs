@@ -255,8 +255,9 @@ mod tests {
     }
 
     #[test]
-    fn command_lines_of_version_0_3_still_parse() {
-        let lines = include_str!("released-0.3.txt").lines().filter(|line| !line.starts_with('#'));
+    fn released_command_lines_still_parse() {
+        let released = concat!(include_str!("released-0.3.txt"), include_str!("released-0.4.txt"));
+        let lines = released.lines().filter(|line| !line.starts_with('#'));
         let mut root = command();
         for line in lines {
             let given: Vec<OsString> = line.split(' ').map(OsString::from).collect();

@@ -1,8 +1,9 @@
 //! Commands for the cluster as a whole: its directory, which holds the CA, the cluster's keys and the operator's
-//! certificate, and its recovery from a lost quorum (`takeover`).
+//! certificate, its upgrades, and its recovery from a lost quorum (`takeover`).
 
 mod add_admin;
 mod authority;
+mod finish_upgrade;
 mod first_nodes;
 mod init;
 mod issuer;
@@ -17,13 +18,14 @@ pub use init::init;
 pub(crate) use issuer::install_issuer;
 
 commands! {
-    /// Create a cluster, manage its certificate authority (CA) and keys, and take over after a lost quorum.
+    /// Create a cluster, manage its CA and keys, finish an upgrade, and take over after a lost quorum.
     pub enum ClusterCommand {
         Init(init::Init),
         Issuer(issuer::Issuer),
         RotateKey(rotate_key::RotateKey),
         RotateCa(rotate_ca::RotateCa),
         AddAdmin(add_admin::AddAdmin),
+        FinishUpgrade(finish_upgrade::FinishUpgrade),
         TakeOver(takeover::TakeOver),
         Choose(takeover::Choose),
         Takeovers(takeover::Takeovers),

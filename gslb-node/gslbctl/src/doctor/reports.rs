@@ -28,8 +28,10 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     let advice = if level == Level::Ok { "" } else { "gslbctl status has the details" };
     findings.check("cluster").add(level, verdict.summary, advice);
     // Lost nodes have their own warning.
-    let silent =
-        status.nodes.iter().filter(|node| !node.heard && node.node.member != MemberKind::Lost);
+    let silent = status
+        .nodes
+        .iter()
+        .filter(|node| !node.heard && !node.node.too_old && node.node.member != MemberKind::Lost);
     let silent = silent.map(|node| node.node.name.as_str());
     let silent = silent.collect::<Vec<_>>().join(", ");
     if !silent.is_empty() {

@@ -8,6 +8,9 @@ use gslb_api::version::{describe, sort_key};
 pub(crate) fn version_cell(node: &NodeLine, all: &[NodeLine]) -> Cell {
     let Some(version) = &node.version else { return "-".into() };
     let text = describe(version, node.commit.as_deref());
+    if node.too_old {
+        return Cell::new(Tone::Bad, format!("{text}, too old"));
+    }
     let mut others = all.iter().filter_map(|other| other.version.as_deref());
     if others.any(|other| sort_key(other) > sort_key(version)) {
         return Cell::new(Tone::Warn, format!("{text}, not upgraded"));

@@ -93,13 +93,7 @@ fn print_status(reply: &StatusReply, o: Output) {
         }
     }
     print_warnings(reply, o);
-    if let Some(old) = &reply.old_meaning {
-        o.line("");
-        let listed_max = if o.screen().is_some() { LIST_ROWS_MAX } else { usize::MAX };
-        for note in old.describe(listed_max) {
-            o.paragraph(Tone::Plain, &format!("Note: {note}"));
-        }
-    }
+    print_notes(reply, o);
     if !reply.down.is_empty() {
         o.line("");
         if reply.down.len() > LIST_ROWS_MAX {
@@ -128,6 +122,24 @@ fn print_status(reply: &StatusReply, o: Output) {
         o.table(&table);
     }
     print_staleness(o, reply.revision, &reply.read);
+}
+
+fn print_notes(reply: &StatusReply, o: Output) {
+    let listed_max = if o.screen().is_some() { LIST_ROWS_MAX } else { usize::MAX };
+    let notes = reply.notes(listed_max);
+    if !notes.is_empty() {
+        o.line("");
+    }
+    notes
+        .iter()
+        .take(listed_max)
+        .for_each(|note| o.paragraph(Tone::Plain, &format!("Note: {note}")));
+    if notes.len() > listed_max {
+        o.paragraph(
+            Tone::Faint,
+            &format!("... {} more: --wide shows all", count(notes.len() - listed_max)),
+        );
+    }
 }
 
 /// Prints the warnings, and the overrides of pools and endpoints. Regions that are out of service appear in the region

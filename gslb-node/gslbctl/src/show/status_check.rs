@@ -4,25 +4,14 @@
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result};
 use gslb_api::{
-    ClientsState, HealthState, MemberKind, NodeReport, SIGNATURES_LOW_S, StatusReply, WarningCode,
-    released_text,
+    ClientsState, FindingSeverity, HealthState, MemberKind, NodeReport, SIGNATURES_LOW_S,
+    StatusReply, released_text,
 };
 use serde::Serialize;
 
 /// The quorum counts as lost after this long without contact, in ms. With any setting of the Raft timers, a leader
 /// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
-/// The warning codes that are critical and should page an operator.
-pub(crate) const CRITICAL: [WarningCode; 8] = [
-    WarningCode::ClusterSplit,
-    WarningCode::UnconfirmedLoss,
-    WarningCode::AllDown,
-    WarningCode::FenceDown,
-    WarningCode::Servfail,
-    WarningCode::VerdictsFrozen,
-    WarningCode::ParentDs,
-    WarningCode::TransferHeld,
-];
 
 /// The state that the plugin reports. The discriminants are the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -104,7 +93,7 @@ fn severity(reply: &StatusReply) -> Severity {
         || clients == Some(ClientsState::Failing)
         || has_region(HealthState::Down)
         || reply.nodes.iter().any(|node| !node.heard && node.node.member == MemberKind::Voter)
-        || reply.codes.iter().any(|code| CRITICAL.contains(code))
+        || !reply.texts(&FindingSeverity::Critical).is_empty()
         || reports.any(is_in_trouble);
     if is_critical {
         Severity::Critical
@@ -183,6 +172,23 @@ mod tests {
             (clients("unknown"), Severity::Unknown),
         ] {
             assert_eq!(verdict(&changed).state, state, "{changed}");
+        }
+    }
+
+    #[test]
+    fn severity_comes_from_the_node() {
+        for (code, severity, state) in [
+            ("future", "note", Severity::Ok),
+            ("future", "future", Severity::Warning),
+            ("servfail", "warning", Severity::Warning),
+            ("future", "critical", Severity::Critical),
+        ] {
+            let mut reply =
+                json!({ "findings": [{ "code": code, "severity": severity, "text": "x" }] });
+            if severity != "note" {
+                (reply["warnings"], reply["codes"]) = (json!(["x"]), json!([code]));
+            }
+            assert_eq!(verdict(&reply).state, state, "{reply}");
         }
     }
 

@@ -70,10 +70,11 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
             (false, Some(ms)) => Cell::new(Tone::Bad, format!("{} ago", span(ms))),
             (false, None) => Cell::new(Tone::Bad, "never"),
         };
+        let version = version_cell(line, &lines);
         let is_lost = status.node.member == MemberKind::Lost;
         let Some(report) = &status.report else {
-            let role = if is_lost { MemberKind::Lost.as_str() } else { "-" };
-            table.row(&[name, &role, &last_seen, &"-", &"-", &"-", &"-", &"-", &"-"]);
+            let role = if is_lost || line.too_old { line.member.as_str() } else { "-" };
+            table.row(&[name, &role, &last_seen, &"-", &"-", &"-", &"-", &"-", &version]);
             continue;
         };
         let served = if report.served < report.revision { Tone::Warn } else { Tone::Plain };
@@ -86,7 +87,6 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         let (answers, uptime) = (format!("{answers:.1}"), span(report.uptime_ms));
         let role = role(status, &report.role);
         let revision = &report.revision;
-        let version = version_cell(line, &lines);
         if !line.serves() {
             let role = format!("{role}, witness");
             table.row(&[name, &role, &last_seen, &"-", &uptime, revision, &"-", &"-", &version]);

@@ -4,9 +4,12 @@ use super::contents::{in_file, print_contents};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::{BackupFormat, SnapshotParams};
 use gslb_backup::PendingBackup;
 use std::io::Write;
 use std::path::PathBuf;
+
+const PATH: &str = "/v1/snapshot";
 
 /// Save a backup of the cluster's state to a file.
 #[derive(Debug, Args)]
@@ -32,9 +35,26 @@ impl Save {
         let client = session.client()?;
         let io_error = |error| CtlError::File(format!("{}: {error}", self.file.display()));
         let mut pending = PendingBackup::create(&self.file).map_err(io_error)?;
-        let write = |chunk: &[u8]| pending.write_all(chunk).map_err(io_error);
-        client.download("/v1/snapshot", &self.read.params(), write).await?;
-        let saved = pending.commit().map_err(|error| in_file(&self.file, &error))?;
-        print_contents(&saved, session.output)
+        let mut write = |chunk: &[u8]| pending.write_all(chunk).map_err(io_error);
+        let read = self.read.params();
+        let params =
+            SnapshotParams { consistency: read.consistency, format: BackupFormat::Current };
+        match client.download(PATH, &params, &mut write).await {
+            // Nodes before version 0.5 reject the parameter `format`.
+            Err(CtlError::Refused { status: 400, .. }) => {
+                client.download(PATH, &read, write).await?
+            }
+            result => result?,
+        }
+        match pending.commit().map_err(|error| in_file(&self.file, &error))? {
+            Some(saved) => print_contents(&saved, session.output),
+            None => {
+                let bytes = self.file.metadata().map_err(io_error)?.len();
+                let text = format!(
+                    "saved {bytes} bytes, intact. Only a newer gslbctl can list or restore this backup"
+                );
+                session.output.show(&serde_json::json!({ "bytes": bytes }), |o| o.line(&text))
+            }
+        }
     }
 }

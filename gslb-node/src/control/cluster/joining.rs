@@ -19,7 +19,7 @@ use gslb_api::{
 use gslb_identity::{ClusterKey, IssuingKey, key_of_request};
 use gslb_model::digest::unhex;
 use gslb_state::command::{SealIssuer, SpendInvite};
-use gslb_state::{Command, Generation, Invite, KnownNode, NodeRecord, RefusalCode};
+use gslb_state::{Command, Feature, Invite, KnownNode, NodeRecord, RefusalCode};
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -86,7 +86,7 @@ fn reseal_commands(
     if IssuingKey::open(&cluster, issuer).is_ok() {
         return Ok(Vec::new());
     }
-    if state.generation < Generation::THIRTEENTH {
+    if !state.has(Feature::Dnssec) {
         let message = "zones are signed, and not all nodes can decrypt their keys with two cluster keys yet: upgrade them first";
         return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
     }

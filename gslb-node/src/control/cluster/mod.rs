@@ -7,3 +7,4 @@
 pub(crate) mod access;
 pub(crate) mod joining;
 pub(crate) mod nodes;
+pub(crate) mod upgrade;

@@ -6,7 +6,7 @@ use crate::hosts::warnings::waiting_notes;
 use crate::hosts::{LOOKUP_TIMEOUT, Lookups, resolve_new};
 use gslb_api::ConfigParams;
 use gslb_state::hosts::NewHosts;
-use gslb_state::{Generation, State};
+use gslb_state::{Feature, State};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(super) async fn resolve(
         true => Lookups::default(),
         false => resolve_new(&changes.context, &changes.host_names, before, next, within).await,
     };
-    if before.generation >= Generation::FIFTEENTH {
+    if before.has(Feature::ApplyDetails) {
         let forces_cnames = params.override_safety;
         candidate.proposal.details.hosts = NewHosts { forces_cnames, ..lookups.details() };
     }
@@ -40,7 +40,7 @@ pub(super) async fn resolve(
 pub(super) fn notes(candidate: &Candidate, lookups: &Lookups) -> Vec<String> {
     let before = &*candidate.before;
     let mut after = State { config: Arc::clone(&candidate.put.config), ..before.clone() };
-    if before.generation >= Generation::FIFTEENTH {
+    if before.has(Feature::ApplyDetails) {
         candidate.proposal.details.hosts.apply(before, &mut after);
     }
     waiting_notes(&after, lookups)

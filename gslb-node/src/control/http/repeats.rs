@@ -15,7 +15,7 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use gslb_model::digest::{hex, sha256};
-use gslb_state::Generation;
+use gslb_state::Feature;
 use std::sync::Arc;
 
 /// Header with the client ID of a change: 128 random bits in hexadecimal.
@@ -33,7 +33,7 @@ pub(crate) async fn assign_change_id(
     }
     // From format generation 14 on, derive the change ID from the request content. In earlier format generations, use
     // the ID from the headers, as older members do. Otherwise a retry at an older member would get a different ID.
-    let by_content = context.cluster.state().generation >= Generation::FOURTEENTH;
+    let by_content = context.cluster.state().has(Feature::RetriesByContent);
     let request = match id_from_headers(request.headers())? {
         None => request,
         Some(sent) if by_content => with_content_id(request, sent).await?,

@@ -75,6 +75,7 @@ fn status_reply(
 ) -> StatusReply {
     let &ClusterView { state, now_ms, regions, nodes, .. } = view;
     let (is_quorum_lost, coded_warnings) = view.warnings(features, raft);
+    let findings = view.findings(&coded_warnings, is_quorum_lost);
     let (codes, warnings): (Vec<_>, Vec<_>) = coded_warnings.into_iter().unzip();
     let (down, servfail) =
         (down_endpoints(answers, &features.probes.lines()), ClusterServfail::new(nodes));
@@ -118,6 +119,7 @@ fn status_reply(
         old_meaning: OldMeaning::new(&state.old_settings(), &state.config),
         warnings,
         codes,
+        findings,
     }
 }
 

@@ -25,8 +25,7 @@ use std::collections::BTreeSet;
 /// Maximum number of regions that the summary lists by name.
 const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 8] = [
-    WarningCode::PartialWeight,
+const CLIENT_AFFECTING: [WarningCode; 7] = [
     WarningCode::FamilyOut,
     WarningCode::Capacity,
     WarningCode::ForcedUp,
@@ -117,7 +116,7 @@ impl SummaryInputs<'_> {
         let config = &self.answers.state.config;
         let affects_clients = self.codes.iter().any(|code| CLIENT_AFFECTING.contains(code));
         let (nodes, weights) = (self.nodes.len(), self.weights());
-        let silent = self.nodes.iter().filter(|node| !node.heard).count();
+        let silent = self.nodes.iter().filter(|node| !node.heard && !node.node.too_old).count();
         let impact = match silent {
             _ if affects_clients => "Some clients are affected".to_owned(),
             0 if self.codes.contains(&WarningCode::NameServer) => {

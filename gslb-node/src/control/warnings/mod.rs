@@ -23,7 +23,10 @@ use crate::{
     rollback, serving, trial, zones,
 };
 use gslb_api::released_text::split_command;
-use gslb_api::{EmergencyLine, MemberKind, NodeStatus, RegionStatus, StayingNames, WarningCode};
+use gslb_api::{
+    EmergencyLine, FindingSeverity, HealthState, MemberKind, NodeStatus, RegionStatus,
+    StatusFinding, StayingNames, WarningCode,
+};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
 use std::collections::BTreeMap;
@@ -106,8 +109,7 @@ impl ClusterView<'_> {
             (WarningCode::NamesStay, StayingNames::describe(self.stays)),
             (WarningCode::FamilyOut, pools::family_warnings(state)),
             (WarningCode::AddressDown, health::addresses::warnings(state)),
-            (WarningCode::PartialWeight, self.remarks.share_warnings(state)),
-            (WarningCode::Probe, self.remarks.probe_warnings(state)),
+            (WarningCode::Probe, self.remarks.probe_findings(state, &FindingSeverity::Warning)),
             (WarningCode::RegionLeft, pools::failback_warnings(state, now_ms)),
             (WarningCode::TierShort, pools::tier_warnings(state)),
             (WarningCode::Capacity, capacity::warnings::capacity_warnings(regions)),
@@ -121,6 +123,43 @@ impl ClusterView<'_> {
         let groups =
             groups.into_iter().chain(self.minor_warnings(features, hidden.record_warnings()));
         (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
+    }
+
+    /// Returns `warnings` with their severity, followed by the notes. Notes are not warnings, because every released
+    /// client exits with 1 for any warning. `is_stale` is the flag of [`Self::warnings`].
+    pub(crate) fn findings(
+        &self,
+        warnings: &[(WarningCode, String)],
+        is_stale: bool,
+    ) -> Vec<StatusFinding> {
+        let has_lost_voter =
+            self.members.iter().any(|it| !it.heard && it.node.member == MemberKind::Voter);
+        let down = self.regions.iter().filter(|region| region.state == HealthState::Down);
+        let mut critical = regions::region_warnings(&Vec::from_iter(down.cloned()));
+        // The first alarm about members describes the quorum.
+        let alarm = warnings.iter().find(|(code, _)| *code == WarningCode::Node);
+        critical.extend(alarm.filter(|_| is_stale || has_lost_voter).map(|(_, text)| text.clone()));
+        let warnings = warnings.iter().cloned().map(|(code, text)| {
+            let severity =
+                if critical.contains(&text) { FindingSeverity::Critical } else { code.severity() };
+            StatusFinding { code, severity, text }
+        });
+        let notes = [
+            (
+                WarningCode::UpgradeUnfinished,
+                members::upgrade::notes(self.nodes, self.state.generation),
+            ),
+            (WarningCode::PartialWeight, self.remarks.share_notes(self.state)),
+            (WarningCode::Probe, self.remarks.probe_findings(self.state, &FindingSeverity::Note)),
+        ];
+        let notes = flatten(notes, false).into_iter();
+        warnings
+            .chain(notes.map(|(code, text)| StatusFinding {
+                code,
+                severity: FindingSeverity::Note,
+                text,
+            }))
+            .collect()
     }
 
     /// Returns the groups of warnings that follow those about clients and nodes.

@@ -3,7 +3,7 @@
 
 use crate::context::text::{attribution, format_span};
 use gslb_model::{PoolId, RegionId};
-use gslb_state::{Generation, Override, OverrideKind, OverrideTarget, State};
+use gslb_state::{Feature, Override, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeMap;
 
 /// Time before an override expires at which the warning appears, in ms.
@@ -91,7 +91,7 @@ fn clear_arguments(target: &OverrideTarget) -> String {
 /// Returns warnings for runtime weights that were set before format generation 13. Such a weight only applies among
 /// regions that a policy ranks equally, whereas a newer weight reduces a region's traffic under every policy.
 pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
-    if state.generation < Generation::THIRTEENTH {
+    if !state.has(Feature::Dials) {
         return Vec::new();
     }
     let weights = &state.weights;
@@ -119,6 +119,7 @@ pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_state::Generation;
 
     use crate::control::tests::test_node::{declared, set_weight, traffic_file};
     use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};

@@ -2,6 +2,9 @@
 //!
 //! HAProxy applies a line to the state that earlier lines have left. Here each line applies to a server that is up at
 //! full weight, so that all nodes reach the same verdict regardless of the lines that they have seen.
+//!
+//! HAProxy ignores `failed`, a word that `#` follows directly, and a line with a NUL byte. Here they count, because the
+//! agent clearly reports a failure.
 
 use gslb_model::monitor::AgentCheck;
 use std::net::SocketAddr;
@@ -73,16 +76,12 @@ struct Reply {
 impl Reply {
     fn parse(line: &str) -> Self {
         let mut reply = Self::default();
-        // HAProxy ignores a line with a NUL byte.
-        if line.contains('\0') {
-            return reply;
-        }
-        // A `#` only starts the description at the start of a word.
-        for word in line.split([' ', '\t', ',']).take_while(|word| !word.starts_with('#')) {
+        let words = line.split(['#', '\0']).next().unwrap_or_default();
+        for word in words.split([' ', '\t', ',']) {
             let word = word.to_ascii_lowercase();
             match word.as_str() {
                 "up" => reply.is_down = false,
-                "down" | "fail" | "stopped" => reply.is_down = true,
+                "down" | "fail" | "failed" | "stopped" => reply.is_down = true,
                 "ready" => reply.admin = AdminState::Ready,
                 "drain" => reply.admin = AdminState::Drain,
                 "maint" => reply.admin = AdminState::Maint,
@@ -143,7 +142,7 @@ mod tests {
     fn lines_have_the_same_effect_as_in_haproxy() {
         for (expected, lines) in [
             ("100", "ready|UP maxconn:30|maxconn:30||up # down|down up|drain,ready|0% 150%"),
-            ("100", "75.5%|0.5%|50% 0%x|-5%|0|failed|down#full|down\0|99999999999999999999%"),
+            ("100", "75.5%|0.5%|50% 0%x|-5%|0|99999999999999999999%"),
             ("100", "weight:7|weight:-1%|50% weight:|weight:300"),
             ("75", "75%|up 75% load=0.42|10%\t075%|weight:75%|WEIGHT:+75%|75% #0%"),
             ("Doubtful", "drain|maint|up drain|0%|up 00%|weight:0|weight:0%|down maint"),
@@ -152,6 +151,17 @@ mod tests {
             for line in lines.split('|') {
                 assert_eq!(verdict(line), expected, "{line:?}");
             }
+        }
+    }
+
+    #[test]
+    fn clear_reports_count_although_haproxy_ignores_them() {
+        for (expected, lines) in [
+            ("Refusal", "failed|FAILED # x|down#maintenance|fail#x|failed#x up|stopped#|down\0"),
+            ("Doubtful", "drain#deploy|maint#x|0%#full"),
+            ("40", "40%#busy|up 40%#was down|40%\0down"),
+        ] {
+            lines.split('|').for_each(|line| assert_eq!(verdict(line), expected, "{line:?}"));
         }
     }
 

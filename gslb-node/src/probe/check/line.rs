@@ -155,12 +155,19 @@ async fn negotiate_starttls(stream: &mut TcpStream, protocol: StartTls) -> Resul
     Ok(())
 }
 
-/// Returns a warning if the certificate expires within `days` days.
+/// Returns a warning if the certificate expires within `days` days. Short-lived certificates are renewed when a third of
+/// their lifetime is left. The default, and a period that exceeds the lifetime, are therefore limited to a quarter.
 fn expiry_warning(leaf: &CertificateDer<'_>, now_ms: u64, days: u64) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(leaf).ok()?;
     let ends_ms = u64::try_from(certificate.validity().not_after.timestamp()).ok()? * 1_000;
     let left = ends_ms.checked_sub(now_ms)?;
-    (left < days * DAY_MS).then(|| match left / DAY_MS {
+    let start_ms =
+        u64::try_from(certificate.validity().not_before.timestamp()).unwrap_or(0) * 1_000;
+    let (mut period_ms, lifetime_ms) = (days * DAY_MS, ends_ms.saturating_sub(start_ms));
+    if days == u64::from(TlsOptions::default().expiry_days) || period_ms >= lifetime_ms {
+        period_ms = period_ms.min(lifetime_ms / 4);
+    }
+    (left < period_ms).then(|| match left / DAY_MS {
         0 => "its certificate expires within a day".to_owned(),
         days => format!("its certificate expires in {days} days"),
     })
@@ -198,6 +205,24 @@ mod tests {
             ("2001:db8::1", "2001:db8::1"),
         ] {
             assert_eq!(host_name(host), name);
+        }
+    }
+
+    #[test]
+    fn short_lived_certificate_warns_only_after_a_missed_renewal() {
+        let mut params = rcgen::CertificateParams::new(["x.example".to_owned()]).unwrap();
+        params.not_before = rcgen::date_time_ymd(2030, 1, 5);
+        params.not_after = rcgen::date_time_ymd(2030, 1, 11);
+        let leaf = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+        for (days, first_hour) in [(14, 35), (30, 35), (3, 71)] {
+            let warns = |hours: u64| {
+                expiry_warning(leaf.der(), 1_894_320_000_000 - hours * 3_600_000, days).is_some()
+            };
+            assert_eq!(
+                [144, first_hour + 1, first_hour].map(warns),
+                [false, false, true],
+                "{days}"
+            );
         }
     }
 

@@ -11,7 +11,7 @@ use gslb_state::safety::Rule;
 use gslb_state::secondary_zones::{
     HoldTransfer, NoteTransferLoss, PutTransfer, SecondaryZone, TransferLoss,
 };
-use gslb_state::{ChunkBytes, Command, Generation, RefusalCode, Reply, State};
+use gslb_state::{ChunkBytes, Command, Feature, RefusalCode, Reply, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -94,7 +94,7 @@ impl<'a> Committer<'a> {
             "a zone transfer removed most zones or answers; gslbctl rule add-defaults holds such transfers"
         );
         let context = &self.zones.context;
-        if context.cluster.state().generation >= Generation::FIFTEENTH {
+        if context.cluster.state().has(Feature::GuardedTransfers) {
             context.propose_as_leader(Command::NoteTransferLoss(note)).await;
         }
     }

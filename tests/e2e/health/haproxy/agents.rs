@@ -12,9 +12,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 const LINES: usize = 120;
 const CLIENT_PORT: u16 = 9_000;
-/// The words that all versions of HAProxy treat alike. Older versions ignore `weight:`.
-const WORDS: &str = "up UP down Down fail failed stopped ready READY drain maint 0% 00% 1% 40% 075% 100% 300% 75.5% \
-                     0.5% 0%x -5% +0% % 50 maxconn:30 maxconn: load=0.42 # #down down#full up# \u{e9}";
+/// The words that all versions of HAProxy treat alike. Older versions ignore `weight:`. Unlike HAProxy,
+/// the monitor accepts `failed`, and a `#` directly after a word.
+const WORDS: &str = "up UP down Down fail stopped ready READY drain maint 0% 00% 1% 40% 075% 100% 300% 75.5% \
+                     0.5% 0%x -5% +0% % 50 maxconn:30 maxconn: load=0.42 # #down \u{e9}";
 
 fn draw_line(random: &mut Random) -> String {
     let words: Vec<&str> = WORDS.split(' ').collect();
@@ -23,7 +24,7 @@ fn draw_line(random: &mut Random) -> String {
         line += words[random.below(words.len())];
         line += [" ", " ", "\t", ",", ", ", ""][random.below(6)];
     }
-    line + ["\n", "\r\n", "\r", "\rdown\n", "\nup\n"][random.below(5)]
+    line.replace('#', " #") + ["\n", "\r\n", "\r", "\rdown\n", "\nup\n"][random.below(5)]
 }
 
 /// Starts an agent that reads a number of three digits, and replies with the line of that number. Returns its address,

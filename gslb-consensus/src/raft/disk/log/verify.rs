@@ -21,7 +21,7 @@ use crate::raft::disk::snapshots::{NEXT_BRANCH, SnapshotFile, check_owner, file_
 use crate::raft::types::LogId;
 
 /// The entries of the data directory that do not belong to Raft. Each entry is verified by the module that owns it.
-pub const NON_RAFT_ENTRIES: [&str; 12] = [
+pub const NON_RAFT_ENTRIES: [&str; 13] = [
     "audit",
     "backups",
     "builds",
@@ -34,6 +34,7 @@ pub const NON_RAFT_ENTRIES: [&str; 12] = [
     "serving",
     "serving-traffic",
     "signatures",
+    "upgraded-from",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

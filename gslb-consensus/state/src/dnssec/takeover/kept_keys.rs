@@ -57,7 +57,7 @@ pub(crate) struct PublishedKeys {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct PublishedZone {
-    /// The zone with its active KSK. The optional parts are not serialized, so they are empty.
+    /// The zone with its active KSK. The optional parts are empty.
     signed: SignedZone,
     hides_names: bool,
     keys: Vec<KeptKey>,

@@ -319,11 +319,11 @@ fn observer_reaches_the_same_verdicts() {
         view.changes.iter().map(|pending| pending.outcome).collect::<Vec<_>>()
     };
     majority.done(drain("iad"));
-    assert!(Versions::for_state(&majority.state).contains(5));
+    assert!(Versions::before_finish(&majority.state).contains(5));
     assert_eq!(on_observer(&majority), [Outcome::Applied, CHANGED, Outcome::Applied]);
     commit(&mut majority, &changes[0]);
     majority.done(clear(region("iad")));
-    assert!(!Versions::for_state(&majority.state).contains(5));
+    assert!(!Versions::before_finish(&majority.state).contains(5));
     assert_eq!(on_observer(&majority), [CHANGED, Outcome::Applied]);
 }
 

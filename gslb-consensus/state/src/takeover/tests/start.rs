@@ -162,7 +162,7 @@ fn snapshots_and_the_feed_carry_a_takeover_and_a_restore_ends_it() {
     let fed = serving.state();
     assert_eq!((fed.lineage(), &fed.takeovers.lost), (state.lineage(), &state.takeovers.lost));
     assert_eq!(fed.takeovers.records[0].by.actor, "");
-    assert_eq!(Versions::for_state(&state).min, 6);
+    assert_eq!(Versions::before_finish(&state).min, 6);
     assert_eq!(Serving::from_state(fed), serving, "an observer passes the same objects on");
 
     let restored = state.restored(2, 3, record("n3"), RestoreDetails::default());

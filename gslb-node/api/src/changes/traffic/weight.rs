@@ -5,7 +5,7 @@ use crate::changes::{RequestContext, RequestError, Result, duration, parse_expec
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};
-use gslb_state::{Command, Generation, Proposal, State};
+use gslb_state::{Command, Feature, Proposal, State};
 use serde::{Deserialize, Serialize};
 
 /// A request to set or clear the runtime weight of a region.
@@ -61,7 +61,7 @@ impl WeightRequest {
         let override_safety = override_safety.then(|| reason.clone());
         // From format generation 13 on, make the weight a traffic dial, which scales all traffic steered to the region.
         // Older members and observers do not support traffic dials.
-        let dial = context.state.generation >= Generation::THIRTEENTH;
+        let dial = context.state.has(Feature::Dials);
         let command = Command::SetWeight(SetWeight { region, pool, weight, reason, dial, limit });
         Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }

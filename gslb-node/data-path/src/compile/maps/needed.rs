@@ -4,7 +4,7 @@ use crate::compile::decision::answer_source::{Group, names_by_group};
 use crate::steer::{Classifier, Digest, MapKey, MapKeys};
 use gslb_model::latency::Measured;
 use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, SteeredName, Target};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(super) struct RegionSetUse {
 pub(super) struct NeededMaps {
     config: Arc<Config>,
     measured: Arc<Measured>,
-    is_generation_15: bool,
+    ranks_all: bool,
     pub(super) sets: Vec<RegionSetUse>,
     /// The index into `sets` for each pool and policy.
     numbers: HashMap<PoolId, HashMap<PolicyId, usize>>,
@@ -94,14 +94,14 @@ impl NeededMaps {
             by_pool.entry(pool.clone()).or_default().extend(number);
         }
         let measured = Arc::clone(&state.latency.measured);
-        let is_generation_15 = state.steers_as_generation_15();
-        Self { config: Arc::clone(config), measured, is_generation_15, sets, numbers: by_pool }
+        let ranks_all = state.steers_with(Feature::FullRanking);
+        Self { config: Arc::clone(config), measured, ranks_all, sets, numbers: by_pool }
     }
 
     pub(super) fn matches(&self, state: &State) -> bool {
         Arc::ptr_eq(&self.config, &state.config)
             && Arc::ptr_eq(&self.measured, &state.latency.measured)
-            && self.is_generation_15 == state.steers_as_generation_15()
+            && self.ranks_all == state.steers_with(Feature::FullRanking)
     }
 
     /// Returns the index of a name's region set, or `None` if its policy does not depend on location.

@@ -74,7 +74,7 @@ pub(super) fn address_weights(served: &[&Endpoint]) -> Vec<u16> {
 mod tests {
     use super::*;
     use crate::compile::changed_pools;
-    use crate::compile::pending_change::{has_same_traffic, with_zones_of};
+    use crate::compile::pending_change::with_zones_of;
     use crate::compile::pool_view::{Kind, PoolView};
     use crate::compile::subtract::{OwnVerdicts, subtracted, without};
     use crate::steer::Basis;
@@ -185,7 +185,7 @@ mod tests {
     fn change_of_an_address_is_a_traffic_change_of_its_pool() {
         let old = with_down(&[]);
         let new = with_host(&old, &ALL, &["192.0.2.2"]);
-        assert!(!has_same_traffic(&old, &new));
+        assert!(!old.has_same_traffic(&new));
         assert_eq!(changed_pools(&old, &new), Some(["lb".parse().unwrap()].into()));
     }
 

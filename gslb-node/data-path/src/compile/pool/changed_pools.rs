@@ -1,8 +1,8 @@
-//! Finds the pools that a change of the traffic state affects, so that the compiler can skip the other pools.
+//! Relates each field of the traffic state to the pools and regions that it affects. The compiler skips all other pools.
 
-use gslb_model::{PoolId, RegionId, differing};
-use gslb_state::{OverrideTarget, State};
-use std::collections::BTreeSet;
+use gslb_model::{Config, PoolId, RegionId, differing};
+use gslb_state::{OverrideTarget, State, Structure, Traffic};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Returns the pools whose view may differ between two states, or `None` if any pool may be affected.
@@ -11,35 +11,41 @@ use std::sync::Arc;
 pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let has_weights =
         |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
-    let is_comparable = Arc::ptr_eq(&old.config, &new.config)
-        && Arc::ptr_eq(&old.latency.measured, &new.latency.measured)
-        && old.legacy == new.legacy
-        && old.steers_as_generation_15() == new.steers_as_generation_15()
-        && old.hosts == new.hosts
-        && old.previous_targets == new.previous_targets
-        && old.drills.running == new.drills.running;
-    if !is_comparable {
+    let Traffic {
+        weights,
+        overrides,
+        health,
+        drills,
+        load_shedding,
+        awaiting_failback,
+        slow_starts,
+        disputed,
+        excluded_addresses,
+        server_shares,
+        brakes: _,
+    } = new.traffic();
+    if !has_same_pools(old, new) || old.drills.running != drills.running {
         return None;
     }
     let mut endpoints = BTreeSet::new();
-    if !Arc::ptr_eq(&old.health, &new.health) {
-        endpoints.extend(differing(&old.health.agreed, &new.health.agreed));
+    if !Arc::ptr_eq(&old.health, health) {
+        endpoints.extend(differing(&old.health.agreed, &health.agreed));
     }
-    endpoints.extend(differing(&old.server_shares, &new.server_shares));
-    endpoints.extend(differing(&old.excluded_addresses, &new.excluded_addresses));
-    endpoints.extend(old.disputed.symmetric_difference(&new.disputed));
+    endpoints.extend(differing(&old.server_shares, server_shares));
+    endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
+    endpoints.extend(old.disputed.symmetric_difference(disputed));
 
     let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
-    regions.extend(differing(&old.weights.regions, &new.weights.regions));
-    regions.extend(differing(&old.load_shedding, &new.load_shedding));
+    regions.extend(differing(&old.weights.regions, &weights.regions));
+    regions.extend(differing(&old.load_shedding, load_shedding));
 
-    let pairs = differing(&old.weights.pools, &new.weights.pools).into_iter();
-    let pairs = pairs.chain(differing(&old.slow_starts, &new.slow_starts));
-    let pairs = pairs.chain(differing(&old.awaiting_failback, &new.awaiting_failback));
+    let pairs = differing(&old.weights.pools, &weights.pools).into_iter();
+    let pairs = pairs.chain(differing(&old.slow_starts, slow_starts));
+    let pairs = pairs.chain(differing(&old.awaiting_failback, awaiting_failback));
     let mut pools: BTreeSet<PoolId> = pairs.map(|(pool, _)| pool.clone()).collect();
 
-    regions.extend(old.weights.dials.symmetric_difference(&new.weights.dials).map(|(_, id)| id));
-    for target in differing(&old.overrides, &new.overrides) {
+    regions.extend(old.weights.dials.symmetric_difference(&weights.dials).map(|(_, id)| id));
+    for target in differing(&old.overrides, overrides) {
         match target {
             OverrideTarget::Region(region) => regions.insert(region),
             OverrideTarget::Endpoint(endpoint) => endpoints.insert(endpoint),
@@ -63,6 +69,66 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         pools.extend(touched.map(|pool| pool.id.clone()));
     }
     Some(pools)
+}
+
+/// Returns whether two states have the same structure, as far as pools depend on it.
+fn has_same_pools(old: &State, new: &State) -> bool {
+    let Structure {
+        config,
+        latency,
+        hosts,
+        previous_targets,
+        legacy,
+        serials: _,
+        dnssec: _,
+        places: _,
+        dynamic_records: _,
+        secondary_zones: _,
+        sticky: _,
+    } = new.structure();
+    Arc::ptr_eq(&old.config, config)
+        && Arc::ptr_eq(&old.latency.measured, &latency.measured)
+        && old.legacy == *legacy
+        && old.steering_generation() == new.steering_generation()
+        && old.hosts == *hosts
+        && old.previous_targets == *previous_targets
+}
+
+/// Keeps the traffic state of the objects that `active` still serves, although the `pending` configuration removes them.
+pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &Config) {
+    let Traffic {
+        slow_starts,
+        awaiting_failback,
+        load_shedding,
+        overrides,
+        // `pending_change` keeps these four fields, also for changed objects.
+        weights: _,
+        health: _,
+        excluded_addresses: _,
+        server_shares: _,
+        // The latest values of these fields apply.
+        drills: _,
+        brakes: _,
+        disputed: _,
+    } = active.traffic();
+    let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
+    keep(&mut state.slow_starts, slow_starts, is_removed);
+    keep(&mut state.awaiting_failback, awaiting_failback, is_removed);
+    keep(&mut state.load_shedding, load_shedding, |id| !pending.regions.contains_key(id));
+    keep(&mut state.overrides, overrides, |target| !target.exists(pending));
+}
+
+/// Copies the entries of `active` that are missing from `map` because the pending configuration dropped them.
+fn keep<K: Ord + Clone, V: Clone>(
+    map: &mut Arc<BTreeMap<K, V>>,
+    active: &BTreeMap<K, V>,
+    is_dropped: impl Fn(&K) -> bool,
+) {
+    for (key, value) in active {
+        if !map.contains_key(key) && is_dropped(key) {
+            Arc::make_mut(map).insert(key.clone(), value.clone());
+        }
+    }
 }
 
 #[cfg(test)]

@@ -37,12 +37,8 @@ impl ZoneCopy {
         let apex = zone.name.wire();
         // `zone` already includes its dynamic records, so pass an empty set.
         let (config, dynamic) = Default::default();
-        let served = ServedZone {
-            config: &config,
-            zone,
-            dynamic: &dynamic,
-            rules: RecordRules::Generation15,
-        };
+        let served =
+            ServedZone { config: &config, zone, dynamic: &dynamic, rules: RecordRules::Relaxed };
         let mut inputs =
             ZoneInputs::new(served, Some(serial), key.map_or(Signing::Unsigned, Signing::Signed));
         inputs.dnames_hide_names = dnames_hide_names;

@@ -133,6 +133,7 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
         name: node.node.name.clone(),
         mark,
         seen: match (node.heard, node.heard_ms_ago) {
+            _ if node.node.too_old => "too old".to_owned(),
             (true, _) if node.node.serves() => "answers".to_owned(),
             (true, _) => "reachable".to_owned(),
             (false, Some(ms)) => format!("silent for {}", span(ms)),

@@ -22,7 +22,7 @@ use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams, Removal, ServingPart}
 use gslb_data_path::compare::Comparison;
 use gslb_state::history::RevertTarget;
 use gslb_state::safety::{LossDetails, Rule};
-use gslb_state::{Generation, RefusalCode, SafetyRule, State};
+use gslb_state::{Feature, RefusalCode, SafetyRule, State};
 use impact::{Impact, NOT_COMPARED};
 
 /// The kinds of loss that the caller has accepted.
@@ -142,7 +142,7 @@ pub(super) async fn check(
     refuse(&violations, &candidate.before)?;
     let mut notes: Vec<String> = violations.iter().map(|violation| violation.warning()).collect();
     notes.extend(impact.note);
-    if candidate.before.generation >= Generation::FIFTEENTH && !candidate.is_revert() {
+    if candidate.before.has(Feature::ApplyDetails) && !candidate.is_revert() {
         notes.extend((!impact.unconfirmed.listed.is_empty()).then(alarm::note));
         candidate.proposal.details.losses = LossDetails {
             is_confirmed: params.confirm_losses,

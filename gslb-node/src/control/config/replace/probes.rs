@@ -10,7 +10,7 @@ use gslb_api::{ConfigApplied, ConfigParams, ProbeSummary};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_state::health::FirstProbes;
 use gslb_state::safety::Rule;
-use gslb_state::{Command, Generation, RefusalCode, State};
+use gslb_state::{Command, Feature, RefusalCode, State};
 use std::sync::Arc;
 
 /// Probes the new and changed endpoints, and adds their first verdicts to the proposal. Refuses the change if it leaves
@@ -90,7 +90,7 @@ async fn examine(
     let (before, put) = (Arc::clone(&candidate.before), candidate.put.clone());
     let proposed = Proposed { before, put, grant: caller.grant.clone(), lookups, mode };
     let findings = changes.probe_first.examine(proposed, caller).await?;
-    if candidate.before.generation >= Generation::FIFTEENTH && mode != Mode::Preview {
+    if candidate.before.has(Feature::ApplyDetails) && mode != Mode::Preview {
         candidate.proposal.details.probes.clone_from(&findings.first_probes);
     }
     Ok(findings)
@@ -98,7 +98,7 @@ async fn examine(
 
 /// Records `--no-probe` for the audit trail. Before format generation 15, only the reason can hold the flag.
 fn record_skip(candidate: &mut Candidate) {
-    if candidate.before.generation >= Generation::FIFTEENTH {
+    if candidate.before.has(Feature::ApplyDetails) {
         candidate.proposal.details.probes = FirstProbes::Skipped;
     } else if let Command::PutConfig(put) = &mut candidate.proposal.command {
         let reason = format!("{} (with --no-probe)", put.reason).trim().to_owned();

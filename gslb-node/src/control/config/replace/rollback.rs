@@ -6,7 +6,7 @@ use crate::context::{ApiError, Context, Operator, Result};
 use gslb_api::{ConfigApplied, ConfigParams, RollbackLine};
 use gslb_model::document::units::{format_ms, parse_ms};
 use gslb_state::history::{Revert, RevertTarget, Rollback};
-use gslb_state::{Command, Generation, Proposal, RefusalCode, State};
+use gslb_state::{Command, Feature, Proposal, RefusalCode, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -32,7 +32,7 @@ pub(super) fn requested(
     if undone.is_some() {
         return Err(ApiError::bad_request("`rollback_after` is not available for an undo"));
     }
-    if state.generation < Generation::FIFTEENTH {
+    if !state.has(Feature::ApplyDetails) {
         let message = "--rollback-after is available once every node runs the new version; nothing was changed. \
                        gslbctl status names the nodes that are behind";
         return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));

@@ -44,8 +44,8 @@ impl BalancerProbe {
         probe_timeout: Duration,
     ) -> Result<Self, String> {
         let http = HttpProbe::new(&check.http, address, tls)?;
-        let (program, backend) = (check.program, check.backend_name().map(str::to_owned));
-        let frontends = check.frontends().map(str::to_owned).collect();
+        let (program, backend) = (check.program, check.backend.clone());
+        let frontends = check.frontends.clone();
         let (history, failed_servers) = (CounterHistory::default(), FailedServers::default());
         let supplement = match program {
             BalancerKind::Envoy => envoy::ready_path(http.path()),

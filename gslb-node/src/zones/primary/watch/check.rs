@@ -10,7 +10,7 @@ use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::zone::is_newer;
 use gslb_state::secondaries::{AdvanceSerials, Secondary};
-use gslb_state::{Command, Generation, SharedMap, State};
+use gslb_state::{Command, Feature, SharedMap, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -120,7 +120,7 @@ impl Checker<'_> {
     }
 
     fn may_advance(&self, state: &State) -> bool {
-        state.generation >= Generation::FIFTEENTH
+        state.has(Feature::SerialCatchUp)
             && self.zones.context.cluster.status().role == Role::Leader
     }
 

@@ -50,7 +50,7 @@ struct Overview<'s> {
     busiest_name: &'s str,
     regions: Regions<'s>,
     /// Notes on the settings that keep their old meaning.
-    old_meaning: Vec<String>,
+    notes: Vec<String>,
     events: Vec<EventLine>,
 }
 
@@ -111,7 +111,7 @@ pub(in crate::console) async fn overview(
         flows: traffic.map(|traffic| map::flows(&status, traffic, &selected)).unwrap_or_default(),
         busiest_name: traffic.and_then(|traffic| traffic.busiest_name.as_deref()).unwrap_or(""),
         regions,
-        old_meaning: status.old_meaning.iter().flat_map(|old| old.describe(LISTED_MAX)).collect(),
+        notes: status.notes(LISTED_MAX),
         events,
     })
 }

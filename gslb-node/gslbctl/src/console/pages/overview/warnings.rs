@@ -2,9 +2,9 @@
 
 use crate::console::widgets::mark::Mark;
 use crate::show::events::stable_text;
-use crate::show::status_check::{CRITICAL, has_quorum};
+use crate::show::status_check::has_quorum;
 use gslb_api::released_text::{NodeWarning, split_command, split_node};
-use gslb_api::{StatusReply, WarningCode};
+use gslb_api::{FindingSeverity, StatusReply, WarningCode};
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -79,8 +79,9 @@ pub(super) fn merged(status: &StatusReply) -> Vec<Warning> {
     // Without a quorum, the first warning about nodes reports the loss of the quorum.
     let coded = || status.codes.iter().zip(&status.warnings);
     let quorum = coded().find(|(code, _)| **code == WarningCode::Node && !has_quorum(status));
-    let critical = coded().filter(|(code, _)| CRITICAL.contains(code)).chain(quorum);
-    let critical: BTreeSet<&str> = critical.map(|(_, text)| split_command(text).0).collect();
+    let critical =
+        status.texts(&FindingSeverity::Critical).into_iter().chain(quorum.map(|(_, text)| text));
+    let critical: BTreeSet<&str> = critical.map(|text| split_command(text).0).collect();
     for warning in &mut warnings {
         warning.is_critical = critical.contains(warning.text.as_str());
     }

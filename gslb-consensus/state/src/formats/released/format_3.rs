@@ -2,11 +2,8 @@
 //!
 //! This format is still written, because a cluster of format generation 1 may have members that cannot read newer
 //! formats. It omits only fields that require generation 2.
-//!
-//! Types that are not defined here are shared with the current format. If you change the encoding of such a type, keep
-//! a copy of the old definition here.
 
-use crate::config::layout_1::ConfigV1;
+use super::layout_1::ConfigV1;
 use crate::{
     Access, Audit, DesiredRoles, HealthTable, NodeRecord, Override, OverrideTarget, Sessions,
     SharedMap, State, Weights,
@@ -46,9 +43,9 @@ impl StateV3 {
             config: ConfigV1::from_current(&state.config)?,
             config_index: state.config_index,
             serials: Arc::clone(&state.serials),
-            weights: Arc::clone(&state.weights),
+            weights: super::snapshot::plain_weights(state),
             overrides: Arc::clone(&state.overrides),
-            health: Arc::clone(&state.health),
+            health: super::snapshot::unconfirmed_health(state),
             nodes: Arc::clone(&state.nodes),
             last_node_id: state.last_node_id,
             sessions: Arc::clone(&state.sessions),

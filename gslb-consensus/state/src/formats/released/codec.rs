@@ -1,37 +1,21 @@
-//! The encoding of commands, and the error for unknown ones.
+//! Reads and writes the parts of released layouts with postcard.
 
+use crate::UnknownFormat;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::fmt;
 
-/// Error for data that this version cannot decode. The node must stop applying entries and report the error.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnknownFormat {
-    pub message: String,
-}
-
-impl fmt::Display for UnknownFormat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; this node must be upgraded before it can follow", self.message)
-    }
-}
-
-impl std::error::Error for UnknownFormat {}
-
-impl UnknownFormat {
-    /// Builds the error for an unknown command kind.
-    pub(super) fn of_kind(kind: u16) -> Self {
-        Self { message: format!("a log entry holds a command of kind {kind}") }
-    }
-}
-
-/// Appends the postcard encoding of `value` to `bytes`. Panics if postcard cannot serialize the value.
+/// Appends the postcard encoding of `value` to `bytes`. Panics if the value has an optional field that is set.
 pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
     #[expect(
         clippy::expect_used,
         reason = "postcard fails only on types without a length, which the model has not"
     )]
     postcard::to_io(value, bytes).expect("every part of the model has a serial form")
+}
+
+/// Appends the postcard encoding of `value` to `bytes`. Fails if the value has an optional field that is set.
+pub(crate) fn write<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+    postcard::to_io(value, bytes).map(drop)
 }
 
 /// Decodes a command body, refusing trailing bytes.
@@ -49,7 +33,7 @@ pub(crate) fn from_bytes<T: DeserializeOwned>(kind: u16, body: &[u8]) -> Result<
 }
 
 /// Decodes a value that is followed by a command. Returns the value, the command's kind and its body.
-pub(super) fn with_command<T: DeserializeOwned>(
+pub(crate) fn with_command<T: DeserializeOwned>(
     body: &[u8],
 ) -> Result<(T, u16, &[u8]), UnknownFormat> {
     let bad =

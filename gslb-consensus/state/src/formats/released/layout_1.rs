@@ -31,11 +31,9 @@ impl PutConfigV1 {
     /// Converts the command to the first binary encoding (layout 1), or returns `None` if that encoding cannot
     /// represent it.
     pub(crate) fn from_current(put: &PutConfig) -> Option<Self> {
-        let is_plain = put.reason.is_empty() && !put.overrules;
-        Some(Self {
-            config: ConfigV1::from_current(&put.config).filter(|_| is_plain)?,
-            expect: put.expect,
-        })
+        let PutConfig { config, expect, reason, overrules, past: _, prepared: _ } = put;
+        let is_plain = reason.is_empty() && !overrules;
+        Some(Self { config: ConfigV1::from_current(config).filter(|_| is_plain)?, expect: *expect })
     }
 }
 

@@ -41,19 +41,12 @@ impl State {
             self.record_former_node(*member, details.at_ms.max(self.time_ms));
         }
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
-        self.witnesses = Arc::default();
-        self.desired_roles = Arc::default();
-        self.takeovers = Arc::default();
+        self.reset_for_restore();
         // Drop all invites, because one may have been used since the backup and must not be usable again.
         let joining = Arc::make_mut(&mut self.joining);
         joining.invites.clear();
         joining.granted.clear();
-        self.staged = Arc::default();
-        self.sites = Arc::default();
         self.change_anycast(|anycast| anycast.announcers.clear());
-        self.brakes = Arc::default();
-        self.disputed = Arc::default();
-        self.unconfirmed_losses = Arc::default();
         self.last_node_id = self.last_node_id.max(id);
         Arc::make_mut(&mut self.health).forget_votes();
         self.forget_address_votes();

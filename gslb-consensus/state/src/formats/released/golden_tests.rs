@@ -1,14 +1,13 @@
 //! Tests that data written by any release stays readable. The golden files and command encodings of a release must
 //! never change.
 //!
-//! A command that needs more fields gets a new kind in a new format generation. When a version is released, add its
-//! files to [`RELEASED`] and set [`GENERATION`] to its format generation.
+//! These files are from 0.1. The tests in `tests/e2e/released` check the stored clusters of all releases.
 
-use crate::command::codec::is_known_kind;
 use crate::command::{
     ClearOverride, ExpireProbingNode, PassTime, PutConfig, PutNode, PutToken, PutUser, RemoveNode,
     RemoveToken, RemoveUser, SetAutopilot, SetDesiredRole, SetOverride, SetWeight,
 };
+use crate::formats::released::codec::is_known_kind;
 use crate::{
     Caller, Command, Envelope, Generation, Grant, NodeRecord, OverrideKind, OverrideTarget, Proof,
     Report, Revision, Role,
@@ -39,7 +38,7 @@ const RELEASED: [(&[u8], &str); 4] = [
     ),
 ];
 
-/// The newest format generation that a released version writes.
+/// The newest format generation of the golden files.
 const GENERATION: u16 = 2;
 
 /// A traffic file that uses every table available in format generation 1.

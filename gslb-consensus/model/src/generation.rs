@@ -1,0 +1,163 @@
+//! Format generations, and the features and format versions of each.
+//!
+//! The replicated state records the generation of the cluster. Nodes write only the formats of that generation and
+//! apply commands by its rules, so they can run any release that supports it. The generation never decreases.
+//!
+//! Code checks for a [`Feature`], not for a number. No release wrote generations 3 to 12.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::str::FromStr;
+
+/// A set of formats and rules that are introduced together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Generation(u16);
+
+/// The newest format versions that a generation may write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Formats {
+    /// The release that introduced the generation.
+    pub release: &'static str,
+    /// The lowest kind number of the commands that the generation adds.
+    first_kind: u16,
+    pub state: u8,
+    pub feed: u16,
+    pub backup: u8,
+}
+
+macro_rules! generations {
+    ($($name:ident = $number:literal { $($formats:tt)* } [$($feature:ident $(: $effect:literal)?,)+])+) => {
+        /// A format, setting or rule that all members must start to use at the same log entry.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Feature {
+            $($($(#[doc = $effect])? $feature,)+)+
+        }
+
+        impl Feature {
+            /// Returns the generation that introduced the feature.
+            pub const fn generation(self) -> Generation {
+                match self {
+                    $($(Self::$feature)|+ => Generation::$name,)+
+                }
+            }
+        }
+
+        impl Generation {
+            $(pub const $name: Self = Self($number);)+
+
+            pub const fn formats(self) -> Formats {
+                let [mut formats, ..] = [$(Formats { $($formats)* }),+];
+                $(if self.0 >= $number {
+                    formats = Formats { $($formats)* };
+                })+
+                formats
+            }
+        }
+
+        const GENERATIONS: &[(Generation, Formats)] = &[$((Generation::$name, Formats { $($formats)* }),)+];
+        const EFFECTS: &[(Feature, &str)] = &[$($($((Feature::$feature, $effect),)?)+)+];
+    };
+}
+
+// `cluster finish-upgrade --plan` prints the text after a feature.
+generations! {
+    FIRST = 1 { release: "0.1", first_kind: 0, state: 3, feed: 1, backup: 1 } [
+        Basics,
+    ]
+    SECOND = 2 { release: "0.1", first_kind: 30, state: 4, feed: 1, backup: 1 } [
+        Brake, Disputes, Drills, HealthTransitions, LastRegionCheck, NodeSites, OverrideNotes, ProtocolChecks,
+    ]
+    THIRTEENTH = 13 { release: "0.2", first_kind: 110, state: 11, feed: 4, backup: 2 } [
+        Anycast, AsnFilter, Dials, Dnssec, HiddenRecords, MixedFamilies, PlainWording, RecordDeltas, RedactedAudit,
+        RulePreconditions, ScopedReconciliation, StrictLastRegionCheck, Undo,
+    ]
+    FOURTEENTH = 14 { release: "0.3", first_kind: 170, state: 12, feed: 5, backup: 2 } [
+        BalancerChecks, CheckDialogues, ConfirmedFailures, DrillRecoveryAudit, DrillsSpareLocalPools, DynamicRecords,
+        FailbackAwareDrills, FeedProbes, GeoOrder, HostNames, Latency, LoadLimits, PoolWeights, RegionRecords,
+        ReporterRole, RetriesByContent, SafeDnssecDisable, SecondaryZones, SteeringFilters, WithheldSecrets,
+    ]
+    FIFTEENTH = 15 { release: "0.4", first_kind: 200, state: 13, feed: 6, backup: 3 } [
+        AddressHealth, AddressOverrides, ApplyDetails, AuditRetention, BalancerFrontends, BalancerTls,
+        ChangeSummaries, Dnames, EmergencyChanges, EndpointMonitors, EndpointSites, FormerNodes, FullRanking,
+        GeoIpBackups, GeoIpWording, GuardedTransfers, HeldTransitions, HostExpiry, LatencyRollbackTime, NewMeanings,
+        RelaxedRecordRules, SerialCatchUp, StickySeeds, SubnetOrder, Takeover, TemporaryWeights,
+    ]
+    SIXTEENTH = 16 { release: "0.5", first_kind: 267, state: 14, feed: 7, backup: 4 } [
+        ExtensibleFormats: "Nodes write their log, snapshots and scheduled backups in formats that 0.4 cannot read.",
+        GenerationInFeed: "Observers need version 0.5 to receive changes.",
+    ]
+}
+
+impl Generation {
+    /// The newest generation that this version supports.
+    pub const NEWEST: Self = Self::SIXTEENTH;
+    /// The newest generation that an upgraded cluster reaches without `gslbctl cluster finish-upgrade`.
+    pub const LAST_AUTOMATIC: Self = Self::FIFTEENTH;
+
+    pub fn has(self, feature: Feature) -> bool {
+        self >= feature.generation()
+    }
+
+    pub fn is_known(self) -> bool {
+        (Self::FIRST..=Self::NEWEST).contains(&self)
+    }
+
+    pub fn number(self) -> u16 {
+        self.0
+    }
+
+    /// Returns the generation that introduced a command kind.
+    pub fn of_kind(kind: u16) -> Self {
+        Self::newest_with(|formats| formats.first_kind <= kind).unwrap_or_default()
+    }
+
+    /// Returns the newest generation whose formats satisfy `accepts`.
+    pub fn newest_with(accepts: impl Fn(&Formats) -> bool) -> Option<Self> {
+        GENERATIONS.iter().rfind(|(_, formats)| accepts(formats)).map(|(generation, _)| *generation)
+    }
+
+    /// Describes for operators how the newest generation differs from this one.
+    pub fn pending_effects(self) -> impl Iterator<Item = &'static str> {
+        EFFECTS.iter().filter(move |(feature, _)| !self.has(*feature)).map(|(_, effect)| *effect)
+    }
+}
+
+impl Default for Generation {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for Generation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl FromStr for Generation {
+    type Err = std::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().map(Self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generations_keep_their_format_versions() {
+        let versions = [1, 2, 13, 14, 15, 16].map(|number| {
+            let Formats { state, feed, backup, .. } = Generation(number).formats();
+            (state, feed, backup)
+        });
+        assert_eq!(
+            versions,
+            [(3, 1, 1), (4, 1, 1), (11, 4, 2), (12, 5, 2), (13, 6, 3), (14, 7, 4)]
+        );
+        assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);
+        assert_eq!(Generation::newest_with(|_| true), Some(Generation::NEWEST));
+    }
+}

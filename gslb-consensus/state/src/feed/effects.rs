@@ -1,0 +1,123 @@
+//! The parts of weights, overrides, drills and zones that observers receive.
+
+use super::object::Object;
+use crate::dnssec::SignedZone;
+use crate::emergency::{EmergencyTarget, TargetHistory};
+use crate::secondary_zones::SecondaryZone;
+use crate::{Drill, Feature, Override, OverrideKind, Revision, RuntimeWeight, State};
+use gslb_model::{DnsName, PoolId, RegionId};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The effect of a drill on a region, without the owner and reason.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrillEffect {
+    pub(super) region: RegionId,
+    pub(super) pool: Option<PoolId>,
+    pub(super) per_mille: u16,
+}
+
+/// A runtime weight, without the user who set it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Weight {
+    weight: u16,
+    declared: u16,
+    at_ms: u64,
+    changed: Revision,
+}
+
+/// An override without its owner and reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OverrideEffect {
+    kind: OverrideKind,
+    since_ms: u64,
+    expires_ms: Option<u64>,
+    changed: Revision,
+}
+
+impl From<&Drill> for DrillEffect {
+    fn from(drill: &Drill) -> Self {
+        Self { region: drill.region.clone(), pool: drill.pool.clone(), per_mille: drill.keep }
+    }
+}
+
+impl From<&RuntimeWeight> for Weight {
+    fn from(value: &RuntimeWeight) -> Self {
+        let RuntimeWeight { weight, declared, at_ms, changed, .. } = *value;
+        Self { weight, declared, at_ms, changed }
+    }
+}
+
+impl From<Weight> for RuntimeWeight {
+    fn from(value: Weight) -> Self {
+        let Weight { weight, declared, at_ms, changed } = value;
+        Self { weight, declared, actor: String::new(), at_ms, changed }
+    }
+}
+
+impl From<&Override> for OverrideEffect {
+    fn from(value: &Override) -> Self {
+        let Override { kind, since_ms, expires_ms, changed, .. } = *value;
+        Self { kind, since_ms, expires_ms, changed }
+    }
+}
+
+impl From<OverrideEffect> for Override {
+    fn from(value: OverrideEffect) -> Self {
+        let OverrideEffect { kind, since_ms, expires_ms, changed } = value;
+        let (reason, owner) = (String::new(), String::new());
+        Self { kind, reason, owner, since_ms, expires_ms, changed }
+    }
+}
+
+impl Object {
+    /// Returns the anycast object, or `None` if no node announces routes.
+    pub(super) fn anycast(state: &State) -> Option<Self> {
+        let anycast = &state.anycast;
+        (!anycast.announcers.is_empty()).then(|| Self::Anycast(Arc::new(anycast.without_reasons())))
+    }
+
+    pub(super) fn measured(state: &State) -> Option<Self> {
+        let measured = &state.latency.measured;
+        (!measured.is_empty()).then(|| Self::Measured(Arc::clone(measured)))
+    }
+
+    pub(super) fn old_settings(state: &State) -> Option<Self> {
+        state.old_settings_for_feed().map(Self::OldSettings)
+    }
+
+    pub(super) fn sticky(state: &State) -> Option<Self> {
+        (!state.sticky.is_empty()).then(|| Self::Sticky(Arc::clone(&state.sticky)))
+    }
+
+    pub(super) fn takeovers(state: &State) -> Option<Self> {
+        let takeovers = &state.takeovers;
+        (!takeovers.is_empty()).then(|| Self::Takeovers(Arc::new(takeovers.for_observers())))
+    }
+
+    pub(super) fn settled_emergencies(state: &State) -> Option<Self> {
+        let settled = &state.emergencies.settled;
+        (!settled.is_empty()).then(|| Self::SettledEmergencies(Arc::clone(settled)))
+    }
+
+    pub(super) fn target_history(target: &EmergencyTarget, history: &TargetHistory) -> Self {
+        Self::TargetHistory(target.clone(), *history)
+    }
+
+    pub(super) fn signed_zone(zone: &DnsName, signed: &SignedZone) -> Self {
+        Self::SignedZone(zone.clone(), Box::new(signed.for_observers()))
+    }
+
+    pub(super) fn secondary_zone(apex: &DnsName, secondary: &SecondaryZone) -> Self {
+        match secondary.zone.clone() {
+            Some(zone) if secondary.dnames.hide_names => {
+                Self::HidingZone(zone, secondary.dnames.clone())
+            }
+            zone => Self::SecondaryZone(apex.clone(), zone),
+        }
+    }
+
+    pub(super) fn generation(state: &State) -> Option<Self> {
+        state.has(Feature::GenerationInFeed).then_some(Self::Generation(state.generation))
+    }
+}

@@ -1,0 +1,111 @@
+//! Converts a state to an older format generation, so that an older release can read its backup.
+
+use super::released;
+use crate::safety::SetRule;
+use crate::{Command, Feature, Generation, State};
+use gslb_model::check::required_generation;
+use std::fmt;
+use std::sync::Arc;
+
+/// The parts of a state that an older format generation cannot hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewerContent(Vec<&'static str>);
+
+impl fmt::Display for NewerContent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.join(", ").replace('_', " "))
+    }
+}
+
+impl std::error::Error for NewerContent {}
+
+impl State {
+    /// Returns the state for a backup of at most the format generation `to`. Changes whose undo needs a newer
+    /// generation can no longer be undone after a restore.
+    ///
+    /// # Errors
+    /// Fails if a restore of that backup would lose anything else.
+    pub fn lowered_to(&self, to: Generation) -> Result<Self, NewerContent> {
+        let mut lowered = self.clone();
+        if self.generation <= to {
+            return Ok(lowered);
+        }
+        lowered.generation = to;
+        lowered.drop_bookkeeping();
+        let mut parts = self.newer_settings(to);
+        parts.extend(lowered.lost_sections());
+        if parts.is_empty() { Ok(lowered) } else { Err(NewerContent(parts)) }
+    }
+
+    /// Drops the data of generation 15 that a cluster gathers without an operator, and gathers again after a restore.
+    #[must_use]
+    pub fn without_derived_data(mut self) -> Self {
+        (self.excluded_addresses, self.awaiting_verdict, self.former_nodes) = Default::default();
+        Arc::make_mut(&mut self.sticky).salts.clear();
+        self
+    }
+
+    /// Returns the parts whose values `to` does not support, although its layout could store them.
+    fn newer_settings(&self, to: Generation) -> Vec<&'static str> {
+        let mut rules = self.rules.values().map(|entry| {
+            let rule = Some(entry.rule.clone());
+            Command::SetRule(SetRule { name: String::new(), rule, reason: String::new() })
+        });
+        let users = self.access.users.values().flat_map(|user| &user.grant);
+        let mut grants = users.chain(self.access.tokens.values().map(|token| &token.grant));
+        let loses_meanings = self.has(Feature::NewMeanings)
+            && !to.has(Feature::NewMeanings)
+            && !self.has_only_old_meanings();
+        let parts = [
+            ("configuration", loses_meanings || required_generation(&self.config) > to),
+            ("safety rules", rules.any(|command| command.generation() > to)),
+            ("roles", grants.any(|grant| grant.role.generation() > to)),
+        ];
+        parts.into_iter().filter_map(|(name, is_newer)| is_newer.then_some(name)).collect()
+    }
+
+    /// Returns the sections that do not survive the snapshot format of this state's generation. The test is a round
+    /// trip, so it covers every future field.
+    fn lost_sections(&self) -> Vec<&'static str> {
+        let mut kept = Self { config: Arc::default(), ..self.clone() };
+        Arc::make_mut(&mut kept.legacy).is_from_feed = false;
+        let mut bytes = Vec::new();
+        let written = released::snapshot::write(&kept, &mut bytes).ok();
+        match written.and_then(|()| Self::decode(&bytes).ok()) {
+            Some(read) => kept.differing_sections(&read),
+            None => vec!["runtime settings"],
+        }
+    }
+
+    /// Drops the records that this state's generation lacks, and that a restored cluster does not need.
+    fn drop_bookkeeping(&mut self) {
+        Arc::make_mut(&mut self.inverses).retain_known_in(self.generation);
+        if !self.has(Feature::ConfirmedFailures) {
+            Arc::make_mut(&mut self.health).forget_votes();
+        }
+        if self.has(Feature::Takeover) {
+            return;
+        }
+        // The objects with the old meaning are recorded again when the generation is raised.
+        self.legacy = Arc::default();
+        // Only the sides of a takeover compare these records, and a restored cluster has no other side.
+        (self.changes, self.revocations) = Default::default();
+        if self.emergencies.dropped.is_empty() {
+            // The other records only serve to judge the emergency changes of nodes that a restore leaves behind.
+            self.emergencies = Arc::default();
+        }
+        // No RTT sample outlives a restore.
+        Arc::make_mut(&mut self.latency).rolled_back_ms = 0;
+        // The answers depend only on `excluded_addresses`.
+        self.address_health = Arc::default();
+        self.unconfirmed_losses = Arc::default();
+        let zones = self.secondary_zones.iter().cloned().map(|(apex, mut known)| {
+            known.served_loss = None;
+            if !known.dnames.hide_names {
+                known.dnames = Default::default();
+            }
+            (apex, known)
+        });
+        self.secondary_zones = Arc::new(zones.collect());
+    }
+}

@@ -1,0 +1,81 @@
+//! The `gslbctl cluster finish-upgrade` command.
+
+use crate::change::{PlanOrWait, print_answers};
+use crate::print::{Output, Tone};
+use crate::unsupported::needs_upgrade;
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use gslb_api::{FinishUpgradeReply, FinishUpgradeRequest};
+
+/// Switch an upgraded cluster to the formats and steering rules of the new version.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Until you run this command, any node can return to the previous version with all changes kept. Afterwards, the only \
+way back is to restore a backup. Every voter and learner must be running the new version. The command needs the role \
+admin, and does nothing if the upgrade is already finished.
+
+Examples:
+  gslbctl cluster finish-upgrade --plan
+  gslbctl cluster finish-upgrade --reason CHG-7 --wait")]
+pub struct FinishUpgrade {
+    /// Finish although observers, lost nodes or added nodes are older or unreachable. An older node receives no changes
+    /// until you upgrade it.
+    #[arg(long)]
+    leave_behind: bool,
+    /// The reason, for the audit trail.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    reason: String,
+    #[command(flatten)]
+    how: PlanOrWait,
+}
+
+impl FinishUpgrade {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let Self { leave_behind, reason, how: PlanOrWait { plan, wait } } = self;
+        let (client, request) =
+            (session.client()?, FinishUpgradeRequest { plan, leave_behind, reason });
+        let reply: FinishUpgradeReply = match client.post("/v1/upgrade/finish", &request).await {
+            Err(error) if error.is_not_found() => {
+                let message = "the node that answered runs 0.4 or older: upgrade every node first (gslbctl status)";
+                return Err(needs_upgrade(message.to_owned()));
+            }
+            reply => reply?,
+        };
+        if !session.output.json {
+            print(&reply, session.output);
+        }
+        let waited = wait.until_served(&client, reply.revision).await?;
+        session.finish_change(&reply, waited.as_ref())?;
+        if reply.refused.is_some() { Err(CtlError::AlreadyReported) } else { Ok(()) }
+    }
+}
+
+fn print(reply: &FinishUpgradeReply, o: Output) {
+    let FinishUpgradeReply { release, revision, .. } = reply;
+    if reply.from == reply.to {
+        return o.line(&format!("the upgrade to {release} is already finished"));
+    }
+    o.line(&match reply.done {
+        true => format!("the upgrade to {release} is finished: committed at revision {revision}"),
+        false => format!("plan: finish the upgrade to {release}. Nothing was changed."),
+    });
+    o.paragraph(
+        Tone::Plain,
+        "- No node can return to an older version, except by restoring a backup.",
+    );
+    reply.changes.iter().for_each(|change| o.paragraph(Tone::Plain, &format!("- {change}")));
+    match &reply.answers {
+        Some(answers) => print_answers(answers, o),
+        None => o.line("answers: no name changes"),
+    }
+    if reply.left_behind.is_empty() {
+        o.line("left behind: no node");
+    }
+    for node in &reply.left_behind {
+        let label = if reply.refused.is_some() { "not ready" } else { "left behind" };
+        o.styled_line(Tone::Warn, &format!("{label}: {}", node.describe()));
+    }
+    if let Some(reason) = &reply.refused {
+        o.paragraph(Tone::Bad, &format!("! this would be refused: {reason}"));
+    }
+}
