@@ -112,7 +112,7 @@ impl SharedCompiler {
     ) {
         let mut copy = self.copy();
         copy.set_keys(keys);
-        let state = without(state, &subtracted(state, own));
+        let state = without(state, &subtracted(state, own, gslb_clock::unix_ms()));
         // A compile error is reported later, when the state is compiled for serving.
         let _ = catch_unwind(AssertUnwindSafe(|| compile(&mut copy, &state, table)));
     }

@@ -239,6 +239,7 @@ fn node_setup(plan: &Plan, id: u64) -> NodeSetup {
     let upstreams = (0..plan.voters).map(|at| 1 + (plan.seed + at) % plan.voters);
     NodeSetup {
         id,
+        site: "",
         kind: if is_observer { NodeKind::Observer(upstreams.collect()) } else { NodeKind::Member },
         disk: SimDisk::new(plan.seed << 8 | id, plan.disk_ms),
         timers: plan.timers,

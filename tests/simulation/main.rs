@@ -12,7 +12,8 @@
 //! proposals with their encoded messages and routes, and probes with their verdicts and reports. Only the network, the
 //! log's storage, the clocks and the endpoints are simulated. Time is paused and advances when all tasks are idle.
 //!
-//! The module `two_sites` has plans and checks of its own, for emergency changes and takeovers.
+//! The module `two_sites` has plans and checks of its own, for emergency changes and takeovers. The module
+//! `site_failures` checks the answers while nodes fail together with the servers of their site.
 //!
 //! The module `plant` violates each invariant on purpose, to prove that its check can fail. A seed always gives the
 //! same plan, but the sequence of events can vary slightly between runs. This is because openraft's election timeouts,
@@ -45,6 +46,7 @@ mod plan;
 mod plant;
 mod probing_node;
 mod run;
+mod site_failures;
 mod two_sites;
 
 use clap::Parser as _;
@@ -52,6 +54,7 @@ use gslb_tests::tally::Tally;
 use options::{Case, Options};
 use plan::Plan;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
@@ -142,6 +145,7 @@ fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
         Case::General(seed, None) => run::run(&Plan::generate(seed), options),
         Case::General(seed, Some(plant)) => run::run(&Plan::planted(seed, plant), options),
         Case::TwoSites(seed, plant) => two_sites::run(seed, plant, options),
+        Case::SiteFailure(cell) => (site_failures::run(cell, options), Arc::default()),
     };
     let took = start.elapsed().as_secs_f64();
     // Do not count the events of a run with a planted (deliberate) fault, because they prove nothing about a correct

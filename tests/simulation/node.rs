@@ -41,6 +41,7 @@ pub(crate) enum NodeKind {
 pub(crate) struct NodeSetup {
     pub(crate) id: u64,
     pub(crate) kind: NodeKind,
+    pub(crate) site: &'static str,
     pub(crate) disk: SimDisk,
     pub(crate) timers: Timers,
     pub(crate) log_entries: u64,
@@ -50,6 +51,7 @@ pub(crate) struct NodeSetup {
 pub(crate) struct Node {
     pub(crate) id: u64,
     pub(crate) disk: SimDisk,
+    site: &'static str,
     identity: PathBuf,
     data: PathBuf,
     timers: Timers,
@@ -77,7 +79,7 @@ impl Node {
         (dir, ca): (&Path, &Authority),
         (network, journal): (&Arc<Network>, &Arc<Journal>),
     ) -> Self {
-        let NodeSetup { id, kind, disk, timers, log_entries, fault_injector } = setup;
+        let NodeSetup { id, kind, site, disk, timers, log_entries, fault_injector } = setup;
         let (identity, name) = (dir.join(format!("identity-{id}")), format!("n{id}"));
         let address = |id: &u64| format!("n{id}.sim.gslb.internal:8054");
         let (files, upstreams) = match &kind {
@@ -93,6 +95,7 @@ impl Node {
             log_entries,
             fault_injector,
             id,
+            site,
             disk,
             identity,
             data: dir.join(format!("data-{id}")),
@@ -131,6 +134,25 @@ impl Node {
         self.running.subscribe()
     }
 
+    /// Runs `task` during each life of the node, until the future is dropped.
+    pub(crate) async fn while_running<F: Future<Output = ()>>(&self, task: impl Fn(Cluster) -> F) {
+        let mut watch = self.watch();
+        loop {
+            let running = watch.borrow_and_update().clone().map(|(_, cluster)| task(cluster));
+            let life = async {
+                if let Some(task) = running {
+                    task.await;
+                }
+                std::future::pending::<()>().await;
+            };
+            tokio::select! {
+                biased;
+                changed = watch.changed() => if changed.is_err() { return },
+                () = life => {}
+            }
+        }
+    }
+
     pub(crate) fn fatal_error(&self) -> Option<String> {
         self.fatal_error.lock().unwrap().clone()
     }
@@ -163,7 +185,7 @@ impl Node {
             advertise: record.raft,
             peers: Vec::new(),
             api: record.api,
-            site: String::new(),
+            site: self.site.to_owned(),
             timers: self.timers,
             extra: Default::default(),
             space: SpaceLimits { low_bytes: 0, short_bytes: 0, stop_bytes: 0 },

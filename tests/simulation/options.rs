@@ -1,6 +1,7 @@
 //! Command-line options of `cargo test -p gslb-tests --test simulation --`.
 
 use crate::plant::Plant;
+use crate::site_failures::Cell;
 use crate::two_sites::SitePlant;
 use clap::{Parser, ValueEnum};
 use std::fmt;
@@ -16,6 +17,7 @@ const TWO_SITE_SEEDS: u64 = 30;
 pub(crate) enum Case {
     General(u64, Option<Plant>),
     TwoSites(u64, Option<SitePlant>),
+    SiteFailure(Cell),
 }
 
 /// Returns a planted fault's name on the command line.
@@ -34,6 +36,7 @@ impl Case {
             Self::General(seed, None) => format!("--seed {seed}"),
             Self::General(seed, Some(plant)) => format!("--planted {} --seed {seed}", name(&plant)),
             Self::TwoSites(seed, None) => format!("--two-sites --seed {seed}"),
+            Self::SiteFailure(cell) => format!("--site-failures --seed {} {self}", cell.seed),
             Self::TwoSites(..) => self.to_string(),
         };
         format!("cargo test -p gslb-tests --test simulation -- {options}")
@@ -43,6 +46,7 @@ impl Case {
 impl fmt::Display for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (prefix, seed, plant) = match self {
+            Self::SiteFailure(cell) => return write!(f, "site_failures::{cell}"),
             Self::General(seed, plant) => ("", seed, plant.as_ref().map(name)),
             Self::TwoSites(seed, plant) => ("two_sites::", seed, plant.as_ref().map(name)),
         };
@@ -60,6 +64,9 @@ pub(crate) struct Options {
     /// Run only the two-site simulation, to which `--seed`, `--seeds` and `--from` then apply.
     #[arg(long, conflicts_with = "planted")]
     two_sites: bool,
+    /// Run only the table of site failures, once for each seed.
+    #[arg(long, conflicts_with_all = ["planted", "two_sites"])]
+    site_failures: bool,
     /// Run this seed only.
     #[arg(long)]
     pub(crate) seed: Option<u64>,
@@ -103,11 +110,17 @@ impl Options {
         let mut cases = Vec::new();
         if let Some(plant) = self.planted {
             cases.push(Case::General(self.seed.unwrap_or(0), Some(plant)));
-        } else if !self.two_sites {
+        } else if !self.two_sites && !self.site_failures {
             cases.extend(self.cases_of(Case::General, GENERAL_SEEDS));
         }
         if self.includes_two_sites() {
             cases.extend(self.cases_of(Case::TwoSites, TWO_SITE_SEEDS));
+        }
+        if self.site_failures || self.runs_every_simulation() {
+            let first = self.seed.unwrap_or(self.from);
+            cases.extend(
+                (first..first + self.seeds.unwrap_or(1)).flat_map(Cell::all).map(Case::SiteFailure),
+            );
         }
         cases.retain(|case| {
             let name = format!("simulation::{case}");
@@ -127,8 +140,12 @@ impl Options {
     }
 
     fn includes_two_sites(&self) -> bool {
+        self.two_sites || self.runs_every_simulation()
+    }
+
+    fn runs_every_simulation(&self) -> bool {
         let selects_seeds = self.seed.is_some() || self.seeds.is_some() || self.from > 0;
-        self.two_sites || (!selects_seeds && self.planted.is_none())
+        !(selects_seeds || self.two_sites || self.site_failures || self.planted.is_some())
     }
 
     /// Returns the events that must occur. A simulation has required events only if all its default seeds are run.
@@ -138,7 +155,7 @@ impl Options {
             all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()
         };
         let mut events = Vec::new();
-        if !self.two_sites && runs_all(GENERAL_SEEDS) {
+        if !self.two_sites && !self.site_failures && runs_all(GENERAL_SEEDS) {
             events.extend(crate::REQUIRED_EVENTS);
         }
         if self.includes_two_sites() && runs_all(TWO_SITE_SEEDS) {

@@ -15,37 +15,30 @@ use std::sync::Arc;
 
 /// Probes endpoints and reports the results across all restarts of a node, until the future is dropped.
 pub(crate) async fn run(lab: Arc<Lab>, node: Arc<Node>) {
-    let mut watch = node.watch();
-    loop {
-        let running = watch.borrow_and_update().clone();
-        let probing = async {
-            if let Some((_, cluster)) = running {
-                probe(&lab, &node, &cluster).await;
-            }
-            pending::<()>().await;
-        };
-        tokio::select! {
-            biased;
-            changed = watch.changed() => if changed.is_err() { return },
-            () = probing => {}
-        }
-    }
+    // The references always respond, because a node without a network cannot report anything anyway.
+    let references: ReferenceCheck = Arc::new(|| Box::pin(async { Some(true) }));
+    node.while_running(|cluster| {
+        probe(&node, cluster, Arc::default(), checker(&lab, node.id), Arc::clone(&references))
+    })
+    .await;
 }
 
-async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
-    let board = Arc::new(Board::default());
+pub(crate) async fn probe(
+    node: &Node,
+    cluster: Cluster,
+    board: Arc<Board>,
+    checker: Checker,
+    references: ReferenceCheck,
+) {
     let outlets = Outlets {
         board: Arc::clone(&board),
         measures: Arc::default(),
         heartbeats: Arc::default(),
         watcher: Arc::new(|_, _, _| {}),
     };
-    let scheduler = Scheduler::simulated(node.id, outlets, checker(lab, node.id));
-    let sink = report_sink(cluster, &Metrics::default());
-    // As in the product, the health reporter is initialised with the node's wall clock, which may be wrong. The check
-    // of the node's own network connectivity is stubbed to always succeed, because a simulated node without a network
-    // cannot report anything anyway.
-    let references: ReferenceCheck = Arc::new(|| Box::pin(async { Some(true) }));
+    let scheduler = Scheduler::simulated(node.id, outlets, checker);
+    let sink = report_sink(&cluster, &Metrics::default());
+    // As in the product, the health reporter is initialised with the node's wall clock, which may be wrong.
     let hears: PeerCheck = Arc::new(|_| Box::pin(async { false }));
     let states = cluster.watch();
     let reporter = Reporter::new(node.id, node.wall_ms(), board, states, sink, references, hears);

@@ -86,6 +86,11 @@ generations! {
     SIXTEENTH = 16 { release: "0.5", first_kind: 267, state: 14, feed: 7, backup: 4 } [
         ExtensibleFormats: "Nodes write their log, snapshots and scheduled backups in formats that 0.4 cannot read.",
         GenerationInFeed: "Observers need version 0.5 to receive changes.",
+        SiteVotes: "Under the default quorum, each site has one vote on health, and an unreachable node loses ties.",
+        LocalRescue: "Without a quorum, a node whose answers all fail uses other endpoints that pass its probes.",
+        RememberedFailovers: "Manual failback also applies after a failover without a quorum, and after a drained \
+            site fails. If the quorum survives the loss of any site, an isolated node does not switch such names.",
+        Uplinks: "Regions can set `uplink`.",
     ]
 }
 

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId, EmergencyView};
+use gslb_state::sites::LocalFailover;
 use gslb_sync::IgnorePoison;
 
 /// Difference between two clocks above which the time of a change is corrected, in ms. A smaller difference cannot be
@@ -20,13 +21,15 @@ pub struct HeldChanges {
     pub(super) changes: Changes,
     /// The time at which expiries are evaluated, in ms since 1970.
     pub(crate) now_ms: u64,
+    /// The failovers that this node or others have made without a quorum.
+    pub(super) failovers: Vec<LocalFailover>,
     /// The last committed state that was passed to [`Self::view`], and the result.
     cache: Mutex<Option<(Arc<State>, Arc<EmergencyView>)>>,
 }
 
 impl HeldChanges {
-    pub(super) fn new(changes: Changes, now_ms: u64) -> Self {
-        Self { changes, now_ms, cache: Mutex::default() }
+    pub(super) fn new(changes: Changes, failovers: Vec<LocalFailover>, now_ms: u64) -> Self {
+        Self { changes, failovers, now_ms, cache: Mutex::default() }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -38,8 +41,16 @@ impl HeldChanges {
     /// Read `committed` after this snapshot. A change is removed only after it is committed, so with the opposite order
     /// it could be missing from both.
     pub fn view(&self, committed: &Arc<State>) -> Arc<EmergencyView> {
-        let build = || Arc::new(EmergencyView::new(committed, self.changes.values(), self.now_ms));
-        if self.is_empty() && committed.next_emergency_expiry().is_none() {
+        let build = || {
+            Arc::new(
+                EmergencyView::new(committed, self.changes.values(), self.now_ms)
+                    .with_failovers(&self.failovers),
+            )
+        };
+        if self.is_empty()
+            && self.failovers.is_empty()
+            && committed.next_emergency_expiry().is_none()
+        {
             return build();
         }
         let mut cache = self.cache.lock().ignore_poison();

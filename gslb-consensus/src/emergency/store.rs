@@ -15,6 +15,7 @@ use crate::background::in_place;
 use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId};
+use gslb_state::sites::LocalFailover;
 use gslb_sync::IgnorePoison;
 
 /// How long a node keeps a change that it no longer needs. After a crash, the stored state can lag behind the state that
@@ -34,7 +35,7 @@ pub(crate) struct EmergencyStore {
 impl EmergencyStore {
     pub(crate) fn open(data_dir: &Path, cluster_uuid: &str, now_ms: u64) -> Self {
         let file = ChangeFile::new(data_dir, cluster_uuid);
-        let held = watch::Sender::new(Arc::new(HeldChanges::new(file.load(), now_ms)));
+        let held = watch::Sender::new(Arc::new(HeldChanges::new(file.load(), Vec::new(), now_ms)));
         let has_damaged_file = file.damaged_path().exists();
         let (needed_at, write_error) = (Mutex::default(), Mutex::default());
         Self { file, held, needed_at, write_error, has_damaged_file }
@@ -165,6 +166,19 @@ impl EmergencyStore {
     }
 
     fn publish(&self, changes: Changes, now_ms: u64) {
-        self.held.send_replace(Arc::new(HeldChanges::new(changes, now_ms)));
+        self.held.send_modify(|held| {
+            *held = Arc::new(HeldChanges::new(changes, held.failovers.clone(), now_ms))
+        });
+    }
+
+    /// Replaces the failovers that the effective state includes.
+    pub(crate) fn set_failovers(&self, failovers: Vec<LocalFailover>) {
+        self.held.send_if_modified(|held| {
+            let differs = held.failovers != failovers;
+            if differs {
+                *held = Arc::new(HeldChanges::new(held.changes.clone(), failovers, held.now_ms));
+            }
+            differs
+        });
     }
 }

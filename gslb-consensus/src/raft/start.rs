@@ -35,7 +35,7 @@ use crate::raft::transport::address_book::AddressBook;
 use crate::raft::transport::client::Messenger;
 use crate::raft::transport::listener::Listener;
 use crate::raft::transport::routes;
-use crate::raft::transport::search;
+use crate::raft::transport::{links, search};
 use gslb_model::limits::PROPOSALS_MAX;
 use gslb_state::nodes::Space;
 
@@ -140,6 +140,7 @@ pub(super) async fn start_tasks(
     if core.observer.is_some() {
         let mut tasks = core.start_observing(data_dir)?;
         tasks.spawn(restart_on_panic(Arc::clone(core), emergency::run));
+        tasks.spawn(restart_on_panic(Arc::clone(core), emergency::failovers::run));
         return Ok(tasks);
     }
     let running = match Running::start(core, &mut data_dir).await {
@@ -151,6 +152,7 @@ pub(super) async fn start_tasks(
     let mut tasks = JoinSet::new();
     tasks.spawn(supervise(Arc::clone(core), data_dir, running));
     tasks.spawn(restart_on_panic(Arc::clone(core), leader::tasks::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), links::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), search::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), space_keeper::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), membership::run));
@@ -159,6 +161,7 @@ pub(super) async fn start_tasks(
     tasks.spawn(restart_on_panic(Arc::clone(core), takeover::exchange::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), takeover::rejoin::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), emergency::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), emergency::failovers::run));
     if !core.identity.witness {
         tasks.spawn(Arc::clone(core).feed());
     }

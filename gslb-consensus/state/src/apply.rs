@@ -133,6 +133,7 @@ impl State {
             if address_inputs.is_some_and(|inputs| inputs.differ_from(self)) {
                 self.reconcile_addresses();
             }
+            self.update_offline_regions();
             if let Some(before) = &before {
                 self.reconcile_after_command(before, &proposal.command);
                 self.check_safety_rules(before, proposal)?;

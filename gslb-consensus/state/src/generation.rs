@@ -85,7 +85,11 @@ impl State {
         if !self.has(Feature::NewMeanings) && to.has(Feature::NewMeanings) {
             self.keep_old_meanings();
         }
+        let recounts_votes = !self.has(Feature::SiteVotes) && to.has(Feature::SiteVotes);
         self.generation = to;
+        if recounts_votes {
+            self.recount_votes();
+        }
         self.update_sticky_salts(&Arc::clone(&self.config));
         // Find the disputed endpoints, for which a node's probe result differs from the committed health. Format
         // generation 1 does not track them.

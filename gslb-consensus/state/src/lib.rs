@@ -49,6 +49,7 @@ pub mod records;
 pub mod safety;
 pub mod secondaries;
 pub mod secondary_zones;
+pub mod sites;
 pub mod sticky;
 pub mod takeover;
 pub mod traffic;

@@ -16,6 +16,7 @@ use crate::records::DynamicRecords;
 use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
+use crate::sites::SettledFailovers;
 use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
 use crate::traffic::slow_start::SlowStarts;
@@ -74,6 +75,11 @@ state! {
         /// Percentage of backend servers that are up behind each load balancer endpoint. Endpoints that are not listed
         /// have 100 %.
         22 server_shares: Arc<BTreeMap<EndpointId, u8>>, keep;
+        /// The regions whose `uplink` has failed.
+        61 offline_regions: Arc<BTreeSet<RegionId>>, reset;
+        /// The endpoints that a node without a quorum has returned to its answers, each with the time until which its
+        /// drains count as expired. Always empty in the committed state.
+        62 rescued: Arc<BTreeMap<EndpointId, u64>>, reset;
     }
     control {
         23 history: u32, keep;
@@ -137,6 +143,9 @@ state! {
         /// meanwhile.
         59 awaiting_verdict: Arc<BTreeSet<EndpointId>>, keep;
         60 emergencies: Arc<Emergencies>, keep;
+        /// Whether each node reaches its references. Nodes without usable references are not listed.
+        63 uplinks: Arc<BTreeMap<u64, bool>>, reset;
+        64 settled_failovers: Arc<SettledFailovers>, keep;
     }
 }
 

@@ -100,7 +100,7 @@ mod tests {
             EndpointCause::KNOWN,
             "by probes, no verdict yet, no monitor, override, override of its region, override of \
              its pool in its region, override of its site, override of its pool in its site, \
-             weight 0 of its site, drill of its region, frozen by the brake",
+             uplink of its region, weight 0 of its site, drill of its region, frozen by the brake",
         );
         assert_released(DecisionBasis::KNOWN, "up, all-sick, all-out");
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
@@ -119,6 +119,7 @@ mod tests {
 
     #[test]
     fn codes_serialize_to_released_strings() {
+        assert_released(crate::Uplink::KNOWN, "up, down, unknown");
         assert_released(crate::FindingSeverity::KNOWN, "note, warning, critical");
         assert_released(
             WarningCode::KNOWN,
@@ -131,7 +132,8 @@ mod tests {
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
-             secondary, zone_keys, certificate, xdp, upgrade_unfinished",
+             secondary, zone_keys, certificate, xdp, upgrade_unfinished, \
+             uplink_down, references, site_loss, failover_split",
         );
         assert_released(
             ErrorCode::KNOWN,

@@ -102,7 +102,10 @@ impl Heartbeats {
             let has_all_samples = link.rtt_samples.len() == RTT_SAMPLES;
             let shortest = link.rtt_samples.iter().min().filter(|_| has_all_samples);
             let rtt_ms = shortest.and_then(|rtt| u64::try_from(rtt.as_millis()).ok());
-            Some((id, Way { heard: is_reachable, missed, why: reason.flatten(), rtt_ms }))
+            Some((
+                id,
+                Way { heard: is_reachable, missed, why: reason.flatten(), rtt_ms, via: None },
+            ))
         };
         nodes.filter_map(link_state).collect()
     }
@@ -152,6 +155,17 @@ impl Context {
     pub(crate) fn other_members(&self) -> Vec<u64> {
         let (state, own) = (self.cluster.state(), self.node_id());
         state.nodes.keys().copied().filter(|id| *id != own && !state.is_lost(*id)).collect()
+    }
+
+    /// Returns the state of the direct link to each other member. A link counts as broken while it is bypassed.
+    pub(crate) fn direct_links(&self) -> BTreeMap<u64, Way> {
+        let mut links = self.heartbeats.link_states(self.other_members().into_iter());
+        for (id, link) in &mut links {
+            if let Some(via) = self.cluster.relay_to(*id) {
+                *link = Way { missed: Some(Miss::Silence), via: Some(via), ..Way::default() };
+            }
+        }
+        links
     }
 
     /// Returns the other members that answer queries and run probes.

@@ -2,24 +2,29 @@
 //!
 //! ```text
 //! probe -> verdicts -> reports -> Raft -> committed health -> routes, warnings
-//!      |           `-> own_probes: verdicts that apply without a quorum -> serving
+//!      |           `-> own_probes, isolation: verdicts that apply without a quorum -> serving
 //!      `-> measurements -> routes, metrics, capacity
+//! references -> uplink -> Raft, site_warnings
 //! ```
 
 pub(crate) mod addresses;
+mod isolation;
 pub(crate) mod metrics;
 pub(crate) mod own_probes;
 pub(crate) mod remarks;
 pub(crate) mod reports;
 pub(crate) mod routes;
 pub(crate) mod secret_headers;
+pub(crate) mod site_warnings;
+pub(crate) mod uplink;
 pub(crate) mod warnings;
 
 use crate::context::Context;
 use crate::probe::{Board, Heartbeats, Measured, Measures};
-use gslb_api::ProbeLine;
+use gslb_api::{ProbeLine, Uplink};
 use gslb_model::{EndpointId, MonitorId};
 use std::sync::Arc;
+use tokio::sync::watch;
 
 /// The results of this node's own probes.
 pub(crate) struct Probes {
@@ -29,11 +34,19 @@ pub(crate) struct Probes {
     pub(crate) measures: Arc<Measures>,
     /// The heartbeats that endpoints with a push monitor have sent.
     pub(crate) pushed: Arc<Heartbeats>,
+    /// Whether this node reaches its references. `None` if it has none.
+    pub(crate) uplink: watch::Sender<Option<Uplink>>,
 }
 
 impl Probes {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, board: Arc::default(), measures: Arc::default(), pushed: Arc::default() }
+        Self {
+            context,
+            board: Arc::default(),
+            measures: Arc::default(),
+            pushed: Arc::default(),
+            uplink: watch::Sender::default(),
+        }
     }
 
     /// Returns the measurements of each probe, as the API reports them.

@@ -17,7 +17,7 @@
 
 use gslb_consensus::raft::{Cluster, Timers};
 use gslb_model::{EndpointId, PoolId, RegionId};
-use gslb_state::{EndpointState, State, Subject};
+use gslb_state::{EndpointState, Feature, State, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::mem::replace;
@@ -26,6 +26,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use super::isolation::Membership;
 use crate::config::WhenStale;
 use crate::probe::{Board, Network};
 use gslb_data_path::compile::OwnVerdicts;
@@ -36,6 +37,8 @@ const DETECTION_TIME: Duration = Duration::from_secs(20);
 const REPORT_TIME: Duration = Duration::from_secs(5);
 /// Interval at which this node checks its own connectivity while its own verdicts apply.
 const CONNECTIVITY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval of the evaluations just after a start or an election, when failovers arrive from other nodes.
+const SETTLING_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of endpoints per region that the connectivity check probes.
 const CHECKED_PER_REGION: usize = 2;
 
@@ -55,30 +58,56 @@ pub(crate) struct QuorumLoss {
 }
 
 /// This node's own probe verdicts, and the inputs that decide whether they apply.
-pub(crate) struct OwnProbes {
-    pub(crate) node: u64,
-    pub(crate) board: Arc<Board>,
-    pub(crate) states: watch::Receiver<Arc<State>>,
-    pub(crate) term: Arc<dyn Fn() -> u64 + Send + Sync>,
-    pub(crate) timers: Timers,
+pub struct OwnProbes {
+    node: u64,
+    board: Arc<Board>,
+    states: watch::Receiver<Arc<State>>,
+    cluster: Box<dyn Membership>,
+    timers: Timers,
     /// Whether the node has had no quorum for a long time. See [`QuorumLoss`].
-    pub(crate) lost: watch::Receiver<bool>,
-    pub(crate) network: Network,
+    lost: watch::Receiver<bool>,
+    /// The term of the leader (0 without a quorum), and the time since which this node knows it.
+    leader: (u64, Instant),
+    network: Network,
 }
 
 impl OwnProbes {
+    pub fn new(
+        cluster: Cluster,
+        board: Arc<Board>,
+        lost: watch::Receiver<bool>,
+        network: Network,
+    ) -> Self {
+        let (node, states, timers) = (cluster.status().node_id, cluster.watch(), cluster.timers());
+        Self {
+            node,
+            board,
+            states,
+            cluster: Box::new(cluster),
+            timers,
+            lost,
+            leader: (0, Instant::now()),
+            network,
+        }
+    }
+
     /// Publishes the verdicts that apply to this node's answers, until the verdict board or the state channel is
     /// closed.
-    pub(crate) async fn run(mut self, when_stale: WhenStale, output: watch::Sender<OwnVerdicts>) {
+    pub async fn run(mut self, when_stale: WhenStale, output: watch::Sender<OwnVerdicts>) {
         let mut verdicts_changed = self.board.watch();
         let mut findings = Findings::default();
         loop {
             verdicts_changed.mark_unchanged();
             let (verdicts, next) = match when_stale {
                 WhenStale::Failover => self.uncommitted_verdicts(&mut findings).await,
-                _ if *self.lost.borrow_and_update() => (self.board.verdicts(), None),
+                _ if *self.lost.borrow_and_update() => {
+                    (self.cluster.isolation().permitted(self.board.verdicts(), false), None)
+                }
                 _ => (OwnVerdicts::new(), None),
             };
+            if !verdicts.is_empty() {
+                self.cluster.remember(&verdicts);
+            }
             output.send_if_modified(|published| replace(published, verdicts) != *published);
             let due = async {
                 match next {
@@ -104,37 +133,50 @@ impl OwnProbes {
         &mut self,
         findings: &mut Findings,
     ) -> (OwnVerdicts, Option<Instant>) {
-        let (own, effective, next) = self.evaluate(findings);
-        if effective.is_empty() {
+        let (verdicts, next) = self.evaluate(findings);
+        if verdicts.is_empty() {
             return (OwnVerdicts::new(), next);
         }
         let state = Arc::clone(&self.states.borrow());
-        let to_check = connectivity_targets(&state, &pool_verdicts(&state, &own, &effective));
+        let to_check = connectivity_targets(&state, &verdicts);
         if !self.network.is_working(&state, &to_check).await {
             return (OwnVerdicts::new(), Some(Instant::now() + CONNECTIVITY_CHECK_INTERVAL));
         }
         // Evaluate again, because the verdicts may have been committed during the connectivity check.
-        let (own, effective, next) = self.evaluate(findings);
-        let state = self.states.borrow();
-        (pool_verdicts(&state, &own, &effective), next)
+        self.evaluate(findings)
     }
 
-    /// Returns all of this node's verdicts, the endpoints whose down verdict applies, and the time of the next
-    /// evaluation.
-    fn evaluate(
-        &mut self,
-        findings: &mut Findings,
-    ) -> (OwnVerdicts, BTreeSet<Subject>, Option<Instant>) {
+    /// Returns the verdicts that apply if the network works, and the time of the next evaluation.
+    fn evaluate(&mut self, findings: &mut Findings) -> (OwnVerdicts, Option<Instant>) {
         let lost = *self.lost.borrow_and_update();
         let own = self.board.verdicts();
-        let state = self.states.borrow_and_update();
+        let state = Arc::clone(&self.states.borrow_and_update());
         let is_committed =
             |id: &Subject| !lost && state.vote_on(id, self.node).is_some_and(|vote| !vote.up);
         let down = own.iter().filter(|(id, up)| !**up && !state.is_committed_down(id));
         let down = down.map(|(id, _)| (id.clone(), is_committed(id))).collect();
-        let (effective, next) =
-            findings.update(&down, (self.term)(), commit_timeout(self.timers), Instant::now());
-        (own, effective, next)
+        let (term, now) = (self.cluster.term(), Instant::now());
+        let (mut effective, mut next) =
+            findings.update(&down, term, commit_timeout(self.timers), now);
+        let term = if lost { 0 } else { term };
+        if self.leader.0 != term {
+            self.leader = (term, now);
+        }
+        // The committed health is still outdated while the nodes report to a new leader.
+        let is_outdated =
+            state.has(Feature::LocalRescue) && (lost || now < self.leader.1 + REPORT_TIME);
+        if effective.is_empty() && !is_outdated {
+            return (OwnVerdicts::new(), next);
+        }
+        let isolation = self.cluster.isolation();
+        if is_outdated {
+            findings.hold(&effective);
+            // A pool may have nothing in service, and drains expire without any event.
+            effective.extend(isolation.rescuable(&own));
+            let interval = if lost { CONNECTIVITY_CHECK_INTERVAL } else { SETTLING_INTERVAL };
+            next = next.into_iter().chain([now + interval]).min();
+        }
+        (isolation.permitted(pool_verdicts(&state, &own, &effective), true), next)
     }
 }
 
@@ -166,7 +208,11 @@ fn connectivity_targets(state: &State, verdicts: &OwnVerdicts) -> BTreeSet<Endpo
     let mut regions: BTreeMap<&RegionId, usize> = BTreeMap::new();
     let mut selected = BTreeSet::new();
     for (pool, endpoint) in state.config.endpoints() {
-        let is_in_answers = || state.endpoint_state(pool, endpoint).0 == EndpointState::Up;
+        // With rescues, only endpoints that are in the answers keep their up verdict.
+        let is_in_answers = || {
+            state.has(Feature::LocalRescue)
+                || state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+        };
         if verdicts.get(&Subject::from(&endpoint.id)) == Some(&true) && is_in_answers() {
             let count = regions.entry(&endpoint.region).or_default();
             *count += 1;
@@ -199,6 +245,14 @@ impl Finding {
 }
 
 impl Findings {
+    /// Treats failures as found before the election, so that they apply until the other nodes had time to vote.
+    fn hold(&mut self, subjects: &BTreeSet<Subject>) {
+        self.0
+            .iter_mut()
+            .filter(|(id, _)| subjects.contains(id))
+            .for_each(|(_, finding)| finding.term = 0);
+    }
+
     /// Updates the tracked endpoint failures from `down`, which maps each failed endpoint to whether this node's vote
     /// is committed. Returns the endpoints whose down verdict applies, and the time of the next evaluation.
     fn update(
@@ -238,6 +292,7 @@ impl Findings {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::health::isolation::Isolation;
     use crate::probe::{ReferenceHosts, Rule, parse_config};
     use gslb_model::MonitorId;
     use gslb_state::{ProbingNode, Vote};
@@ -314,6 +369,23 @@ mod tests {
         effective: watch::Receiver<OwnVerdicts>,
     }
 
+    impl Membership for watch::Receiver<Arc<State>> {
+        fn term(&self) -> u64 {
+            1
+        }
+
+        fn isolation(&self) -> Isolation {
+            Isolation {
+                state: Arc::clone(&self.borrow()),
+                now_ms: 0,
+                survives_site_loss: false,
+                hears_leader: false,
+            }
+        }
+
+        fn remember(&self, _: &OwnVerdicts) {}
+    }
+
     impl Node {
         fn start(when: WhenStale, references: ReferenceHosts) -> Self {
             let config = parse_config(&traffic_file());
@@ -328,10 +400,11 @@ mod tests {
                 node: 1,
                 board: Arc::clone(&board),
                 states: states.subscribe(),
-                term: Arc::new(|| 1),
+                cluster: Box::new(states.subscribe()),
+                leader: (0, Instant::now()),
                 timers: Timers::Region,
                 lost: lost.subscribe(),
-                network: Network::new(references, Arc::default()),
+                network: Network::new(references.as_check(), Arc::default()),
             };
             tokio::spawn(probes.run(when, out));
             let node = Self { states, lost, board, effective };
@@ -359,8 +432,17 @@ mod tests {
         fn commit_vote(&self) {
             self.states.send_modify(|state| {
                 let health = &mut Arc::make_mut(&mut Arc::make_mut(state).health);
-                let vote = Vote { up: false, since_ms: 1, reason: "x".into(), is_confirmed: false };
-                health.probing_nodes.insert(1, ProbingNode { incarnation: 1, seq: 1, live: true });
+                let vote = Vote {
+                    up: false,
+                    since_ms: 1,
+                    reason: "x".into(),
+                    is_confirmed: false,
+                    is_old: false,
+                };
+                health.probing_nodes.insert(
+                    1,
+                    ProbingNode { incarnation: 1, seq: 1, live: true, is_silent: false },
+                );
                 health.votes.insert("f".parse().unwrap(), [(1, vote)].into());
             });
         }

@@ -163,7 +163,13 @@ mod tests {
             Remarks::new(&probes).with_latest_cause(state, &id, "refused".to_owned())
         };
         assert_eq!(reason(&state, ProbePhase::Unknown), "refused", "this node has no vote");
-        let vote = Vote { up: false, since_ms: 1, reason: "refused".into(), is_confirmed: true };
+        let vote = Vote {
+            up: false,
+            since_ms: 1,
+            reason: "refused".into(),
+            is_confirmed: true,
+            is_old: false,
+        };
         Arc::make_mut(&mut state.health).votes.insert(id.clone(), [(1, vote)].into());
         assert_eq!(
             reason(&state, ProbePhase::Down),

@@ -140,14 +140,16 @@ mod tests {
             let (name, at) = (format!("n{node}"), String::new());
             let record = NodeRecord { name, raft: at.clone(), api: at };
             Arc::make_mut(&mut state.nodes).insert(node, record);
-            health.probing_nodes.insert(node, ProbingNode { incarnation: 1, seq: 1, live: true });
+            health
+                .probing_nodes
+                .insert(node, ProbingNode { incarnation: 1, seq: 1, live: true, is_silent: false });
         }
         for (id, since) in [("web-fra-1", 5), ("web-iad-1", 6)] {
             let vote = |node| {
                 let reason = if node == 3 { "no route to host" } else { "200" };
                 let since_ms = if node == 3 { since * MINUTE } else { 0 };
                 let (reason, is_confirmed) = (reason.to_owned(), false);
-                (node, Vote { up: node < 3, since_ms, reason, is_confirmed })
+                (node, Vote { up: node < 3, since_ms, reason, is_confirmed, is_old: false })
             };
             let id: EndpointId = id.parse().unwrap();
             health.votes.insert(id.clone(), (1..=3).map(vote).collect());

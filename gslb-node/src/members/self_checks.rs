@@ -92,6 +92,12 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
             report.subtracted.join(", ")
         ));
     }
+    if !report.rescued.is_empty() {
+        alarms.push(format!(
+            "node {name} returned {} to its answers without a quorum, because everything else fails",
+            report.rescued.join(", ")
+        ));
+    }
     if let Some(reason) = &report.backup_failed {
         alarms.push(format!("node {name} could not save its backup: {reason}"));
     }

@@ -70,9 +70,13 @@ impl Members<'_> {
                     continue;
                 }
                 let (from, to, address) = (&report.name, self.name(*id), self.address(*id));
+                let relay = link
+                    .via
+                    .map(|via| format!(". Meanwhile, {} relays their messages", self.name(via)))
+                    .unwrap_or_default();
                 alarms.push(format!(
                     "node {from} cannot reach {to} ({address}), although other nodes can: check \
-                     routes and firewalls between the two"
+                     routes and firewalls between the two{relay}"
                 ));
             }
         }

@@ -23,6 +23,8 @@ pub(crate) mod wiring;
 mod witness;
 
 pub use crate::health::reports::sink as report_sink;
+pub use crate::health::{own_probes::OwnProbes, uplink::watch_uplink};
+pub use crate::serving::freshness::{catch_up, mark_stale};
 pub use gslb_serve::limit_malloc_thresholds;
 pub use running_node::RunningNode;
 pub(crate) use signals::Signals;

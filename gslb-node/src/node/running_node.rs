@@ -366,6 +366,12 @@ impl RunningNode {
         let sink = health::reports::sink(&cluster, &self.features.metrics);
         let hosts = ReferenceHosts::new(self.config.references.clone());
         self.tasks.spawn(hosts.clone().learn());
+        let check = (!self.config.references.is_empty()).then(|| hosts.as_check());
+        self.tasks.spawn(health::uplink::watch_uplink(
+            cluster.clone(),
+            check,
+            self.features.probes.uplink.clone(),
+        ));
         let prober = || OneOffProber::new(hosts.clone(), Arc::clone(&tls));
         self.features.probe_first.prober.get_or_init(prober);
         let (references, hears) = (hosts.as_check(), health::reports::reachability_check(&cluster));
@@ -381,15 +387,12 @@ impl RunningNode {
         );
         self.tasks.spawn(reporter.run());
         if matches!(when, WhenStale::Failover | WhenStale::Subtract) {
-            let own = OwnProbes {
-                node,
+            let own = OwnProbes::new(
+                cluster,
                 board,
-                states: cluster.watch(),
-                timers: cluster.timers(),
-                term: Arc::new(move || cluster.status().term),
-                lost: lost.subscribe(),
-                network: Network::new(hosts, tls),
-            };
+                lost.subscribe(),
+                Network::new(hosts.as_check(), tls),
+            );
             self.tasks.spawn(own.run(when, counting));
         }
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::check::Prober;
-use super::references::ReferenceHosts;
+use super::references::ReferenceCheck;
 use super::target::{Target, targets};
 use super::tls::TlsSettings;
 
@@ -19,19 +19,19 @@ const REACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Tests this node's own network, using reference hosts or endpoints.
 pub struct Network {
-    references: ReferenceHosts,
+    references: ReferenceCheck,
     tls: Arc<TlsSettings>,
 }
 
 impl Network {
-    pub fn new(references: ReferenceHosts, tls: Arc<TlsSettings>) -> Self {
+    pub fn new(references: ReferenceCheck, tls: Arc<TlsSettings>) -> Self {
         Self { references, tls }
     }
 
     /// Returns whether a reference host is reachable. Without usable references, returns whether any of `endpoints`
     /// passes a probe now.
     pub async fn is_working(&self, state: &State, endpoints: &BTreeSet<EndpointId>) -> bool {
-        if let Some(is_reached) = self.references.any_reachable().await {
+        if let Some(is_reached) = (self.references)().await {
             return is_reached;
         }
         let mine = |endpoint: &EndpointId, _: &Monitor| endpoints.contains(endpoint);
@@ -59,6 +59,7 @@ impl Network {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::probe::ReferenceHosts;
     use crate::probe::parse_config;
     use gslb_test_traffic::TrafficFile;
     use std::net::TcpListener;
@@ -81,8 +82,11 @@ mod tests {
         let reached = ReferenceHosts::new(vec!["127.0.0.1:1".to_owned()]);
         reached.clone().learn().await;
         let (with, without) = (
-            Network::new(reached, Arc::default()),
-            Network::new(ReferenceHosts::new(Vec::new()), Arc::default()),
+            Network::new(ReferenceHosts::as_check(&reached), Arc::default()),
+            Network::new(
+                ReferenceHosts::as_check(&ReferenceHosts::new(Vec::new())),
+                Arc::default(),
+            ),
         );
         for (network, endpoints, expected) in [
             (&with, &["gone"][..], true),
@@ -95,7 +99,7 @@ mod tests {
             let ids = endpoints.iter().map(|id| id.parse().unwrap()).collect();
             assert_eq!(network.is_working(&state, &ids).await, expected, "{endpoints:?}");
         }
-        let lost = Network::new(ReferenceHosts::lost(), Arc::default());
+        let lost = Network::new(ReferenceHosts::as_check(&ReferenceHosts::lost()), Arc::default());
         assert!(!lost.is_working(&state, &["there".parse().unwrap()].into()).await);
     }
 }

@@ -152,7 +152,8 @@ impl Reporter {
         }
         let mut changed = self.board.addresses();
         changed.retain(|(subject, verdict)| {
-            state.vote_on(subject, self.node).map(|vote| vote.up) != Some(verdict.up)
+            state.vote_on(subject, self.node).filter(|vote| !vote.is_old).map(|vote| vote.up)
+                != Some(verdict.up)
         });
         if changed.is_empty() || !state.nodes.contains_key(&self.node) {
             return (self.board.all(), Vec::new());
@@ -198,7 +199,7 @@ impl Reporter {
         tracing::warn!("no reference is reachable: the probe results of this node are ignored");
         loop {
             let known = self.states.borrow().health.probing_nodes.get(&self.node).cloned();
-            if let Some(ProbingNode { incarnation, seq, live: true }) = known {
+            if let Some(ProbingNode { incarnation, seq, live: true, .. }) = known {
                 self.seq += 1;
                 let expire = ExpireProbingNode { node: self.node, incarnation, seq };
                 // Ignore errors: if this node cannot reach the leader either, the leader expires its votes anyway.
@@ -339,7 +340,13 @@ fn difference(
         state.health.probing_nodes.get(&node).filter(|probing_node| probing_node.live);
     let counts = probing_node.is_some_and(|probing_node| probing_node.incarnation >= incarnation);
     let committed_vote = |id: &EndpointId| {
-        state.health.votes.get(id).and_then(|votes| votes.get(&node)).map(|vote| vote.up)
+        state
+            .health
+            .votes
+            .get(id)
+            .and_then(|votes| votes.get(&node))
+            .filter(|vote| !vote.is_old)
+            .map(|vote| vote.up)
     };
     let mut changes: Vec<_> = own
         .iter()

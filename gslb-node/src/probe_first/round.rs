@@ -12,7 +12,6 @@ use futures::future::join_all;
 use gslb_api::{ErrorCode, ProbeProgress};
 use gslb_state::health::FirstVotes;
 use gslb_state::{ProbingNodes, State};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -68,9 +67,9 @@ impl Probed {
     /// Returns whether the subject is up by the quorum of its monitor, or `None` if the votes decide nothing.
     pub(super) fn verdict(&self, state: &State) -> Option<bool> {
         let (passed, failed) = (&self.votes.passed.nodes, &self.votes.failed.nodes);
-        let sites: BTreeSet<_> =
-            passed.iter().chain(failed).map(|id| state.sites.get(id)).collect();
-        self.subject.job.monitor.quorum.decides(passed.len(), failed.len(), sites.len())
+        let votes =
+            passed.iter().map(|node| (*node, true)).chain(failed.iter().map(|node| (*node, false)));
+        state.count_votes(self.subject.job.monitor.quorum, votes)
     }
 }
 

@@ -287,8 +287,16 @@ fn missing_route_fails_a_new_address_of_a_reached_family() {
     // Node 1 passes a probe over IPv4, and none over IPv6.
     let mut before = serving(&traffic_file(), &[]);
     let health = Arc::make_mut(&mut before.health);
-    health.probing_nodes.insert(1, ProbingNode { incarnation: 1, seq: 1, live: true });
-    let vote = Vote { up: true, since_ms: 1, reason: "200".to_owned(), is_confirmed: false };
+    health
+        .probing_nodes
+        .insert(1, ProbingNode { incarnation: 1, seq: 1, live: true, is_silent: false });
+    let vote = Vote {
+        up: true,
+        since_ms: 1,
+        reason: "200".to_owned(),
+        is_confirmed: false,
+        is_old: false,
+    };
     health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into());
     let no_route = || Outcome::NoRoute("Network is unreachable".to_owned());
     let mistyped = traffic_file().replace("198.51.100.", "198.15.100.");

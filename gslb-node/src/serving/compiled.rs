@@ -52,7 +52,7 @@ impl Compiled {
         limit: SigningLimit,
     ) -> Result<Self, String> {
         compiler.set_keys(Arc::clone(&keys));
-        let subtracted = subtracted(&inputs.state, &inputs.own);
+        let subtracted = subtracted(&inputs.state, &inputs.own, gslb_clock::unix_ms());
         let (state, table) = (without(&inputs.state, &subtracted), &inputs.table);
         build_maps(compiler, &state, table)?;
         let mut published = compiler.update(&state, table).map_err(|error| error.to_string())?;
@@ -137,7 +137,7 @@ impl Compiled {
             // The history number seeds the choice of region for sticky clients, so it belongs to the structure.
             combined.state.history = self.state.history;
             (next.state, next.defers_override) = (combined.state.into(), combined.defers_override);
-            next.subtracted = subtracted(&next.state, &latest.own);
+            next.subtracted = subtracted(&next.state, &latest.own, gslb_clock::unix_ms());
             let state = without(&next.state, &next.subtracted);
             let published = compiler.update(&state, &self.built_from.table);
             next.published = Arc::new(published.map_err(|error| error.to_string())?);

@@ -37,18 +37,7 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     if states.wait_for(has_state).await.is_err() {
         return std::future::pending().await;
     }
-    // The node's own log does not show the entries that were committed while it was down, so check with the leader.
-    let current = async {
-        if cluster.is_observer() {
-            return cluster.wait_until_fed().await;
-        }
-        while cluster.linearizable().await.is_err() {
-            sleep(RETRY_DELAY).await;
-        }
-    };
-    if timeout(CATCH_UP_TIMEOUT, current).await.is_err() {
-        tracing::warn!("no contact with other nodes: using the stored state");
-    }
+    catch_up(cluster).await;
     let applied = cluster.state().revision();
     wait_for_rollout(geoip, fallback).await;
     let mut pending = context.pending.clone();
@@ -66,12 +55,30 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     }
 }
 
+/// Waits for a limited time for the entries that were committed while the node was down.
+pub async fn catch_up(cluster: &Cluster) {
+    // After a failover without a quorum, the committed state may still exclude the region that took over.
+    let has_unsettled_failover =
+        || cluster.effective_state().awaiting_failback != cluster.state().awaiting_failback;
+    let current = async {
+        if cluster.is_observer() {
+            return cluster.wait_until_fed().await;
+        }
+        while cluster.linearizable().await.is_err() || has_unsettled_failover() {
+            sleep(RETRY_DELAY).await;
+        }
+    };
+    if timeout(CATCH_UP_TIMEOUT, current).await.is_err() {
+        tracing::warn!("no contact with other nodes: using the stored state");
+    }
+}
+
 /// Marks answers as stale, or refuses queries, while the node has had no quorum for longer than `after`. Also sets
 /// `lost` while the node's own probe results may affect its answers. `when_stale` selects which of these actions apply.
 ///
 /// A node that has not reached a quorum since startup uses `CATCH_UP_TIMEOUT` instead of `after`, because its stored
 /// state may be old.
-pub(crate) async fn mark_stale(
+pub async fn mark_stale(
     cluster: Cluster,
     publication: Arc<Publication>,
     after: Duration,

@@ -188,15 +188,16 @@ impl Lanes {
             return;
         }
         let now_ms = clock::unix_ms();
-        for (id, since_ms) in &mut now {
-            *since_ms = before.get(id).copied().unwrap_or(now_ms);
+        for (id, health) in &mut now {
+            health.since_ms = before.get(id).map_or(now_ms, |known| known.since_ms);
         }
         if now.is_empty() {
             tracing::info!("no endpoints are removed by this node's own probes any more");
         } else {
-            let endpoints = now.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            let [endpoints, rescued] = [false, true].map(|up| super::subjects(&now, up).join(", "));
             tracing::warn!(
                 endpoints,
+                rescued,
                 "no quorum: endpoints that fail probes are removed from the answers"
             );
         }

@@ -82,3 +82,12 @@ impl Serving {
         Ok((self.compiling.compile_detached(state, &table, &keys)?, keys))
     }
 }
+
+/// Lists the endpoints and addresses that the node has rescued (`up`) or removed.
+pub(crate) fn subjects(local: &Subtracted, up: bool) -> Vec<String> {
+    local
+        .iter()
+        .filter(|(_, health)| health.up == up)
+        .map(|(subject, _)| subject.to_string())
+        .collect()
+}

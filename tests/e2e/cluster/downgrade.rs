@@ -208,6 +208,14 @@ fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
         find(&lab.new_ctl.json("status")["findings"], "code", "upgrade_unfinished")["severity"],
         "note"
     );
+    let with_uplink = traffic::file(&lab.servers).replacen(
+        "id = \"fra\"\n",
+        "id = \"fra\"\nuplink = \"fra\"\n",
+        1,
+    );
+    let refused =
+        lab.new_ctl.attempt("apply -f", &[&lab.cluster.write("uplink.toml", &with_uplink)]);
+    assert!(refused.code == 1 && refused.err.contains("cluster finish-upgrade"), "{refused:?}");
     lab.work_through_an_outage();
     lab.assert_works(Generation::FIFTEENTH);
     lab.assert_files_have_released_formats();
@@ -229,5 +237,8 @@ fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
     assert_eq!(lab.backup_formats(), [json!(1), json!(4)]);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);
+    lab.new_ctl.retry("apply --wait -f", &[&lab.cluster.write("uplink.toml", &with_uplink)]);
+    let refused = lab.old_ctl.attempt("snapshot save", &[&lab.cluster.write("old.gslb", "")]);
+    assert!(refused.code == 1 && refused.err.contains("upgrade gslbctl"), "{refused:?}");
     lookups.assert_all_answered(100);
 }

@@ -9,4 +9,5 @@ mod frozen;
 mod large_changes;
 mod linearizability;
 mod partitions;
+mod sites;
 pub(crate) mod takeover;

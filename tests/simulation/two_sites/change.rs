@@ -129,7 +129,7 @@ impl Credential {
 }
 
 /// Returns the origin of a request with an admin certificate that is never revoked.
-pub(super) fn admin(name: &str) -> Origin {
+pub(crate) fn admin(name: &str) -> Origin {
     let caller = Caller { proof: Proof::AdminCertificate, ..Caller::default() };
     Origin { caller, ..Origin::new(name) }
 }

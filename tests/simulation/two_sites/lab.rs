@@ -47,6 +47,7 @@ fn node_setup(plan: &SitePlan, id: u64) -> NodeSetup {
     };
     NodeSetup {
         id,
+        site: "",
         kind,
         disk: SimDisk::new(plan.seed << 8 | id, DISK_MS),
         timers: plan.timers,

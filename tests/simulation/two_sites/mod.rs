@@ -46,6 +46,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
+pub(crate) use change::admin;
 pub(crate) use plant::SitePlant;
 
 /// Events that must each occur at least once across the default seeds.

@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 13] = [
+const FEATURES: [(Feature, Find); 14] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -106,6 +106,12 @@ const FEATURES: [(Feature, Find); 13] = [
                 let message = "`frontend` is possible once every node runs the new version";
                 errors.add(format!("monitors[{}].frontend", monitor.id), message);
             }
+        }
+    }),
+    (Feature::Uplinks, |config, errors| {
+        for region in config.regions.values().filter(|region| region.uplink.is_some()) {
+            let message = "`uplink` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("regions[{}].uplink", region.id), message);
         }
     }),
 ];

@@ -305,7 +305,14 @@ fn read_region(fields: &Fields<'_, '_>) -> Option<Region> {
     let max = i64::from(limits::CLIENTS_PER_ANSWER_MAX);
     let clients_per_answer = fields.number("clients_per_answer", 1, max, 1) as u32;
     let limits = LoadLimits::read(fields);
-    Some(Region { id: id?, location, weight, bias, capacity, clients_per_answer, limits })
+    let uplink = fields.text("uplink").map(str::to_owned);
+    if uplink.as_ref().is_some_and(|site| !(1..=limits::SITE_LEN_MAX).contains(&site.len())) {
+        fields.error(
+            "uplink",
+            format!("expected the `site` of a node, of 1 to {} bytes", limits::SITE_LEN_MAX),
+        );
+    }
+    Some(Region { id: id?, location, weight, bias, capacity, clients_per_answer, limits, uplink })
 }
 
 #[cfg(test)]

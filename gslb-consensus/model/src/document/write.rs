@@ -64,6 +64,9 @@ fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
         if region.clients_per_answer != 1 {
             let _ = writeln!(out, "clients_per_answer = {}", region.clients_per_answer);
         }
+        if let Some(site) = &region.uplink {
+            let _ = writeln!(out, "uplink = {}", quoted(site));
+        }
         if let Some(limits) = &region.limits {
             out.push_str(&limits.write());
         }

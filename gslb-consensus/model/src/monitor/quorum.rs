@@ -20,7 +20,7 @@ pub struct Quorum {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QuorumRule {
-    /// More than half of the nodes. A tie leaves the health unchanged.
+    /// More than half of the sites, or of the nodes before generation 16. A tie leaves the health unchanged.
     Majority,
     All,
     Any,
@@ -35,14 +35,16 @@ impl Default for Quorum {
 }
 
 impl Quorum {
+    /// Returns whether this many verdicts from this many sites may change the committed health.
+    pub fn has_enough(self, verdicts: usize, sites: usize) -> bool {
+        verdicts >= usize::from(self.min_vantages).max(1) && sites >= usize::from(self.min_regions)
+    }
+
     /// Returns whether an endpoint is up, given the verdict counts and the number of sites. `None` leaves the committed
     /// health unchanged.
     pub fn decides(self, ups: usize, downs: usize, sites: usize) -> Option<bool> {
         let total = ups + downs;
-        if total == 0
-            || total < usize::from(self.min_vantages)
-            || sites < usize::from(self.min_regions)
-        {
+        if !self.has_enough(total, sites) {
             return None;
         }
         let need = match self.rule {

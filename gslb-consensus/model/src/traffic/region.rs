@@ -32,6 +32,9 @@ pub struct Region {
     /// Limits on the load reported by the region's load balancers. Above a limit, traffic is moved away.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<LoadLimits>,
+    /// The `site` of the nodes that share the region's Internet uplink. The region fails with that uplink.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uplink: Option<String>,
 }
 
 impl Region {
@@ -45,6 +48,7 @@ impl Region {
             capacity: None,
             clients_per_answer: one(),
             limits: None,
+            uplink: None,
         }
     }
 

@@ -8,8 +8,11 @@
 //!
 //! An offer carries all unsettled changes of its sender, so a node never has a change without its predecessors. Observers
 //! never send changes to members. A node without unsettled changes sends no offers.
+//!
+//! `failovers` adds the failovers that nodes have made by themselves to the same effective state.
 
 mod exchange;
+pub(super) mod failovers;
 mod routes;
 mod submit;
 mod tasks;
@@ -43,6 +46,7 @@ type Deliveries = BTreeMap<EmergencyId, Delivery>;
 /// The part of a node that handles emergency changes.
 pub(crate) struct EmergencyPart {
     store: EmergencyStore,
+    failovers: Mutex<failovers::Memory>,
     reporter: ServingReporter,
     /// The client with which a member reaches observers. `None` on an observer and in a simulation.
     observer_dialer: Option<Dialer>,
@@ -60,8 +64,12 @@ impl EmergencyPart {
         let identity = &config.identity;
         let dials_observers = !identity.observer && !messenger.is_simulated();
         let now_ms = config.clock.voters_ms();
+        let store = EmergencyStore::open(&config.data_dir, &identity.cluster_uuid, now_ms);
+        let failovers = failovers::Memory::load(&config.data_dir);
+        store.set_failovers(failovers.all());
         Ok(Self {
-            store: EmergencyStore::open(&config.data_dir, &identity.cluster_uuid, now_ms),
+            store,
+            failovers: Mutex::new(failovers),
             reporter: ServingReporter::default(),
             observer_dialer: dials_observers.then(|| Dialer::new(identity)).transpose()?,
             polled: watch::Sender::default(),

@@ -13,6 +13,7 @@ use crate::raft::types::Raft;
 use gslb_state::anycast::{Condition, ReportAnnouncer};
 use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
 use gslb_state::safety::SetRules;
+use gslb_state::sites::MarkSilent;
 use gslb_state::{Command, Feature, NodeRecord, Reply, State};
 
 /// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
@@ -56,9 +57,7 @@ pub(crate) async fn run(core: Arc<Core>) {
                 core.record_site().await;
                 core.record_founders().await;
                 core.expire_due_objects().await;
-                if since.elapsed() > PROBING_NODE_TIMEOUT + core.timers.election() {
-                    core.drop_silent_probing_nodes(metrics).await;
-                }
+                core.drop_silent_probing_nodes(metrics, since).await;
                 if since.elapsed() > ANNOUNCER_TIMEOUT + core.timers.election() {
                     core.expire_silent_announcers().await;
                 }
@@ -176,25 +175,34 @@ impl Core {
         }
     }
 
-    /// Discards the health verdicts of nodes that have not responded to the leader for too long.
-    ///
-    /// The command identifies the node's last report, and has no effect if the node has reported since.
-    async fn drop_silent_probing_nodes(self: &Arc<Self>, metrics: &Metrics) {
+    /// Marks the health verdicts of a node as old once no member has reached it for an election timeout. Discards them
+    /// once the node has not responded for [`PROBING_NODE_TIMEOUT`], to any member or to this leader.
+    async fn drop_silent_probing_nodes(self: &Arc<Self>, metrics: &Metrics, leads_since: Instant) {
         let state = self.view.state();
+        // A leader that is cut off finds everyone silent, and its commands could be committed after its return.
+        let (links, voters) = (&self.messenger.links, || metrics.membership_config.voter_ids());
+        let reached = voters().filter(|id| *id == metrics.id || links.reaches(*id)).count();
+        let trusts_links = state.has(Feature::SiteVotes) && reached * 2 > voters().count();
         for (node, probing_node) in &state.health.probing_nodes {
             if !probing_node.live || *node == metrics.id {
                 continue;
             }
-            if Self::time_since_response(metrics, *node)
-                .is_some_and(|age| age < PROBING_NODE_TIMEOUT)
-            {
-                continue;
-            }
             let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
-            let expire = ExpireProbingNode { node, incarnation, seq };
+            let silence = trusts_links.then(|| links.silence(metrics.id, node));
+            let ignores_leader = leads_since.elapsed()
+                > PROBING_NODE_TIMEOUT + self.timers.election()
+                && Self::time_since_response(metrics, node)
+                    .is_none_or(|age| age >= PROBING_NODE_TIMEOUT);
+            let command = if !probing_node.is_silent && silence >= Some(self.timers.election()) {
+                Command::MarkSilent(MarkSilent { node })
+            } else if ignores_leader || silence >= Some(PROBING_NODE_TIMEOUT) {
+                Command::ExpireProbingNode(ExpireProbingNode { node, incarnation, seq })
+            } else {
+                continue;
+            };
             // Propose the command only while this node is the leader, and never forward it. If this node has lost
             // leadership, the other node may be healthy and simply responding to the new leader.
-            let (command, origin) = (Command::ExpireProbingNode(expire), Origin::new("leader"));
+            let origin = Origin::new("leader");
             if let Err(error) = self.propose_as_leader(command, origin, COMMAND_TIMEOUT).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");
             }

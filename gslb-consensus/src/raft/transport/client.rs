@@ -13,6 +13,8 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::address_book::AddressBook;
+use super::links::Links;
+use super::relay;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use crate::raft::simulation::{DeliveryError, Transport, deliver_request};
 use crate::raft::takeover::{BRANCH_HEADER, Branch};
@@ -23,6 +25,7 @@ use gslb_identity::{Identity, IdentityError, NodeTls, classify_tls_error};
 pub(crate) const DATA_HEADER: &str = "x-gslb-data";
 
 /// The connection that a message uses. Each kind of message has its own connection, to avoid head-of-line blocking.
+/// Relayed requests contain the number of the variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
     /// For heartbeats and votes, which are small and urgent.
@@ -70,6 +73,7 @@ impl std::error::Error for CallError {}
 
 pub(crate) struct Messenger {
     carrier: Carrier,
+    pub(in crate::raft) links: Links,
     /// The [`Branch`] on which Raft was last started.
     branch: AtomicU64,
 }
@@ -150,11 +154,15 @@ impl Messenger {
         let factory = move |tls: &NodeTls| Lanes::new(tls, &addresses, base_timeout);
         let lanes = CurrentClients::new(identity, Box::new(factory))?;
         let carrier = Carrier::Http(Box::new(Clients { identity: Arc::clone(identity), lanes }));
-        Ok(Self { carrier, branch: AtomicU64::default() })
+        Ok(Self { carrier, links: Links::default(), branch: AtomicU64::default() })
     }
 
     pub(crate) fn simulated(post: Arc<dyn Transport>) -> Self {
-        Self { carrier: Carrier::Simulated(post), branch: AtomicU64::default() }
+        Self {
+            carrier: Carrier::Simulated(post),
+            links: Links::default(),
+            branch: AtomicU64::default(),
+        }
     }
 
     pub(crate) fn is_simulated(&self) -> bool {
@@ -170,7 +178,8 @@ impl Messenger {
         self.branch.store(branch.0, Ordering::SeqCst);
     }
 
-    /// Sends a request to a node. Returns the response for any status except 421 and 503, which count as unreachable.
+    /// Sends a request to a node, through another member if the direct link is broken. Returns the response for any
+    /// status except 421 and 503, which count as unreachable.
     pub(crate) async fn call<'a>(
         &self,
         lane: Lane,
@@ -182,6 +191,28 @@ impl Messenger {
     ) -> Result<(StatusCode, Bytes), CallError> {
         let (mut to, body): (Callee<'a>, Body) = (to.into(), body.into());
         to.branch = to.branch.or(Some(self.branch()));
+        let Some(via) = self.links.relay_to(to.node).filter(|_| relay::may_relay(path)) else {
+            return self.call_directly(lane, method, path, to, body, ttl).await;
+        };
+        let path = relay::path_to(to, lane, ttl, path);
+        match self.call_directly(lane, method, &path, Callee { node: via, ..to }, body, ttl).await?
+        {
+            (StatusCode::BAD_GATEWAY, reason) => {
+                Err(CallError::Broken(String::from_utf8_lossy(&reason).into_owned()))
+            }
+            response => Ok(response),
+        }
+    }
+
+    pub(super) async fn call_directly(
+        &self,
+        lane: Lane,
+        method: Method,
+        path: &str,
+        to: Callee<'_>,
+        body: Body,
+        ttl: Duration,
+    ) -> Result<(StatusCode, Bytes), CallError> {
         let (status, body) = match &self.carrier {
             Carrier::Http(clients) => clients.call(lane, method, path, to, body, ttl).await?,
             Carrier::Simulated(post) => {

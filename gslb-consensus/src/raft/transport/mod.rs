@@ -2,11 +2,13 @@
 
 pub(in crate::raft) mod address_book;
 pub(in crate::raft) mod client;
+pub(in crate::raft) mod links;
 pub(in crate::raft) mod listener;
 pub(in crate::raft) mod lost_entries;
 pub(in crate::raft) mod messages;
 pub(in crate::raft) mod network;
 pub(in crate::raft) mod peer_client;
+pub(in crate::raft) mod relay;
 pub(in crate::raft) mod routes;
 pub(in crate::raft) mod search;
 pub(in crate::raft) mod wire;

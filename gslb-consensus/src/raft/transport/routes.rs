@@ -19,13 +19,14 @@ use tokio::time::{Instant, timeout};
 
 use super::client::DATA_HEADER;
 use super::wire::Wire;
+use super::{links, relay};
 use crate::background::in_background;
 use crate::follow;
 use crate::raft::changes::propose::Attempt;
 use crate::raft::changes::reads::confirmed_index;
 use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
-use crate::raft::emergency;
+use crate::raft::emergency::{self, failovers};
 use crate::raft::founding;
 use crate::raft::takeover::{self, BRANCH_HEADER};
 use crate::raft::types::{Raft, Snapshot, TypeConfig, Vote};
@@ -79,6 +80,11 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route("/raft/v1/transfer", post(transfer))
         .route("/raft/v1/snapshot/{vote}", post(snapshot).layer(DefaultBodyLimit::disable()))
         .route(founding::PATH, get(hello))
+        .route(
+            links::PATH,
+            get(async |State(core): State<Arc<Core>>| core.messenger.links.encode()),
+        )
+        .route(failovers::PATH, get(failovers::report))
         .route("/cluster/v1/clock", get(clock))
         .route("/cluster/v1/generation", get(generation))
         .route("/cluster/v1/observers", get(observers))
@@ -91,7 +97,9 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .layer(DefaultBodyLimit::max(MESSAGE_MAX_BYTES))
         .with_state(Arc::clone(&core));
     let standing = takeover::routes::standing_route().with_state(Arc::clone(&core));
-    standing.merge(own.merge(feed).merge(extra).layer(from_fn_with_state(core, refuse_removed)))
+    let admitted = || from_fn_with_state(Arc::clone(&core), refuse_removed);
+    let direct = standing.merge(own.merge(feed).merge(extra).layer(admitted()));
+    relay::router(Arc::clone(&core), direct.clone()).layer(admitted()).merge(direct)
 }
 
 /// Refuses removed nodes and users. The check runs on every request, because a connection may predate the removal.

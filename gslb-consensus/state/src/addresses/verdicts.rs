@@ -80,7 +80,13 @@ impl State {
             };
             let unchanged = health.votes.get(&node).filter(|vote| vote.up == *up);
             let since_ms = unchanged.map_or(now_ms, |vote| vote.since_ms);
-            let vote = Vote { up: *up, since_ms, reason: reason.clone(), is_confirmed: false };
+            let vote = Vote {
+                up: *up,
+                since_ms,
+                reason: reason.clone(),
+                is_confirmed: false,
+                is_old: false,
+            };
             health.votes.insert(node, vote);
         }
         self.recompute_addresses(&touched);

@@ -7,8 +7,8 @@ use crate::formats::released::commands::InLog;
 use crate::{
     Feature, Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
     audit_retention, config, dnssec, drill, emergency, generation, geoip, health, history, hosts,
-    joining, latency, nodes, records, safety, secondaries, secondary_zones, takeover, traffic,
-    tsig,
+    joining, latency, nodes, records, safety, secondaries, secondary_zones, sites, takeover,
+    traffic, tsig,
 };
 use gslb_model::check::required_generation;
 use serde::de::{Error as _, SeqAccess, Visitor};
@@ -146,6 +146,9 @@ commands! {
     251 = AcknowledgeEmergency(emergency::AcknowledgeEmergency): OPERATING own final reason;
     5 = ReportHealth(Report): REPORT cluster final silent;
     6 = ExpireProbingNode(health::ExpireProbingNode): REPORT cluster final silent;
+    268 = MarkSilent(sites::MarkSilent): REPORT cluster final silent;
+    269 = ReportUplink(sites::ReportUplink): REPORT cluster final silent;
+    270 = RecordFailovers(sites::RecordFailovers): ADMINISTRATION cluster final silent;
     7 = PassTime(super::PassTime): REPORT cluster final silent;
     8 = AddNode(NodeRecord): ADMINISTRATION cluster final silent;
     9 = PutNode(nodes::PutNode): ADMINISTRATION cluster final silent;

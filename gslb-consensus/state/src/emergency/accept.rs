@@ -95,7 +95,7 @@ impl EmergencyView {
     ///
     /// # Errors
     /// Returns the refusal that the ordinary change would get, either with the committed health or with the failures
-    /// that the node's own probes add.
+    /// that the node's own probes add. Both checks count the endpoints that the node has rescued.
     pub fn accept(&self, submission: Submission<'_>) -> Result<EmergencyChange, Reply> {
         let (state, envelope) = (&*self.state, submission.envelope);
         let (command, now_ms) = (&envelope.proposal.command, envelope.stamp_ms);
@@ -106,7 +106,9 @@ impl EmergencyView {
                 "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
             );
         }
-        state.check_as_ordinary(envelope, submission.own_verdicts)?;
+        let mut seen = state.clone();
+        seen.rescue_all(submission.own_verdicts, now_ms);
+        seen.check_as_ordinary(envelope, submission.own_verdicts)?;
         if self.changes.len() >= EMERGENCY_CHANGES_MAX {
             refuse!(
                 Limit,

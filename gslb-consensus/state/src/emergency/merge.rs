@@ -240,6 +240,9 @@ impl State {
                 // The state of an observer may lack the format generation.
                 let generation = state.generation.max(Feature::EmergencyChanges.generation());
                 let mut state = Self { generation, ..state.clone() };
+                if state.has(Feature::LocalRescue) {
+                    state.drop_expired(change.made_ms);
+                }
                 if ignores_health {
                     (state.health, state.server_shares) = (Arc::default(), Arc::default());
                 }

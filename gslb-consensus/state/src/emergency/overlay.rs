@@ -4,6 +4,7 @@ use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{EmergencyChange, EmergencyId, Outcome};
 use crate::State;
+use crate::sites::LocalFailover;
 use std::sync::Arc;
 
 /// An uncommitted emergency change, with its effect on this node.
@@ -22,8 +23,8 @@ pub struct EmergencyView {
     pub state: Arc<State>,
     /// The uncommitted changes, in the order of their IDs.
     pub changes: Vec<PendingChange>,
-    /// Whether `state` can differ from the committed state, because of `changes` or because a committed emergency
-    /// change has expired.
+    /// Whether `state` can differ from the committed state, because of `changes`, a failover without a quorum, or the
+    /// expiry of a committed emergency change.
     pub is_overlaid: bool,
 }
 
@@ -63,6 +64,19 @@ impl EmergencyView {
         });
         let changes = pending.collect();
         Self { state: Arc::new(state), changes, is_overlaid: true }
+    }
+
+    /// Lets the regions of the unsettled `failovers` await failback.
+    #[must_use]
+    pub fn with_failovers(mut self, failovers: &[LocalFailover]) -> Self {
+        for failover in failovers {
+            if self.state.is_unsettled(failover) {
+                let awaiting = Arc::make_mut(&mut Arc::make_mut(&mut self.state).awaiting_failback);
+                awaiting.insert(failover.key.clone(), failover.at_ms);
+                self.is_overlaid = true;
+            }
+        }
+        self
     }
 
     pub fn pending(&self, id: EmergencyId) -> Option<&PendingChange> {

@@ -97,6 +97,8 @@ pub enum Object {
     TargetHistory(EmergencyTarget, TargetHistory),
     /// The format generation of the cluster, from generation 16 on.
     Generation(Generation),
+    /// A region whose uplink has failed. Requires feed version 7.
+    Offline(RegionId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -133,6 +135,7 @@ pub enum Key {
     SettledEmergencies,
     TargetHistory(EmergencyTarget),
     Generation,
+    Offline(RegionId),
 }
 
 impl Object {
@@ -158,6 +161,7 @@ impl Object {
             Self::SlowStart(pool, region, _) => Key::SlowStart(pool.clone(), region.clone()),
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
+            Self::Offline(id) => Key::Offline(id.clone()),
             Self::Generation(_) => Key::Generation,
             Self::Sticky(_) => Key::Sticky,
             Self::Takeovers(_) => Key::Takeovers,
@@ -243,6 +247,7 @@ impl Object {
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
+            Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
             Key::ExcludedAddresses(id) => {
                 let found = state.excluded_addresses.get(id);
@@ -307,6 +312,7 @@ impl Object {
             }
             Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
+            Self::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).insert(id)),
             Self::Generation(generation) => state.generation = generation,
             Self::Sticky(seeds) => state.sticky = seeds,
             Self::Takeovers(takeovers) => state.takeovers = takeovers,
@@ -370,6 +376,7 @@ impl Object {
             Key::OldSettings => state.legacy = Arc::default(),
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
+            Key::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).remove(id)),
             Key::Generation => state.generation = Generation::default(),
             Key::Sticky => state.sticky = Arc::default(),
             Key::Takeovers => state.takeovers = Arc::default(),
@@ -431,9 +438,13 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         disputed,
         excluded_addresses,
         server_shares,
+        offline_regions,
+        // Observers derive this field from the probe results of their upstream node.
+        rescued: _,
         // The committed health already includes the effect of the brakes.
         brakes: _,
     } = new.traffic();
+    diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
     if !Arc::ptr_eq(&old.weights, weights) {
         diff_weights(&old.weights, weights, emit);
     }

@@ -80,6 +80,11 @@ impl State {
     /// Drops the records that this state's generation lacks, and that a restored cluster does not need.
     fn drop_bookkeeping(&mut self) {
         Arc::make_mut(&mut self.inverses).retain_known_in(self.generation);
+        if !self.has(Feature::SiteVotes) {
+            self.mark_votes(|_| Some(false));
+            (self.uplinks, self.offline_regions, self.settled_failovers, self.rescued) =
+                Default::default();
+        }
         if !self.has(Feature::ConfirmedFailures) {
             Arc::make_mut(&mut self.health).forget_votes();
         }

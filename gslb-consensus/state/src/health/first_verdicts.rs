@@ -131,7 +131,8 @@ impl State {
         };
         let new: BTreeSet<u64> = voters.copied().filter(is_new).collect();
         if !new.is_empty() {
-            let live = |node| (node, ProbingNode { incarnation: 0, seq: 0, live: true });
+            let live =
+                |node| (node, ProbingNode { incarnation: 0, seq: 0, live: true, is_silent: false });
             Arc::make_mut(&mut self.health).probing_nodes.extend(new.into_iter().map(live));
             let reassigned = self.drop_unassigned(BTreeSet::new());
             self.recompute_health(&reassigned);
@@ -166,7 +167,13 @@ impl State {
             for node in nodes.iter().filter(|n| is_live(n) && among.probes(**n, id, monitor)) {
                 votes.insert(
                     *node,
-                    Vote { up, since_ms, reason: reason.clone(), is_confirmed: false },
+                    Vote {
+                        up,
+                        since_ms,
+                        reason: reason.clone(),
+                        is_confirmed: false,
+                        is_old: false,
+                    },
                 );
             }
         }

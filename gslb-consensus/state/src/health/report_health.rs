@@ -62,8 +62,12 @@ impl State {
             // After a node restarts, its old vote on an endpoint remains until it reports on that endpoint again.
             _ => {}
         }
-        let probing_node =
-            ProbingNode { incarnation: report.incarnation, seq: report.seq, live: true };
+        let probing_node = ProbingNode {
+            incarnation: report.incarnation,
+            seq: report.seq,
+            live: true,
+            is_silent: false,
+        };
         let was_live =
             table.probing_nodes.insert(report.node, probing_node).is_some_and(|v| v.live);
         let among = ProbingNodes::from_state(self);
@@ -82,7 +86,10 @@ impl State {
             let since_ms =
                 votes.get(&report.node).filter(|v| v.up == *up).map_or(now_ms, |v| v.since_ms);
             let (reason, is_confirmed) = (reason.clone(), !up && confirmed.contains(endpoint));
-            votes.insert(report.node, Vote { up: *up, since_ms, reason, is_confirmed });
+            votes.insert(
+                report.node,
+                Vote { up: *up, since_ms, reason, is_confirmed, is_old: false },
+            );
             touched.insert(endpoint.clone());
         }
         if !was_live {

@@ -108,7 +108,7 @@ fn min_regions_requires_votes_from_distinct_sites() {
     bench.vote(2, false, &["fra-1"]);
     assert!(bench.down().is_empty(), "one site only");
     // The third node reports no site, which counts as a separate site.
-    bench.vote(3, true, &["fra-1"]);
+    bench.vote(3, false, &["fra-1"]);
     assert_eq!(bench.down(), ["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: 3 }));
     assert_eq!(bench.down(), ["fra-1"], "committed health is unchanged");

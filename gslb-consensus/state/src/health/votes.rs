@@ -13,6 +13,9 @@ pub struct ProbingNode {
     pub incarnation: u64,
     pub seq: u64,
     pub live: bool,
+    /// Whether every member has lost contact with the node since its last report.
+    #[serde(with = "optional")]
+    pub is_silent: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +26,9 @@ pub struct Vote {
     /// Whether the vote is a failure that the node's own network cannot have caused.
     #[serde(with = "optional")]
     pub is_confirmed: bool,
+    /// Whether the node has been silent since it voted. The vote then loses ties, and changes no health by itself.
+    #[serde(with = "optional")]
+    pub is_old: bool,
 }
 
 /// The committed health of one endpoint.
@@ -119,6 +125,12 @@ impl State {
         endpoints.map(|(_, endpoint)| endpoint.id.clone()).collect()
     }
 
+    /// Recomputes the committed health of all endpoints that have votes.
+    pub(crate) fn recount_votes(&mut self) {
+        let touched = self.drop_unassigned(self.health.votes.keys().cloned().collect());
+        self.recompute_health(&touched);
+    }
+
     /// Recomputes the committed health of the given endpoints from their votes, pool by pool.
     pub(crate) fn recompute_health(&mut self, touched: &BTreeSet<EndpointId>) {
         let config = Arc::clone(&self.config);
@@ -180,12 +192,14 @@ impl State {
         if self.is_probe_paused(endpoint) {
             return None;
         }
-        let (mut ups, mut downs, mut sites) = (0, 0, BTreeSet::new());
-        for (node, vote) in votes {
-            *(if vote.up { &mut ups } else { &mut downs }) += 1;
-            sites.insert(self.sites.get(&node).map_or("", String::as_str));
+        let votes = Vec::from_iter(votes);
+        let verdict = |(node, vote): &(u64, &Vote)| (*node, vote.up);
+        let all = self.count_votes(monitor.quorum, votes.iter().map(verdict));
+        if votes.iter().all(|(_, vote)| !vote.is_old) {
+            return all;
         }
-        monitor.quorum.decides(ups, downs, sites.len())
+        let current = votes.iter().filter(|(_, vote)| !vote.is_old).map(verdict);
+        self.count_votes(monitor.quorum, current).filter(|up| all != Some(!up))
     }
 
     /// Returns the votes of live probing nodes on an endpoint. Only assigned nodes have a vote.

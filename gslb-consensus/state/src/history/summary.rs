@@ -103,6 +103,7 @@ fn region(old: &Region, new: &Region) -> Vec<String> {
     let details = [
         setting("weight", Some(old.weight), Some(new.weight)),
         setting("capacity", old.capacity, new.capacity),
+        setting("uplink", old.uplink.as_ref(), new.uplink.as_ref()),
         setting("bias", Some(old.bias), Some(new.bias)),
         (old.location != new.location).then(|| "location".to_owned()),
     ];

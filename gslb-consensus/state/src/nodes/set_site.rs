@@ -38,9 +38,7 @@ impl Change for SetSite {
             sites.insert(self.node, self.site.clone());
         }
         // A quorum rule may count the sites that votes come from, so recompute health.
-        let voted = state.health.votes.keys().cloned().collect();
-        let touched = state.drop_unassigned(voted);
-        state.recompute_health(&touched);
+        state.recount_votes();
         Ok(None)
     }
 }

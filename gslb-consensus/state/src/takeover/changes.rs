@@ -78,7 +78,7 @@ impl RecentChanges {
 fn is_automatic(envelope: &Envelope) -> bool {
     let by_operator = envelope.caller.as_ref().is_some_and(Caller::is_operator);
     match &envelope.proposal.command {
-        Command::NoteConflict(_) => true,
+        Command::NoteConflict(_) | Command::RecordFailovers(_) => true,
         Command::Rejoin(rejoin) => rejoin.discarded.is_none(),
         // Every node renews its certificate by itself.
         Command::GrantCertificate(_) => true,

@@ -30,6 +30,8 @@ pub enum StateSource {
     SiteWeight,
     /// A drill of the endpoint's region or site.
     Drill,
+    /// The `uplink` of the endpoint's region or site has failed.
+    Uplink,
 }
 
 impl StateSource {
@@ -69,6 +71,7 @@ impl fmt::Display for StateSource {
             Self::SiteOverride => "override of its site",
             Self::SitePoolOverride => "override of its pool in its site",
             Self::SiteWeight => "weight 0 of its site",
+            Self::Uplink => "uplink of its region",
             Self::Drill => "drill of its region",
         })
     }
@@ -107,7 +110,19 @@ impl State {
         if without.0 == EndpointState::Up && self.is_removed_by_site_weight(pool, endpoint) {
             return (EndpointState::Drained, StateSource::SiteWeight);
         }
+        if without.0 == EndpointState::Up
+            && !without.1.is_override()
+            && self.is_offline(endpoint)
+            && self.has_replacement(pool, endpoint, |_| true)
+        {
+            return (EndpointState::Sick, StateSource::Uplink);
+        }
         without
+    }
+
+    fn is_offline(&self, endpoint: &Endpoint) -> bool {
+        !self.offline_regions.is_empty()
+            && endpoint.regions().any(|region| self.offline_regions.contains(region))
     }
 
     fn is_removed_by_drill(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
@@ -118,17 +133,29 @@ impl State {
     /// the site remains the last resort: it serves while no other endpoint of the same address family can.
     fn is_removed_by_site_weight(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         let is_zero = |region: &RegionId| self.has_runtime_weight_0(&pool.id, region);
+        endpoint.site.as_ref().is_some_and(is_zero)
+            && self.has_replacement(pool, endpoint, |other| !other.regions().any(is_zero))
+    }
+
+    /// Returns whether an eligible endpoint of the same address family can take the clients of `endpoint`.
+    fn has_replacement(
+        &self,
+        pool: &Pool,
+        endpoint: &Endpoint,
+        is_eligible: impl Fn(&Endpoint) -> bool,
+    ) -> bool {
         let can_replace = |other: &Endpoint| {
             let is_same_family = match (&endpoint.target, &other.target) {
                 (Target::Address(a), Target::Address(b)) => a.is_ipv4() == b.is_ipv4(),
                 _ => true,
             };
             is_same_family
-                && !other.regions().any(is_zero)
+                && is_eligible(other)
+                && !self.is_offline(other)
                 && self.state_without_drill(pool, other).0 == EndpointState::Up
                 && !self.is_removed_by_drill(pool, other)
         };
-        endpoint.site.as_ref().is_some_and(is_zero) && pool.endpoints.iter().any(can_replace)
+        pool.endpoints.iter().any(can_replace)
     }
 
     /// Returns the states of a pool's endpoints, in pool order.
@@ -170,7 +197,10 @@ impl State {
             return None;
         }
         let mut matching = OverrideTarget::covering(pool, endpoint)
-            .filter_map(|(target, source)| Some((self.overrides.get(&target)?, source)));
+            .filter_map(|(target, source)| Some((self.overrides.get(&target)?, source)))
+            .filter(|(set, _)| {
+                !self.rescued.get(&endpoint.id).is_some_and(|at_ms| set.has_expired(*at_ms))
+            });
         let first = matching.next()?;
         let takes_out = |(entry, _): &(&Override, StateSource)| entry.kind != OverrideKind::ForceUp;
         if takes_out(&first) { Some(first) } else { matching.find(takes_out).or(Some(first)) }

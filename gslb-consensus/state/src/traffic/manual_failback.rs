@@ -10,7 +10,7 @@
 //! first choice is serving has not failed over, and stays available. A waiting region serves temporarily if an operator
 //! or a drill takes out all other regions. It waits again once one of them returns.
 
-use crate::{EndpointState, State};
+use crate::{EndpointState, Feature, State};
 use gslb_model::{Config, Endpoint, Failover, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl State {
     /// Updates a pool's failback state after a health change. A region that is down is marked as awaiting failback if
     /// another region is up to take its traffic.
     pub(crate) fn update_failback(&mut self, pool: &Pool) {
-        if manual_failovers(&self.config, &pool.id).next().is_some() {
+        if self.has_manual_failback(&pool.id) {
             self.update_failed_while_out(pool);
         }
         self.update_failback_by_policies(pool);
@@ -37,9 +37,24 @@ impl State {
     /// Updates a pool's failback state for each policy with manual failback. After a health change, call
     /// `update_failback` instead.
     pub(super) fn update_failback_by_policies(&mut self, pool: &Pool) {
+        self.update_failback_with(pool, &BTreeSet::new());
+    }
+
+    pub fn has_manual_failback(&self, pool: &PoolId) -> bool {
+        manual_failovers(&self.config, pool).next().is_some()
+    }
+
+    /// Returns whether a region can await failback in a pool.
+    pub(crate) fn can_await_failback(&self, pool: &PoolId, region: &RegionId) -> bool {
+        let has_region = self.config.pools.get(pool).is_some_and(|p| p.regions().contains(region));
+        has_region && waiting_regions(&self.config, pool).contains(region)
+    }
+
+    /// Like `update_failback_by_policies`, but the regions in `dead` count as failed even while they are drained.
+    pub(crate) fn update_failback_with(&mut self, pool: &Pool, dead: &BTreeSet<&RegionId>) {
         let config = Arc::clone(&self.config);
         for failover in manual_failovers(&config, &pool.id) {
-            self.update_failback_by_order(pool, failover);
+            self.update_failback_by_order(pool, failover, dead);
         }
     }
 
@@ -67,7 +82,12 @@ impl State {
     }
 
     /// Updates a pool's failback state according to the failover order of one policy.
-    fn update_failback_by_order(&mut self, pool: &Pool, failover: &Failover) {
+    fn update_failback_by_order(
+        &mut self,
+        pool: &Pool,
+        failover: &Failover,
+        dead: &BTreeSet<&RegionId>,
+    ) {
         let (here, named) = (pool.regions(), failover.regions().collect::<BTreeSet<_>>());
         let in_pool =
             |tier: &[RegionId]| here.iter().copied().filter(|r| tier.contains(r)).collect();
@@ -86,8 +106,10 @@ impl State {
             changes.extend(up.map(|region| (*region, false)));
         }
         let before = tiers.iter().take(at + 1).flatten().filter(|id| named.contains(*id));
-        let lost = before
-            .filter(|id| self.is_region_lost(pool, id) && !self.awaits_failback(&pool.id, id));
+        let lost = before.filter(|id| {
+            (dead.contains(*id) || self.is_region_lost(pool, id))
+                && !self.awaits_failback(&pool.id, id)
+        });
         changes.extend(lost.map(|region| (*region, true)));
         for (region, is_waiting) in changes {
             let (key, waiting) =
@@ -130,12 +152,15 @@ impl State {
 
     /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. An endpoint
     /// that failed while it was drained, for example during a restart, does not count as failed. This holds even if the
-    /// drain ends before the endpoint recovers.
+    /// drain ends before the endpoint recovers. If the nodes of its site have failed too, the failure was not planned.
     fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         let is_sick = |endpoint: &Endpoint| {
-            self.endpoint_state(pool, endpoint).0 == EndpointState::Sick
-                && !self.failed_while_out.contains(&endpoint.id)
+            (self.endpoint_state(pool, endpoint).0 == EndpointState::Sick
+                && !self.failed_while_out.contains(&endpoint.id))
+                || (self.has(Feature::RememberedFailovers)
+                    && !self.health.is_up(&endpoint.id)
+                    && self.has_lost_site_of(region))
         };
         !self.region_in(pool, region).is_up() && here.any(is_sick)
     }
@@ -153,10 +178,9 @@ impl State {
     /// Removes the failback entries that the current configuration no longer requires.
     pub(crate) fn prune_awaiting_failback(&mut self) {
         let config = Arc::clone(&self.config);
-        let waits = |pool: &PoolId, region: &RegionId| {
-            let has_region = config.pools.get(pool).is_some_and(|p| p.regions().contains(region));
-            has_region && waiting_regions(&config, pool).contains(region)
-        };
+        let before = self.clone();
+        let waits = |pool: &PoolId, region: &RegionId| before.can_await_failback(pool, region);
+        Arc::make_mut(&mut self.settled_failovers).retain(|(pool, region), _| waits(pool, region));
         if self.awaiting_failback.keys().any(|(pool, region)| !waits(pool, region)) {
             Arc::make_mut(&mut self.awaiting_failback)
                 .retain(|(pool, region), _| waits(pool, region));

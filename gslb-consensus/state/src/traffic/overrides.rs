@@ -41,6 +41,10 @@ pub struct Override {
 }
 
 impl Override {
+    pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
+        self.expires_ms.is_some_and(|at_ms| at_ms <= now_ms)
+    }
+
     /// Returns whether a permanent override has been in place for longer than the maximum duration of a timed override.
     pub fn is_forgotten(&self, now_ms: u64) -> bool {
         self.expires_ms.is_none() && now_ms.saturating_sub(self.since_ms) > OVERRIDE_MS_MAX

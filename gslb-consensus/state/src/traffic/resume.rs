@@ -81,6 +81,7 @@ impl Change for Resume {
             }
         }
         Arc::make_mut(&mut state.awaiting_failback).retain(|key, _| !is_selected(key));
+        selected.iter().for_each(|key| state.settle_failovers(key, state.time_ms, None));
         let without_policy = pools_without_policy(&state.config);
         for (pool, region) in &selected {
             if !without_policy.contains(pool) && is_awaited_by_all(&state.config, pool, region) {

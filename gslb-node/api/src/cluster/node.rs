@@ -53,6 +53,12 @@ pub struct NodeReport {
     /// node is cut off from the cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subtracted: Vec<String>,
+    /// The passing endpoints that the node has returned to its answers without a quorum. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rescued: Vec<String>,
+    /// Whether the node reaches its `references`. Absent if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uplink: Option<Uplink>,
     /// The error of the last scheduled backup; null if that backup did not fail.
     pub backup_failed: Option<String>,
     /// A description of the audit records that the node lacks, and why it has not fetched them yet; null if none are
@@ -180,6 +186,18 @@ pub struct Way {
     pub why: Option<String>,
     /// The lowest RTT of the last few requests, in ms; null if the peer has not responded yet.
     pub rtt_ms: Option<u64>,
+    /// The ID of the member that relays requests while the direct link is broken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub via: Option<u64>,
+}
+
+string_enum! {
+    /// The state of a node's Internet uplink. It is `unknown` until the node has reached one of its references.
+    pub enum Uplink {
+        Up = "up",
+        Down = "down",
+        Unknown = "unknown",
+    }
 }
 
 /// The way in which a request to a peer failed.

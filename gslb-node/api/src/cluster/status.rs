@@ -117,6 +117,7 @@ impl WarningCode {
             | Self::Servfail
             | Self::VerdictsFrozen
             | Self::ParentDs
+            | Self::UplinkDown
             | Self::TransferHeld => FindingSeverity::Critical,
             _ => FindingSeverity::Warning,
         }
@@ -316,5 +317,9 @@ string_enum! {
         Certificate = "certificate",
         Xdp = "xdp",
         UpgradeUnfinished = "upgrade_unfinished",
+        UplinkDown = "uplink_down",
+        References = "references",
+        SiteLoss = "site_loss",
+        FailoverSplit = "failover_split",
     }
 }

@@ -219,6 +219,7 @@ string_enum! {
         PoolOverride = "override of its pool in its region",
         SiteOverride = "override of its site",
         SitePoolOverride = "override of its pool in its site",
+        Uplink = "uplink of its region",
         SiteWeight = "weight 0 of its site",
         Drill = "drill of its region",
         Frozen = "frozen by the brake",
@@ -236,6 +237,7 @@ impl From<StateSource> for EndpointCause {
             StateSource::PoolOverride => Self::PoolOverride,
             StateSource::SiteOverride => Self::SiteOverride,
             StateSource::SitePoolOverride => Self::SitePoolOverride,
+            StateSource::Uplink => Self::Uplink,
             StateSource::SiteWeight => Self::SiteWeight,
             StateSource::Drill => Self::Drill,
         }

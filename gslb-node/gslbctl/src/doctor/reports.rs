@@ -46,6 +46,11 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     let serving: Vec<&NodeReport> = serving.filter_map(|node| node.report.as_ref()).collect();
     check_geoip(&served.config, status, &serving, findings.check("place data"));
     check_certificates(status, &reports, findings.check("certificate"));
+    let is_setup =
+        |code: &WarningCode| matches!(code, WarningCode::SiteLoss | WarningCode::References);
+    for note in status.findings.iter().filter(|finding| is_setup(&finding.code)) {
+        findings.check("cluster").add(Level::Warn, &note.text, "");
+    }
     let codes = status.codes.iter().map(Some).chain(std::iter::repeat(None));
     for (warning, code) in status.warnings.iter().zip(codes) {
         let check_name = match code {

@@ -81,7 +81,11 @@ impl FeatureMetrics {
         out.gauge("stale", help, f64::from(is_stale))?;
         let help = "Endpoints that this node removed from its answers while it has no quorum, based on its own probes or \
              those of its upstream node";
-        out.gauge("endpoints_subtracted", help, self.features.serving.subtracted().len() as f64)?;
+        out.gauge(
+            "endpoints_subtracted",
+            help,
+            crate::serving::subjects(&self.features.serving.subtracted(), false).len() as f64,
+        )?;
         traffic_metrics::write(&state, out)?;
         traffic_metrics::write_drains(&self.features.context.cluster.effective_state(), out)?;
         let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];

@@ -6,6 +6,7 @@ use crate::context::reports::OBSERVER_REPORT_INTERVAL;
 use crate::dns::xdp;
 use crate::dnssec::cluster_key::decryption_error;
 use crate::features::Features;
+use crate::serving::subjects;
 use gslb_api::{
     FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange, PlaceEdition, version,
 };
@@ -14,8 +15,7 @@ use gslb_state::Generation;
 
 pub(crate) fn own_report(features: &Features) -> NodeReport {
     let raft = features.context.cluster.status();
-    let state = features.context.cluster.state();
-
+    let (state, local) = (features.context.cluster.state(), features.serving.subtracted());
     NodeReport {
         id: features.context.node_id(),
         name: features.context.identity.name.clone(),
@@ -31,8 +31,10 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         lost_entries: raft.lost_entries.clone(),
         space: raft.space,
         disk: raft.disk,
-        ways: features.context.heartbeats.link_states(features.context.other_members().into_iter()),
-        subtracted: features.serving.subtracted().keys().map(ToString::to_string).collect(),
+        ways: features.context.direct_links(),
+        subtracted: subjects(&local, false),
+        rescued: subjects(&local, true),
+        uplink: features.probes.uplink.borrow().clone(),
         backup_failed: features.backups.failure(),
         audit_missing: features
             .audit

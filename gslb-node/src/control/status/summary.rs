@@ -76,7 +76,12 @@ impl SummaryInputs<'_> {
             let impact = self.client_impact().map(|impact| format!(" On this side: {impact}"));
             return format!("{split}{}", impact.unwrap_or_default());
         }
-        if let Some(loss) = self.unconfirmed_loss().filter(|_| self.lost_quorum.is_none()) {
+        let urgent = [WarningCode::UnconfirmedLoss, WarningCode::UplinkDown];
+        if let Some(loss) = urgent
+            .iter()
+            .find_map(|code| self.sentence(code))
+            .filter(|_| self.lost_quorum.is_none())
+        {
             return loss;
         }
         let impact = self.client_impact();
@@ -98,9 +103,9 @@ impl SummaryInputs<'_> {
         }
     }
 
-    /// Returns the warning about the newest apply that broke answers in use, as a sentence.
-    fn unconfirmed_loss(&self) -> Option<String> {
-        let index = self.codes.iter().position(|code| *code == WarningCode::UnconfirmedLoss)?;
+    /// Returns the first warning with a code, as a sentence.
+    fn sentence(&self, wanted: &WarningCode) -> Option<String> {
+        let index = self.codes.iter().position(|code| code == wanted)?;
         let mut sentence = self.warnings.get(index)?.clone();
         sentence.get_mut(..1)?.make_ascii_uppercase();
         Some(sentence)

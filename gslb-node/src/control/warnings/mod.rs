@@ -16,6 +16,7 @@ use super::status::regions;
 use crate::context::consistency::has_lost_quorum;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
+use crate::health::site_warnings;
 use crate::members::Members;
 use crate::takeover::overview::Overview;
 use crate::{
@@ -91,6 +92,7 @@ impl ClusterView<'_> {
             ),
             (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
+            (WarningCode::UplinkDown, site_warnings::uplink_warnings(state, nodes)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::FenceDown, fences::warnings(state)),
             (WarningCode::Servfail, ClusterServfail::new(nodes).warnings(state)),
@@ -149,6 +151,8 @@ impl ClusterView<'_> {
                 WarningCode::UpgradeUnfinished,
                 members::upgrade::notes(self.nodes, self.state.generation),
             ),
+            (WarningCode::References, site_warnings::reference_notes(self.state, self.nodes)),
+            (WarningCode::SiteLoss, site_warnings::site_loss_notes(self.state, &self.state.config)),
             (WarningCode::PartialWeight, self.remarks.share_notes(self.state)),
             (WarningCode::Probe, self.remarks.probe_findings(self.state, &FindingSeverity::Note)),
         ];
@@ -170,6 +174,7 @@ impl ClusterView<'_> {
     ) -> Vec<(WarningCode, Vec<String>)> {
         let &Self { state, revision: at, now_ms, nodes, .. } = self;
         vec![
+            (WarningCode::FailoverSplit, site_warnings::split_warnings(state, now_ms)),
             (WarningCode::Anycast, anycast::warnings::anycast_warnings(state, nodes)),
             (WarningCode::RollbackOverdue, rollback::overdue_warnings(state, now_ms)),
             (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),

@@ -204,10 +204,10 @@ mod tests {
             let subject = |text: &str| Subject::at(&"f1".parse().unwrap(), text.parse().unwrap());
             ALL.map(subject).into_iter().zip(verdicts).collect()
         };
-        let removed = subtracted(&state, &own([true, false, false, false]));
+        let removed = subtracted(&state, &own([true, false, false, false]), 0);
         assert_eq!(removed.len(), 2);
         assert_eq!(served(&without(&state, &removed), Basis::Up), "192.0.2.1*1 198.51.100.1*1");
-        assert!(subtracted(&state, &own([false, false, false, true])).is_empty());
+        assert!(subtracted(&state, &own([false, false, false, true]), 0).is_empty());
     }
 
     #[test]

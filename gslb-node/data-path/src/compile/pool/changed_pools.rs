@@ -23,6 +23,8 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         excluded_addresses,
         server_shares,
         brakes: _,
+        offline_regions,
+        rescued,
     } = new.traffic();
     if !has_same_pools(old, new) || old.drills.running != drills.running {
         return None;
@@ -33,10 +35,12 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
     }
     endpoints.extend(differing(&old.server_shares, server_shares));
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
+    endpoints.extend(differing(&old.rescued, rescued));
     endpoints.extend(old.disputed.symmetric_difference(disputed));
 
     let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
     regions.extend(differing(&old.weights.regions, &weights.regions));
+    regions.extend(old.offline_regions.symmetric_difference(offline_regions));
     regions.extend(differing(&old.load_shedding, load_shedding));
 
     let pairs = differing(&old.weights.pools, &weights.pools).into_iter();
@@ -110,6 +114,8 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         drills: _,
         brakes: _,
         disputed: _,
+        offline_regions: _,
+        rescued: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.slow_starts, slow_starts, is_removed);

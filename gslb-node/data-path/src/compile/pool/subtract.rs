@@ -6,8 +6,10 @@
 //!                                   +-- no healthy region remains -------------> the pool keeps its committed health
 //! ```
 //!
-//! The probes of a single cut-off node are unreliable, because its own network may be broken. They can therefore only
-//! remove endpoints, never add them. The node removes the endpoints that fail its probes only if the pool has at least
+//! The probes of a single cut-off node are unreliable, because its own network may be broken. They add endpoints
+//! only if everything in service fails (`State::rescuable`). Otherwise they only remove endpoints.
+//!
+//! The node removes the endpoints that fail its probes only if the pool has at least
 //! one **sound** region. Otherwise it removes no endpoint of that pool.
 //!
 //! A region is sound if it stays up without the failed endpoints, has a nonzero weight, and is not awaiting failback.
@@ -38,22 +40,26 @@ struct LocalCounts {
     remaining: usize,
 }
 
-/// The locally removed endpoints and addresses, each with the time of its removal in ms since the Unix epoch.
-pub type Subtracted = BTreeMap<Subject, u64>;
+/// The endpoints and addresses that the node has removed (down) or rescued (up) locally.
+pub type Subtracted = BTreeMap<Subject, Health>;
 
-/// Returns the endpoints that the node's own probes remove from the answers of `state`. The removal time of each
-/// endpoint is the time of `state`.
-pub fn subtracted(state: &State, own: &OwnVerdicts) -> Subtracted {
-    if own.values().all(|up| *up) {
+/// Returns the endpoints that the node's own probes remove from the answers of `state`, or return to them.
+pub fn subtracted(state: &State, own: &OwnVerdicts, now_ms: u64) -> Subtracted {
+    if own.is_empty() {
         return Subtracted::new();
     }
     // Skip pools whose mass-failure brake is engaged. The cluster already distrusts their probe results.
     let is_eligible =
         |pool: &&Arc<Pool>| pool.monitor.is_some() && state.brakes.since(&pool.id).is_none();
     let pools = state.config.pools.values().filter(is_eligible);
-    let endpoints = pools.flat_map(|pool| removable_in_pool(state, pool, own));
-    let subjects = endpoints.map(Subject::from).chain(removable_addresses(state, own));
-    subjects.map(|subject| (subject, state.time_ms)).collect()
+    let endpoints = pools.flat_map(|pool| changes_in_pool(state, pool, own, now_ms));
+    let addresses = removable_addresses(state, own).into_iter().map(|subject| (subject, false));
+    let subjects = endpoints.map(|(id, up)| (id.into(), up)).chain(addresses);
+    subjects
+        .map(|(subject, up)| {
+            (subject, Health { up, since_ms: if up { now_ms } else { state.time_ms } })
+        })
+        .collect()
 }
 
 fn removable_addresses(state: &State, own: &OwnVerdicts) -> Vec<Subject> {
@@ -108,25 +114,32 @@ fn has_live_endpoint(
     })
 }
 
-/// Returns `state` with these endpoints and addresses marked as down by probes. Operator overrides still take precedence.
+/// Returns `state` with these endpoints and addresses removed or rescued. Overrides that are in effect take precedence.
 pub fn without(state: &Arc<State>, endpoints: &Subtracted) -> Arc<State> {
     if endpoints.is_empty() {
         return Arc::clone(state);
     }
     let mut state = State::clone(state);
-    for (Subject { endpoint, address }, since_ms) in endpoints {
+    for (Subject { endpoint, address }, health) in endpoints {
         if let Some(address) = address {
             let excluded = Arc::make_mut(&mut state.excluded_addresses);
             excluded.entry(endpoint.clone()).or_default().insert(*address, Exclusion::Down);
+        } else if health.up {
+            state.rescue(endpoint, health.since_ms);
         } else {
-            let health = Health { up: false, since_ms: *since_ms };
-            Arc::make_mut(&mut state.health).agreed.insert(endpoint.clone(), health);
+            Arc::make_mut(&mut state.health).agreed.insert(endpoint.clone(), health.clone());
         }
     }
     Arc::new(state)
 }
 
-fn removable_in_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Vec<&'p EndpointId> {
+/// Returns the endpoints of a pool whose health changes, each with its local verdict.
+fn changes_in_pool<'p>(
+    state: &State,
+    pool: &'p Pool,
+    own: &OwnVerdicts,
+    now_ms: u64,
+) -> Vec<(&'p EndpointId, bool)> {
     let mut regions: BTreeMap<&RegionId, LocalCounts> = BTreeMap::new();
     let mut removed = Vec::new();
     for endpoint in &pool.endpoints {
@@ -138,7 +151,7 @@ fn removable_in_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Ve
         // An endpoint that an operator forced up is never removed.
         if own == Some(&false) && matches!(reason, StateSource::Probes | StateSource::NoVerdictYet)
         {
-            removed.push(&endpoint.id);
+            removed.push((&endpoint.id, false));
         } else {
             counts.remaining += 1;
         }
@@ -154,7 +167,14 @@ fn removable_in_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Ve
                 && counts.down * 100 <= summary.up * brake_percent
         })
     };
-    if regions.iter().any(is_sound) { removed } else { Vec::new() }
+    if regions.iter().any(is_sound) {
+        return removed;
+    }
+    let rescuable = state.rescuable(pool, own, now_ms);
+    let rescued =
+        rescuable.iter().filter(|it| state.endpoint_state(pool, it).0 != EndpointState::Up);
+    removed.extend(rescued.map(|it| (&it.id, true)));
+    if rescuable.is_empty() { Vec::new() } else { removed }
 }
 
 #[cfg(test)]
@@ -201,7 +221,7 @@ mod tests {
             let (id, up) = verdict.split_at(2);
             (subject(id), up == "+")
         });
-        let taken = subtracted(state, &own.collect());
+        let taken = subtracted(state, &own.collect(), 0);
         taken.keys().map(Subject::to_string).collect::<Vec<_>>().join(" ")
     }
 
@@ -220,7 +240,7 @@ mod tests {
                 (at("2001:db8::1"), is_v6_up),
                 (subject(other), true),
             ];
-            assert_eq!(subtracted(&state, &own.into()).len(), expected, "{other} {is_v6_up}");
+            assert_eq!(subtracted(&state, &own.into(), 0).len(), expected, "{other} {is_v6_up}");
         }
     }
 
@@ -272,7 +292,7 @@ mod tests {
         set_override(&mut state, drained, OverrideKind::Drain);
         let state = Arc::new(state);
         let own = ["f1", "f2", "i1", "i2", "s1"].map(|id| (subject(id), id != "i2"));
-        let out = subtracted(&state, &own.into());
+        let out = subtracted(&state, &own.into(), 0);
         assert!(out.keys().eq([&subject("i2")]));
         let without = without(&state, &out);
         let pool = &state.config.pools["web"];

@@ -8,6 +8,7 @@ use crate::control::config::dynamic_records::record_notes;
 use crate::control::config::notes::runtime_notes;
 use crate::control::config::old_meaning::meaning_notes;
 use crate::control::config::taken_back::reverted_changes;
+use crate::health::site_warnings::site_loss_notes;
 use crate::zones::HiddenReport;
 use gslb_api::{ConfigApplied, ConfigParams, ObjectChange, StayingNames, TakenBack};
 use gslb_model::Config;
@@ -66,7 +67,15 @@ pub(super) async fn diff_reply(
         let risks = lines(&risks(&state.config, &next));
         let meanings = meaning_notes(&state, &next, past);
         let (runtime, records) = (runtime_notes(&state, &next), record_notes(&state, &next));
-        let notes = [hidden_notes(&state, &next), risks, meanings, runtime, records].concat();
+        let notes = [
+            hidden_notes(&state, &next),
+            risks,
+            site_loss_notes(&state, &next),
+            meanings,
+            runtime,
+            records,
+        ]
+        .concat();
         (diff(&state.config, &next), notes)
     };
     let failed = "cannot compare the configurations";

@@ -1,0 +1,254 @@
+//! Remembers the failovers with manual failback that a node makes without a quorum.
+//!
+//! ```text
+//! own probes -> memory -> effective state, and the file `failovers`
+//!                 |  <--poll-- nodes that have just started or lack a quorum, so that they do not fail back
+//!                 `--quorum--> RecordFailovers: reversed if another site had a quorum throughout, otherwise kept
+//! ```
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::{Arc, MutexGuard};
+
+use axum::Json;
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use gslb_identity::write_atomic;
+use gslb_state::sites::{LocalFailover, RecordFailovers};
+use gslb_state::{AwaitingFailback, Command, Feature, Revision, State};
+use gslb_sync::IgnorePoison;
+use reqwest::Method;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::background::in_place;
+use crate::raft::Cluster;
+use crate::raft::core::Core;
+use crate::raft::transport::client::Lane;
+
+pub(in crate::raft) const PATH: &str = "/cluster/v1/failovers";
+const FILE: &str = "failovers";
+
+/// The content of the file, as JSON.
+#[derive(Serialize, Deserialize)]
+enum Stored {
+    V1(Vec<LocalFailover>),
+}
+
+#[derive(Default)]
+pub(super) struct Memory {
+    own: Vec<LocalFailover>,
+    /// The failovers that the file contains.
+    saved: Vec<LocalFailover>,
+    /// The failovers of other nodes that this node serves.
+    adopted: Vec<LocalFailover>,
+    /// The time since which this node has had its uplink, and a quorum except during elections.
+    serving_since_ms: Option<u64>,
+}
+
+/// The response to a poll.
+#[derive(Serialize, Deserialize)]
+pub(in crate::raft) struct Report {
+    revision: Revision,
+    serving_since_ms: Option<u64>,
+    own: Vec<LocalFailover>,
+    committed: Vec<LocalFailover>,
+}
+
+impl Memory {
+    pub(super) fn load(data_dir: &Path) -> Self {
+        let path = data_dir.join(FILE);
+        match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
+            Ok(Stored::V1(own)) => return Self { saved: own.clone(), own, ..Self::default() },
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => {
+                tracing::error!(path = %path.display(), %error, "cannot read the remembered failovers")
+            }
+        }
+        Self::default()
+    }
+
+    pub(super) fn all(&self) -> Vec<LocalFailover> {
+        [&*self.own, &self.adopted].concat()
+    }
+}
+
+impl Cluster {
+    /// Returns whether the heartbeats between this node and the quorum are on time.
+    pub fn hears_leader(&self) -> bool {
+        self.core.quorum_age().is_some_and(|age| age <= self.core.timers.heartbeat() * 2)
+    }
+
+    /// Remembers that the node's own probes have changed the regions that await failback from `before` to `after`.
+    pub fn remember_failovers(&self, before: &AwaitingFailback, after: &AwaitingFailback) {
+        let core = &self.core;
+        let at_ms = core.emergency_time_ms();
+        core.change_failovers(|memory| {
+            memory.own.retain(|failover| after.contains_key(&failover.key));
+            let new = after.keys().filter(|key| !before.contains_key(key));
+            memory.own.extend(new.map(|key| LocalFailover { key: key.clone(), at_ms }));
+        });
+    }
+
+    /// Records that clients cannot reach this node. Its quorum then does not outweigh the failovers of other sites.
+    pub fn note_uplink_down(&self) {
+        self.core.failovers().serving_since_ms = None;
+    }
+}
+
+impl Core {
+    fn failovers(&self) -> MutexGuard<'_, Memory> {
+        self.emergency.failovers.lock().ignore_poison()
+    }
+
+    fn change_failovers(&self, change: impl FnOnce(&mut Memory)) {
+        let mut memory = self.failovers();
+        change(&mut memory);
+        self.emergency.store.set_failovers(memory.all());
+    }
+
+    fn save_failovers(&self) -> io::Result<()> {
+        let own = self.failovers().own.clone();
+        if own != self.failovers().saved {
+            let bytes = serde_json::to_vec(&Stored::V1(own.clone()))?;
+            in_place(|| write_atomic(&self.data_dir.join(FILE), &bytes, 0o600))?;
+            self.failovers().saved = own;
+        }
+        Ok(())
+    }
+}
+
+pub(in crate::raft) async fn report(core: axum::extract::State<Arc<Core>>) -> Json<Report> {
+    // Read the state last, so that a failover that is committed meanwhile is in one of the lists.
+    let (own, serving_since_ms) = {
+        let memory = core.failovers();
+        (memory.own.clone(), memory.serving_since_ms)
+    };
+    let state = core.view.state();
+    let committed = state
+        .awaiting_failback
+        .iter()
+        .map(|(key, at_ms)| LocalFailover { key: key.clone(), at_ms: *at_ms });
+    Json(Report {
+        revision: state.revision(),
+        serving_since_ms,
+        own,
+        committed: committed.collect(),
+    })
+}
+
+/// Stores, exchanges and commits failovers until the node shuts down. It sends nothing while the quorum is stable.
+pub(in crate::raft) async fn run(core: Arc<Core>) {
+    let mut exchange =
+        Exchange { core: &core, reports: BTreeMap::new(), unstable_at: Instant::now() };
+    let mut held = core.emergency.store.watch();
+    loop {
+        let round = async {
+            held.mark_unchanged();
+            exchange.round().await;
+            let _ = tokio::time::timeout(core.timers.ping_interval(), held.changed()).await;
+        };
+        tokio::select! {
+            () = round => {}
+            () = core.closed() => return,
+        }
+    }
+}
+
+struct Exchange<'c> {
+    core: &'c Arc<Core>,
+    /// The recent responses of the other members, with the time of their arrival.
+    reports: BTreeMap<u64, (Instant, Report)>,
+    /// The last time at which this node had no leader.
+    unstable_at: Instant,
+}
+
+impl Exchange<'_> {
+    async fn round(&mut self) {
+        let (core, timers, state) = (self.core, self.core.timers, self.core.view.state());
+        let (age, now_ms) = (core.quorum_age(), core.emergency_time_ms());
+        if age.is_none_or(|age| age > timers.election().max(timers.ping_timeout() * 2)) {
+            self.unstable_at = Instant::now();
+        }
+        core.change_failovers(|memory| {
+            let has_quorum = age.is_some_and(|age| age <= timers.quorum_timeout());
+            memory.serving_since_ms = has_quorum.then(|| memory.serving_since_ms.unwrap_or(now_ms));
+            // A node without a quorum may lack the configuration that its file refers to.
+            memory.own.retain(|failover| !has_quorum || state.is_unsettled(failover));
+        });
+        if let Err(error) = core.save_failovers() {
+            tracing::error!(%error, "cannot store a failover; retrying");
+        }
+        let is_settled = self.unstable_at.elapsed() > timers.quorum_timeout()
+            && core.failovers().all().is_empty();
+        let mut failovers = state.config.policies.values().filter_map(|policy| policy.failover());
+        if is_settled
+            || !state.has(Feature::RememberedFailovers)
+            || !failovers.any(|it| it.is_manual())
+        {
+            return;
+        }
+        self.poll(&state).await;
+        let (node, own) = (core.identity.node_id, core.failovers().own.clone());
+        let (overruled, mut kept): (Vec<_>, Vec<_>) =
+            own.into_iter().partition(|failover| self.is_overruled(&state, node, failover));
+        // Let the other nodes report their probe results first, or old votes could end the failover at once.
+        if self.unstable_at.elapsed() <= timers.election() + timers.ping_timeout() {
+            kept.clear();
+        }
+        if !kept.is_empty() || !overruled.is_empty() {
+            core.propose_internal(
+                Command::RecordFailovers(RecordFailovers { node, kept, overruled }),
+                &core.actor(),
+            )
+            .await;
+        }
+    }
+
+    /// Polls the other members, and adopts their failovers as the responses arrive.
+    async fn poll(&mut self, state: &State) {
+        let core = self.core;
+        core.learn_addresses(state);
+        self.reports.retain(|_, (at, _)| at.elapsed() < core.timers.quorum_timeout());
+        let poll = async |id: u64| {
+            let (_, body) = core
+                .messenger
+                .call(Lane::Log, Method::GET, PATH, id, "", core.timers.ping_timeout())
+                .await
+                .ok()?;
+            Some((id, (Instant::now(), serde_json::from_slice(&body).ok()?)))
+        };
+        let others = state.nodes.keys().copied().filter(|id| *id != core.identity.node_id);
+        let mut responses = FuturesUnordered::from_iter(others.map(poll));
+        while let Some(response) = responses.next().await {
+            self.reports.extend(response);
+            let adopted = self.adopted(&core.view.state());
+            core.change_failovers(|memory| memory.adopted = adopted);
+        }
+    }
+
+    fn adopted(&self, state: &State) -> Vec<LocalFailover> {
+        let mut adopted = Vec::new();
+        for (id, (_, report)) in &self.reports {
+            let stands = |failover: &&LocalFailover| !self.is_overruled(state, *id, failover);
+            adopted.extend(report.own.iter().filter(stands));
+            // After a takeover, the other side may be a minority.
+            let newer = report.committed.iter().filter(|_| report.revision > state.revision());
+            adopted
+                .extend(newer.filter(|it| report.revision.history == state.history || stands(it)));
+        }
+        adopted.into_iter().filter(|failover| state.is_unsettled(failover)).cloned().collect()
+    }
+
+    /// Returns whether a node outside the site of `origin` has served with a quorum since before the failover.
+    fn is_overruled(&self, state: &State, origin: u64, failover: &LocalFailover) -> bool {
+        let peers =
+            self.reports.iter().filter(|(_, (_, report))| report.revision.history == state.history);
+        let peers = peers.map(|(id, (_, report))| (*id, report.serving_since_ms));
+        let own = (self.core.identity.node_id, self.core.failovers().serving_since_ms);
+        peers.chain([own]).any(|(id, since_ms)| {
+            state.site_of(id) != state.site_of(origin)
+                && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)
+        })
+    }
+}

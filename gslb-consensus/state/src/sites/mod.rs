@@ -1,0 +1,73 @@
+//! The rules for sites whose nodes fail together with their servers.
+//!
+//! ```text
+//! votes of nodes ------> voting: one opinion per site, silent nodes lose ties --> committed health
+//! references ----------> uplinks: offline regions ------------------------------> endpoint states
+//! one node's probes --+-> rescue: passing endpoints return ---------------------> that node's answers
+//!  (no quorum)        `-> failovers: remembered, and committed later -----------> regions that await failback
+//! ```
+
+mod failovers;
+mod rescue;
+mod uplinks;
+mod voting;
+
+#[cfg(test)]
+mod tests;
+
+pub use failovers::{LocalFailover, RecordFailovers, SettledFailover, SettledFailovers};
+pub use uplinks::ReportUplink;
+pub use voting::MarkSilent;
+
+use crate::State;
+use gslb_model::RegionId;
+use std::collections::BTreeMap;
+
+/// Nodes that can fail together. A node without a `site` is a site of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Site<'s> {
+    Named(&'s str),
+    Node(u64),
+}
+
+impl State {
+    pub fn site_of(&self, node: u64) -> Site<'_> {
+        self.sites.get(&node).map_or(Site::Node(node), |name| Site::Named(name))
+    }
+
+    /// Returns `site fra`, or `node fra-1` for a node without a site.
+    pub fn describe_site(&self, site: Site<'_>) -> String {
+        match site {
+            Site::Named(name) => format!("site {name}"),
+            Site::Node(id) => format!(
+                "node {}",
+                self.nodes.get(&id).map_or_else(|| id.to_string(), |it| it.name.clone())
+            ),
+        }
+    }
+
+    /// Returns whether `voters` keep their quorum after the loss of any one site.
+    pub fn survives_site_loss(&self, voters: &[u64]) -> bool {
+        let sizes = self.sum_by_site(voters.iter().map(|id| (*id, 1)));
+        sizes.values().all(|size| size.unsigned_abs() * 2 < voters.len())
+    }
+
+    /// Returns whether all nodes at a region's site are silent or lost. That site is the region's `uplink`, or else the
+    /// site with the region's name.
+    pub(crate) fn has_lost_site_of(&self, region: &RegionId) -> bool {
+        let uplink = self.config.regions.get(region).and_then(|region| region.uplink.as_deref());
+        let site = uplink.unwrap_or(region.as_str());
+        let here = self.sites.iter().filter(|(id, name)| *name == site && !self.is_witness(**id));
+        here.map(|(id, _)| self.is_silent(*id) || self.is_lost(*id)).min() == Some(true)
+    }
+
+    fn is_silent(&self, node: u64) -> bool {
+        self.health.probing_nodes.get(&node).is_some_and(|known| known.is_silent)
+    }
+
+    fn sum_by_site(&self, values: impl Iterator<Item = (u64, isize)>) -> BTreeMap<Site<'_>, isize> {
+        let mut sums = BTreeMap::new();
+        values.for_each(|(node, value)| *sums.entry(self.site_of(node)).or_default() += value);
+        sums
+    }
+}

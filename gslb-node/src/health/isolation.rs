@@ -1,0 +1,118 @@
+//! Limits what a node may do with its own verdicts, and remembers the failovers that they cause.
+//!
+//! Observers derive their answers from the same verdicts, so a verdict that must have no effect is removed.
+
+use gslb_consensus::raft::Cluster;
+use gslb_data_path::compile::OwnVerdicts;
+use gslb_data_path::compile::subtract::{subtracted, without};
+use gslb_model::Pool;
+use gslb_state::{Feature, State, Subject};
+use std::sync::Arc;
+
+/// Delay before an expiry counts, so that observers whose clocks are slightly behind agree.
+const EXPIRY_MARGIN_MS: u64 = 1_000;
+
+/// The facts about the cluster on which the effect of a node's own verdicts depends.
+pub(crate) struct Isolation {
+    /// The effective state, with emergency changes and remembered failovers.
+    pub(super) state: Arc<State>,
+    pub(super) now_ms: u64,
+    /// Whether the quorum survives the loss of any site. A node without a quorum is then probably cut off from a
+    /// majority that still serves the active region.
+    pub(super) survives_site_loss: bool,
+    /// Whether committed health still reaches the node, although its own reports may not reach the leader.
+    pub(super) hears_leader: bool,
+}
+
+/// The cluster as [`super::own_probes::OwnProbes`] uses it.
+pub(crate) trait Membership: Send + Sync {
+    /// Returns the term of the current leader, or 0 during an election.
+    fn term(&self) -> u64;
+    fn isolation(&self) -> Isolation;
+    /// Remembers the failovers that `verdicts` cause.
+    fn remember(&self, verdicts: &OwnVerdicts);
+}
+
+impl Membership for Cluster {
+    fn term(&self) -> u64 {
+        let status = self.status();
+        status.leader.map_or(0, |_| status.term)
+    }
+
+    fn isolation(&self) -> Isolation {
+        let state = self.effective_state();
+        let voters =
+            Vec::from_iter(self.status().members.iter().filter(|it| it.voter).map(|it| it.id));
+        let now_ms = self.voters_ms().saturating_sub(EXPIRY_MARGIN_MS);
+        Isolation {
+            survives_site_loss: state.survives_site_loss(&voters),
+            hears_leader: self.hears_leader(),
+            state,
+            now_ms,
+        }
+    }
+
+    fn remember(&self, verdicts: &OwnVerdicts) {
+        let isolation = self.isolation();
+        if isolation.state.has(Feature::RememberedFailovers)
+            && !isolation.survives_site_loss
+            && !isolation.hears_leader
+        {
+            let after = isolation.served(verdicts).awaiting_with(verdicts);
+            self.remember_failovers(&isolation.state.awaiting_failback, &after);
+        }
+    }
+}
+
+impl Isolation {
+    fn served(&self, verdicts: &OwnVerdicts) -> Arc<State> {
+        without(&self.state, &subtracted(&self.state, verdicts, self.now_ms))
+    }
+
+    /// Returns whether only committed health may switch a pool to another region.
+    fn leaves_to_majority(&self, pool: &Pool) -> bool {
+        let has_failed_over =
+            || pool.endpoints.iter().any(|it| self.state.awaits_failback(&pool.id, &it.region));
+        self.state.has_manual_failback(&pool.id)
+            && (self.survives_site_loss || (self.hears_leader && !has_failed_over()))
+    }
+
+    /// Returns the endpoints that `verdicts` could return to the answers.
+    pub(super) fn rescuable(&self, verdicts: &OwnVerdicts) -> impl Iterator<Item = Subject> {
+        let pools = self.state.config.pools.values();
+        pools
+            .flat_map(|pool| self.state.rescuable(pool, verdicts, self.now_ms))
+            .map(|it| Subject::from(&it.id))
+    }
+
+    /// Removes the verdicts that would return an endpoint too early, or switch a name with manual failback against a
+    /// likely majority.
+    pub(super) fn permitted(&self, mut verdicts: OwnVerdicts, may_rescue: bool) -> OwnVerdicts {
+        let state = &*self.state;
+        if verdicts.is_empty() || !state.has(Feature::LocalRescue) {
+            return verdicts;
+        }
+        let rescued = OwnVerdicts::from_iter(
+            self.rescuable(&verdicts).filter(|_| may_rescue).map(|it| (it, true)),
+        );
+        for endpoint in state.config.pools.values().flat_map(|pool| state.split_by_service(pool).1)
+        {
+            let subject = Subject::from(&endpoint.id);
+            if verdicts.get(&subject) == Some(&true) && !rescued.contains_key(&subject) {
+                verdicts.remove(&subject);
+            }
+        }
+        let served = self.served(&verdicts);
+        for pool in state.config.pools.values().filter(|pool| self.leaves_to_majority(pool)) {
+            let [before, after] = [state, &served].map(|state| state.regions_in(pool));
+            for endpoint in &pool.endpoints {
+                let [was_up, is_up] =
+                    [&before, &after].map(|all| all.get(&endpoint.region).map(|it| it.is_up()));
+                if was_up != is_up {
+                    verdicts.remove(&Subject::from(&endpoint.id));
+                }
+            }
+        }
+        verdicts
+    }
+}

@@ -1,0 +1,88 @@
+//! Warnings and notes about uplinks, and about sites that gave different answers.
+
+use crate::context::reports::reachable_reports;
+use crate::context::text::{first_and_more, format_span};
+use gslb_api::{NodeStatus, Uplink};
+use gslb_model::Config;
+use gslb_state::State;
+use gslb_state::sites::Site;
+use std::collections::BTreeMap;
+
+/// How long `status` reports a failover that the majority has reversed.
+const SPLIT_REPORTED_MS: u64 = 3_600_000;
+
+fn offline_sites<'s>(state: &'s State, nodes: &[NodeStatus]) -> Vec<Site<'s>> {
+    state.offline_sites(reachable_reports(nodes).filter_map(|report| match report.uplink {
+        Some(Uplink::Up) => Some((report.id, true)),
+        Some(Uplink::Down) => Some((report.id, false)),
+        _ => None,
+    }))
+}
+
+pub(crate) fn uplink_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+    let regions = Vec::from_iter(state.offline_regions.iter());
+    let effect = match regions.is_empty() {
+        true => {
+            "Clients may still be sent there: drain its regions, or set their `uplink`".to_owned()
+        }
+        false => {
+            format!("Region {} gets clients only if no other region can", first_and_more(&regions))
+        }
+    };
+    let sites = offline_sites(state, nodes).into_iter().map(|site| state.describe_site(site));
+    sites
+        .map(|site| {
+            format!("{site} has lost its uplink: it reaches none of its references. {effect}")
+        })
+        .collect()
+}
+
+/// Returns the notes about nodes that miss their references, unless their whole site is offline.
+pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+    let offline = offline_sites(state, nodes);
+    let reports =
+        reachable_reports(nodes).filter(|report| !offline.contains(&state.site_of(report.id)));
+    let notes = reports.filter_map(|report| {
+        let problem = match report.uplink.as_ref()? {
+            Uplink::Unknown => "has never reached any",
+            Uplink::Down => "reaches none",
+            _ => return None,
+        };
+        Some(format!("node {} {problem} of its `references`: check them in node.toml", report.name))
+    });
+    notes.collect()
+}
+
+/// Returns the notes about settings in `config` that would not work when a site fails.
+pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<String> {
+    // An observer receives neither monitors nor uplinks.
+    let regions = config.regions.values().filter(|_| state.last_node_id > 0);
+    let unwatched = regions.filter_map(|region| {
+        let site = region.uplink.as_ref()?;
+        let (here, elsewhere): (Vec<u64>, Vec<u64>) = state.uplinks.keys().partition(|id| state.site_of(**id) == Site::Named(site));
+        (here.is_empty() || elsewhere.is_empty()).then(|| {
+            format!("region {}: `uplink` has no effect until a node with site = {site:?} and a node at another site \
+                 have reached their `references`", region.id)
+        })
+    });
+    unwatched.chain(state.site_loss_obstacles(config)).collect()
+}
+
+pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let mut splits: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for ((pool, region), settled) in state.settled_failovers.iter() {
+        let age_ms = now_ms.saturating_sub(settled.at_ms);
+        if let Some(node) = settled
+            .overruled
+            .filter(|_| age_ms < SPLIT_REPORTED_MS && !state.awaits_failback(pool, region))
+        {
+            splits.entry((age_ms, node, region)).or_default().push(pool);
+        }
+    }
+    let warnings = splits.into_iter().map(|((age_ms, node, region), pools)| {
+        let (node, pools, age) = (state.describe_site(Site::Node(node)), first_and_more(&pools), format_span(age_ms / 1_000));
+        format!("pool {pools} was split until {age} ago: {node} was cut off and failed over, while the majority kept \
+             serving region {region}. Check the standby for writes")
+    });
+    warnings.collect()
+}

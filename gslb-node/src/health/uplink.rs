@@ -1,0 +1,54 @@
+//! Tests the node's references continuously, and reports whether its Internet uplink works.
+
+use crate::probe::ReferenceCheck;
+use gslb_api::Uplink;
+use gslb_consensus::raft::{Cluster, Origin};
+use gslb_state::sites::ReportUplink;
+use gslb_state::{Command, Feature};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+const INTERVAL: Duration = Duration::from_secs(2);
+/// Number of equal results in a row that change the verdict.
+const THRESHOLD: u8 = 3;
+
+/// Keeps `output` and the replicated state up to date. `references` is `None` if the node has none.
+pub async fn watch_uplink(
+    cluster: Cluster,
+    references: Option<ReferenceCheck>,
+    output: watch::Sender<Option<Uplink>>,
+) {
+    let node = cluster.status().node_id;
+    // A node that restarts during an outage has never reached its references, but the outage continues.
+    let mut is_up =
+        cluster.state().uplinks.get(&node).copied().filter(|up| !up && references.is_some());
+    let mut contrary = 0;
+    loop {
+        let pause = sleep(INTERVAL);
+        if let Some(check) = &references {
+            let result = check().await.or(is_up);
+            contrary = if result == is_up { 0 } else { contrary + 1 };
+            if contrary >= THRESHOLD || is_up.is_none() {
+                (is_up, contrary) = (result, 0);
+            }
+            output.send_replace(Some(
+                is_up.map_or(Uplink::Unknown, |up| if up { Uplink::Up } else { Uplink::Down }),
+            ));
+        }
+        if is_up == Some(false) {
+            cluster.note_uplink_down();
+        }
+        let state = cluster.state();
+        if state.has(Feature::Uplinks)
+            && state.nodes.contains_key(&node)
+            && state.uplinks.get(&node).copied() != is_up
+        {
+            let report = Command::ReportUplink(ReportUplink { node, is_up });
+            // The next round repeats a report that fails.
+            let _ =
+                cluster.propose_within(report, Origin::new(format!("node {node}")), INTERVAL).await;
+        }
+        pause.await;
+    }
+}

@@ -1,0 +1,113 @@
+//! Runs the tasks of a node that determine its answers, and records those answers.
+
+use super::lab::{Fault, Lab};
+use super::table::{Answers, Site};
+use crate::clock::sleep_ms;
+use crate::probing_node::probe;
+use clap::ValueEnum as _;
+use geo::PlaceTable;
+use gslb_consensus::raft::Cluster;
+use gslb_data_path::compile::subtract::{subtracted, without};
+use gslb_data_path::compile::{Compiler, OwnVerdicts, Published, Steered};
+use gslb_node::config::WhenStale;
+use gslb_node::node::{OwnProbes, catch_up, mark_stale, watch_uplink};
+use gslb_node::probe::{
+    Board, Checker, Evidence, Failure, Network, Passed, ReferenceCheck, TlsSettings,
+};
+use gslb_serve::Publication;
+use gslb_state::State;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+pub(super) async fn run(lab: Arc<Lab>, id: u64, site: Site) {
+    lab.nodes[&id].while_running(|cluster| tasks(&lab, id, site, cluster)).await;
+}
+
+async fn tasks(lab: &Arc<Lab>, id: u64, site: Site, cluster: Cluster) {
+    let (board, when) = (Arc::new(Board::default()), WhenStale::Failover);
+    let (lost, (verdicts, own)) = (watch::Sender::new(false), watch::channel(OwnVerdicts::new()));
+    let network = Network::new(references(lab, site), Arc::new(TlsSettings::new(None)));
+    let own_probes = OwnProbes::new(cluster.clone(), Arc::clone(&board), lost.subscribe(), network);
+    let publication = Publication::new(Arc::new(compile(&State::default())));
+    tokio::join!(
+        probe(&lab.nodes[&id], cluster.clone(), board, checker(lab, site), references(lab, site)),
+        own_probes.run(when, verdicts),
+        mark_stale(cluster.clone(), publication, Duration::from_secs(60), when, lost),
+        watch_uplink(cluster.clone(), Some(references(lab, site)), watch::Sender::default()),
+        record_answers(lab, id, &cluster, own),
+    );
+}
+
+fn references(lab: &Arc<Lab>, site: Site) -> ReferenceCheck {
+    let lab = Arc::clone(lab);
+    Arc::new(move || {
+        let is_up = !lab.has(Fault::Uplink(site));
+        Box::pin(async move {
+            sleep_ms(if is_up { 10 } else { 2_000 }).await;
+            Some(is_up)
+        })
+    })
+}
+
+fn checker(lab: &Arc<Lab>, from: Site) -> Checker {
+    let lab = Arc::clone(lab);
+    Arc::new(move |target| {
+        let to = if target.endpoint.as_str().ends_with("fra") { Site::Fra } else { Site::Iad };
+        let (is_cut, is_down) = (
+            lab.has(Fault::Link(from, to)) || lab.has(Fault::Link(to, from)),
+            lab.has(Fault::Server(to)),
+        );
+        Box::pin(async move {
+            if is_cut {
+                pending::<()>().await;
+            }
+            let refused = Failure { reason: "refused".to_owned(), evidence: Evidence::Refusal };
+            if is_down { Err(refused) } else { Ok(Passed::with_reason("answers")) }
+        })
+    })
+}
+
+async fn record_answers(
+    lab: &Lab,
+    id: u64,
+    cluster: &Cluster,
+    mut own: watch::Receiver<OwnVerdicts>,
+) {
+    catch_up(cluster).await;
+    let (mut states, mut held) = (cluster.watch(), cluster.watch_emergencies());
+    states.wait_for(|state| !state.config.pools.is_empty()).await.unwrap();
+    let mut last = None;
+    loop {
+        let state = cluster.effective_state();
+        let local = subtracted(&state, &own.borrow_and_update(), lab.nodes[&id].wall_ms());
+        let published = compile(&without(&state, &local));
+        let answers =
+            Answers { db: site_of(&published, "\x02db"), www: site_of(&published, "\x03www") };
+        if last.replace(answers) != Some(answers) {
+            let own = Vec::from_iter(local.keys().map(ToString::to_string));
+            lab.journal.log(format_args!(
+                "node {id}: {answers:?} at {}, own verdicts on {own:?}",
+                state.revision()
+            ));
+            lab.timelines().entry(id).or_default().push((lab.journal.ms(), answers));
+        }
+        tokio::select! {
+            Ok(()) = states.changed() => {}
+            Ok(()) = held.changed() => {}
+            Ok(()) = own.changed() => {}
+        }
+    }
+}
+
+fn compile(state: &State) -> Published {
+    Compiler::new(1).compile(state, &Arc::new(PlaceTable::empty())).unwrap()
+}
+
+fn site_of(published: &Published, label: &str) -> Site {
+    let key = Steered::key_of(format!("{label}\x04shop\x07example\0").as_bytes());
+    let shares = published.steered.iter().find(|name| name.key == key).unwrap().table.shares(0);
+    assert_eq!(shares.len(), 1, "{label} has several regions");
+    Site::from_str(&published.regions[usize::from(shares[0].0)], false).unwrap()
+}
