@@ -333,9 +333,9 @@ fn pure_crates_use_no_io_or_clock() {
 fn replicated_state_has_no_hash_maps_or_floats() {
     let state = "gslb-consensus/state";
     // A serde format must have methods for floats.
-    let is_exempt = |source: &Source, word: &str| match module_of(&source.path, state) {
-        Some("formats") => ["f32", "f64"].contains(&word),
-        module => module == Some("feed"),
+    let is_exempt = |source: &Source, _: &str| {
+        module_of(&source.path, state) == Some("feed")
+            || source.path.ends_with("formats/extensible/write.rs")
     };
     assert_eq!(find_forbidden(&[state], NONDETERMINISTIC, is_exempt), Vec::<String>::new());
 }

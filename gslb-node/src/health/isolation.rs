@@ -29,7 +29,7 @@ pub(crate) trait Membership: Send + Sync {
     /// Returns the term of the current leader, or 0 during an election.
     fn term(&self) -> u64;
     fn isolation(&self) -> Isolation;
-    /// Remembers the failovers that `verdicts` cause.
+    /// Remembers `verdicts`, and the failovers that they cause.
     fn remember(&self, verdicts: &OwnVerdicts);
 }
 
@@ -53,11 +53,12 @@ impl Membership for Cluster {
     }
 
     fn remember(&self, verdicts: &OwnVerdicts) {
-        let isolation = self.isolation();
-        if isolation.state.has(Feature::RememberedFailovers)
-            && !isolation.survives_site_loss
-            && !isolation.hears_leader
-        {
+        if !self.state().has(Feature::RememberedFailovers) {
+            return;
+        }
+        self.remember_verdicts(verdicts);
+        if !verdicts.is_empty() && !self.hears_leader() {
+            let isolation = self.isolation();
             let after = isolation.served(verdicts).awaiting_with(verdicts);
             self.remember_failovers(&isolation.state.awaiting_failback, &after);
         }

@@ -68,6 +68,8 @@ pub struct OwnProbes {
     lost: watch::Receiver<bool>,
     /// The term of the leader (0 without a quorum), and the time since which this node knows it.
     leader: (u64, Instant),
+    /// The verdicts from before a restart. They apply until the first probes or the committed health replace them.
+    remembered: OwnVerdicts,
     network: Network,
 }
 
@@ -83,6 +85,7 @@ impl OwnProbes {
             node,
             board,
             states,
+            remembered: cluster.remembered_verdicts(),
             cluster: Box::new(cluster),
             timers,
             lost,
@@ -105,9 +108,7 @@ impl OwnProbes {
                 }
                 _ => (OwnVerdicts::new(), None),
             };
-            if !verdicts.is_empty() {
-                self.cluster.remember(&verdicts);
-            }
+            self.cluster.remember(&verdicts);
             output.send_if_modified(|published| replace(published, verdicts) != *published);
             let due = async {
                 match next {
@@ -149,7 +150,9 @@ impl OwnProbes {
     /// Returns the verdicts that apply if the network works, and the time of the next evaluation.
     fn evaluate(&mut self, findings: &mut Findings) -> (OwnVerdicts, Option<Instant>) {
         let lost = *self.lost.borrow_and_update();
-        let own = self.board.verdicts();
+        let mut own = self.board.verdicts();
+        self.remembered.retain(|subject, _| !own.contains_key(subject));
+        own.extend(self.remembered.clone());
         let state = Arc::clone(&self.states.borrow_and_update());
         let is_committed =
             |id: &Subject| !lost && state.vote_on(id, self.node).is_some_and(|vote| !vote.up);
@@ -165,6 +168,9 @@ impl OwnProbes {
         // The committed health is still outdated while the nodes report to a new leader.
         let is_outdated =
             state.has(Feature::LocalRescue) && (lost || now < self.leader.1 + REPORT_TIME);
+        if !is_outdated && now >= self.leader.1 + DETECTION_TIME {
+            self.remembered.clear();
+        }
         if effective.is_empty() && !is_outdated {
             return (OwnVerdicts::new(), next);
         }
@@ -400,6 +406,7 @@ mod tests {
                 node: 1,
                 board: Arc::clone(&board),
                 states: states.subscribe(),
+                remembered: OwnVerdicts::new(),
                 cluster: Box::new(states.subscribe()),
                 leader: (0, Instant::now()),
                 timers: Timers::Region,

@@ -6,7 +6,7 @@ use gslb_api::{NodeStatus, Uplink};
 use gslb_model::Config;
 use gslb_state::State;
 use gslb_state::sites::Site;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long `status` reports a failover that the majority has reversed.
 const SPLIT_REPORTED_MS: u64 = 3_600_000;
@@ -26,7 +26,7 @@ pub(crate) fn uplink_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String
             "Clients may still be sent there: drain its regions, or set their `uplink`".to_owned()
         }
         false => {
-            format!("Region {} gets clients only if no other region can", first_and_more(&regions))
+            format!("Region {} is now only a last resort", first_and_more(&regions))
         }
     };
     let sites = offline_sites(state, nodes).into_iter().map(|site| state.describe_site(site));
@@ -59,6 +59,15 @@ pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<String> {
     let regions = config.regions.values().filter(|_| state.last_node_id > 0);
     let unwatched = regions.filter_map(|region| {
         let site = region.uplink.as_ref()?;
+        let sites = BTreeSet::from_iter(state.sites.values().map(String::as_str));
+        let id = region.id.as_str();
+        if !sites.contains(site.as_str()) {
+            let known = Vec::from_iter(sites).join(", ");
+            return Some(format!("region {id}: `uplink` has no effect, because no node has site = {site:?}. Known sites: [{known}]"));
+        }
+        if site != id && sites.contains(id) {
+            return Some(format!("region {id} fails with the uplink of site {site}, not with that of site {id}: check `uplink`"));
+        }
         let (here, elsewhere): (Vec<u64>, Vec<u64>) = state.uplinks.keys().partition(|id| state.site_of(**id) == Site::Named(site));
         (here.is_empty() || elsewhere.is_empty()).then(|| {
             format!("region {}: `uplink` has no effect until a node with site = {site:?} and a node at another site \
@@ -81,7 +90,7 @@ pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<String> {
     }
     let warnings = splits.into_iter().map(|((age_ms, node, region), pools)| {
         let (node, pools, age) = (state.describe_site(Site::Node(node)), first_and_more(&pools), format_span(age_ms / 1_000));
-        format!("pool {pools} was split until {age} ago: {node} was cut off and failed over, while the majority kept \
+        format!("the answers from pool {pools} were split until {age} ago: {node} was cut off and failed over, while the majority kept \
              serving region {region}. Check the standby for writes")
     });
     warnings.collect()

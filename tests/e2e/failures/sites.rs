@@ -187,6 +187,22 @@ fn witness_bridges_a_failed_link_and_confirms_a_dead_site() {
     lab.power_off_fra();
     lab.clients_get(IAD);
     lab.power_on_fra();
+
+    // Without the witness, only an operator moves the name. That also ends a drill of the standby.
+    let survivor = only(&lab.cluster, lab.iad);
+    survivor.retry("failback fra --reason INC-45 --wait", &[]);
+    survivor.retry("drill start iad --for 1h --reason DR-1", &[]);
+    lab.cluster.nodes[2].kill();
+    lab.power_off_fra();
+    survivor.retry("drain fra --emergency --for 1h --reason INC-46", &[]);
+    lab.clients_get(IAD);
+    let file = lab.cluster.nodes[lab.iad].directory.join("data/failovers");
+    wait::until_true("the failover to be stored", || {
+        std::fs::read_to_string(&file).is_ok_and(|text| text.contains("at_ms"))
+    });
+    survivor.retry("clear fra --emergency --reason INC-46", &[]);
+    lab.cluster.nodes[2].start();
+    lab.power_on_fra();
 }
 
 #[test]

@@ -225,7 +225,7 @@ fn expired_expiring_and_untrusted_certificates_are_reported() {
                      -out ca.pem -subj /CN=lab -days 3650";
     openssl(dir.path(), Some("2020-01-01"), authority);
     certificate(dir.path(), "good", None, 365);
-    certificate(dir.path(), "soon", None, 3);
+    certificate(dir.path(), "soon", Some("87 days ago"), 90);
     certificate(dir.path(), "ended", Some("2020-02-01"), 30);
     let ca = std::fs::read_to_string(path("ca.pem")).unwrap();
     std::fs::create_dir(path("other")).unwrap();

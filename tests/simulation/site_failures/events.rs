@@ -15,9 +15,14 @@ const DRAIN_MS: u64 = 40_000;
 pub(super) async fn fail(lab: &Lab) -> u64 {
     let start_ms = lab.journal.ms();
     match lab.cell.event {
-        Event::Power | Event::PowerAndTakeover | Event::PowerAndRestart => {
-            power_off(lab, Fra).await
+        Event::PowerAndRestart => {
+            power_off(lab, Fra).await;
+            sleep_ms(40_000).await;
+            power_off(lab, Iad).await;
+            isolate(lab, Fra);
+            start(lab, Iad).await;
         }
+        Event::Power | Event::PowerAndTakeover => power_off(lab, Fra).await,
         Event::StandbyPower => power_off(lab, Iad).await,
         Event::PowerWhileStandbyRestarts => {
             lab.set_faults([Fault::Server(Iad)]);

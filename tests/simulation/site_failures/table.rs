@@ -62,7 +62,7 @@ pub(super) enum Event {
     PowerWhileStandbyDrained,
     PowerWhileDrained,
     PowerAndTakeover,
-    /// The standby's nodes restart as the active site returns.
+    /// The standby's nodes restart during the outage, and again as the active site returns.
     PowerAndRestart,
     /// Both sites lose power, and only the standby starts.
     ColdStart,

@@ -1,4 +1,4 @@
-//! Remembers the failovers with manual failback that a node makes without a quorum.
+//! Remembers the failovers that a node makes without a quorum.
 //!
 //! ```text
 //! own probes -> memory -> effective state, and the file `failovers`
@@ -15,7 +15,7 @@ use axum::Json;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use gslb_identity::write_atomic;
 use gslb_state::sites::{LocalFailover, RecordFailovers};
-use gslb_state::{AwaitingFailback, Command, Feature, Revision, State};
+use gslb_state::{AwaitingFailback, Command, Feature, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
@@ -30,16 +30,22 @@ pub(in crate::raft) const PATH: &str = "/cluster/v1/failovers";
 const FILE: &str = "failovers";
 
 /// The content of the file, as JSON.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 enum Stored {
-    V1(Vec<LocalFailover>),
+    #[default]
+    Empty,
+    V1 {
+        own: Vec<LocalFailover>,
+        verdicts: Vec<(Subject, bool)>,
+    },
 }
 
 #[derive(Default)]
 pub(super) struct Memory {
     own: Vec<LocalFailover>,
-    /// The failovers that the file contains.
-    saved: Vec<LocalFailover>,
+    /// The node's own verdicts that affect its answers.
+    verdicts: Vec<(Subject, bool)>,
+    saved: Stored,
     /// The failovers of other nodes that this node serves.
     adopted: Vec<LocalFailover>,
     /// The time since which this node has had its uplink, and a quorum except during elections.
@@ -59,13 +65,24 @@ impl Memory {
     pub(super) fn load(data_dir: &Path) -> Self {
         let path = data_dir.join(FILE);
         match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-            Ok(Stored::V1(own)) => return Self { saved: own.clone(), own, ..Self::default() },
+            Ok(Stored::V1 { own, verdicts }) => {
+                let memory = Self { own, verdicts, ..Self::default() };
+                return Self { saved: memory.stored(), ..memory };
+            }
+            Ok(Stored::Empty) => {}
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => {
                 tracing::error!(path = %path.display(), %error, "cannot read the remembered failovers")
             }
         }
         Self::default()
+    }
+
+    fn stored(&self) -> Stored {
+        if self.own.is_empty() && self.verdicts.is_empty() {
+            return Stored::Empty;
+        }
+        Stored::V1 { own: self.own.clone(), verdicts: self.verdicts.clone() }
     }
 
     pub(super) fn all(&self) -> Vec<LocalFailover> {
@@ -90,6 +107,15 @@ impl Cluster {
         });
     }
 
+    /// Stores the node's own verdicts that affect its answers, so that a restart does not return clients to a dead site.
+    pub fn remember_verdicts(&self, verdicts: &BTreeMap<Subject, bool>) {
+        self.core.failovers().verdicts = Vec::from_iter(verdicts.clone());
+    }
+
+    pub fn remembered_verdicts(&self) -> BTreeMap<Subject, bool> {
+        self.core.failovers().verdicts.iter().cloned().collect()
+    }
+
     /// Records that clients cannot reach this node. Its quorum then does not outweigh the failovers of other sites.
     pub fn note_uplink_down(&self) {
         self.core.failovers().serving_since_ms = None;
@@ -108,11 +134,11 @@ impl Core {
     }
 
     fn save_failovers(&self) -> io::Result<()> {
-        let own = self.failovers().own.clone();
-        if own != self.failovers().saved {
-            let bytes = serde_json::to_vec(&Stored::V1(own.clone()))?;
+        let stored = self.failovers().stored();
+        if stored != self.failovers().saved {
+            let bytes = serde_json::to_vec(&stored)?;
             in_place(|| write_atomic(&self.data_dir.join(FILE), &bytes, 0o600))?;
-            self.failovers().saved = own;
+            self.failovers().saved = stored;
         }
         Ok(())
     }

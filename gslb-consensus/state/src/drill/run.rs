@@ -59,7 +59,7 @@ impl State {
     }
 
     /// Returns the reason to abort a drill, considering only the replicated state.
-    pub(super) fn drill_abort_reason(&self, drill: &Drill) -> Option<String> {
+    pub(crate) fn drill_abort_reason(&self, drill: &Drill) -> Option<String> {
         let config = &self.config;
         let exists = match &drill.pool {
             Some(pool) => config.pool_reaches(pool, &drill.region),

@@ -107,6 +107,7 @@ impl EmergencyView {
             );
         }
         let mut seen = state.clone();
+        let doomed = seen.abort_drills_on_failures(submission.own_verdicts);
         seen.rescue_all(submission.own_verdicts, now_ms);
         seen.check_as_ordinary(envelope, submission.own_verdicts)?;
         if self.changes.len() >= EMERGENCY_CHANGES_MAX {
@@ -138,7 +139,7 @@ impl EmergencyView {
                 emergency: newest,
                 requests: [submission.recent_requests, &[request]].concat(),
             },
-            aborted_drills: state.drills_aborted_by(&envelope.proposal),
+            aborted_drills: [doomed, seen.drills_aborted_by(&envelope.proposal)].concat(),
         };
         let at = Moment { now_ms, revision: state.revision() };
         let verdict = state.clone().merge_emergency(&change, at);
@@ -154,6 +155,27 @@ impl EmergencyView {
 }
 
 impl State {
+    fn with_failures(mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Self {
+        let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
+        for (subject, _) in down {
+            let health = Health { up: false, since_ms: self.time_ms };
+            Arc::make_mut(&mut self.health).agreed.insert(subject.endpoint.clone(), health);
+        }
+        self
+    }
+
+    /// Ends the drills that a leader would abort because of the node's own failures, and returns their IDs.
+    fn abort_drills_on_failures(&mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Vec<u64> {
+        let (failing, mut ended) = (self.clone().with_failures(own_verdicts), Vec::new());
+        for (id, drill) in &failing.drills.running {
+            if let Some(reason) = failing.drill_abort_reason(drill) {
+                self.end_drill(*id, &reason);
+                ended.push(*id);
+            }
+        }
+        ended
+    }
+
     /// Returns the running drills that end if `proposal` is applied as an ordinary change.
     fn drills_aborted_by(&self, proposal: &Proposal) -> Vec<u64> {
         if self.drills.running.is_empty() {
@@ -185,7 +207,7 @@ impl State {
         self.check_token_expiry(envelope)?;
         self.check_something_moves(&envelope.proposal)?;
         // Set the time for change freezes, but expire nothing. Without a leader, ordinary overrides stay in the answers.
-        let mut state = Self { time_ms: envelope.stamp_ms, ..self.clone() };
+        let state = Self { time_ms: envelope.stamp_ms, ..self.clone() };
         let dry_run = |state: &Self| {
             state.clone().apply_authorized(envelope, String::new(), &envelope.proposal)
         };
@@ -203,12 +225,7 @@ impl State {
         if let refused @ Reply::Refused { .. } = dry_run(&state) {
             return Err(refused);
         }
-        let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
-        for (subject, _) in down {
-            let health = Health { up: false, since_ms: self.time_ms };
-            Arc::make_mut(&mut state.health).agreed.insert(subject.endpoint.clone(), health);
-        }
-        match dry_run(&state) {
+        match dry_run(&state.with_failures(own_verdicts)) {
             Reply::Done { .. } => Ok(()),
             Reply::Refused { code, message, .. } => {
                 Err(Reply::refused(code, format!("according to this node's own probes, {message}")))

@@ -160,6 +160,7 @@ impl State {
             due = self.apply_brake(pool, due);
         }
         self.commit_health(due);
+        self.commit_health(self.last_resort_ties(pool));
         endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
         self.release_needed(pool);
         self.update_failback(pool);

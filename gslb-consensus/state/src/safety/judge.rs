@@ -261,7 +261,9 @@ impl State {
     fn first_region_takes_traffic(&self, pool: &Pool) -> bool {
         // Skip the shortcut before format generation 13. The shortcut counts every forced-up endpoint as up, but older
         // generations count it only if it also passes its probes.
-        let first = pool.endpoints.first().filter(|_| self.has(Feature::StrictLastRegionCheck));
+        let first = pool.endpoints.first().filter(|_| {
+            self.has(Feature::StrictLastRegionCheck) && self.offline_regions.is_empty()
+        });
         let region = first.map(|endpoint| self.region_in(pool, &endpoint.region));
         region.is_some_and(|region| region.is_up() && region.weight > 0)
     }

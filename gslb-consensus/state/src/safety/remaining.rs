@@ -59,6 +59,7 @@ impl State {
         let is_up = |endpoint: &Endpoint| {
             state(endpoint) == EndpointState::Up
                 && (counts_forced || self.health.is_up(&endpoint.id))
+                && !self.is_offline(endpoint)
         };
         // A region that awaits failback counts, because it still serves as a last resort. Before format generation 14,
         // checks for drills do not count it.

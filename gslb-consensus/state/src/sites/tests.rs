@@ -165,3 +165,26 @@ fn settings_that_hinder_failover_are_named() {
         assert!(found(setting).contains(&format!("{setting} {effect}")), "{}", found(setting));
     }
 }
+
+#[test]
+fn tie_counts_as_up_once_nothing_else_is() {
+    let mut bench = two_and_one(Generation::NEWEST, TRAFFIC);
+    (1..=3).for_each(|node| bench.vote(node, false, &["i"]));
+    bench.vote(3, true, &["i"]);
+    assert!(!is_up(&bench, "i"));
+    bench.pass(60_000);
+    (1..=3).for_each(|node| bench.vote(node, false, &["f"]));
+    assert!(is_up(&bench, "i") && !is_up(&bench, "f"));
+}
+
+#[test]
+fn lost_uplink_aborts_a_drill_and_prevents_a_drain_of_the_other_region() {
+    let mut bench = two_and_one(Generation::NEWEST, &with_uplink());
+    bench.done(Command::StartDrill(drill("iad")));
+    bench.pass(4_000);
+    for node in 1..=3 {
+        bench.done(Command::ReportUplink(ReportUplink { node, is_up: Some(node == 3) }));
+    }
+    assert!(bench.state.drills.running.is_empty() && is_up(&bench, "i") && !is_up(&bench, "f"));
+    assert_eq!(bench.refused(drain(region("iad"))).0, crate::RefusalCode::SafetyRule);
+}

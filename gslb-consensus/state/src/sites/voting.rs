@@ -1,9 +1,10 @@
 //! Counts health votes by site, and marks the votes of nodes that no member reaches.
 
 use crate::command::change::{Change, Sender};
+use crate::safety::Remaining;
 use crate::{Feature, Generation, Reply, State};
-use gslb_model::Config;
 use gslb_model::monitor::{Quorum, QuorumRule};
+use gslb_model::{Config, EndpointId, Pool};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -47,6 +48,36 @@ impl State {
         let opinions = self.sum_by_site(votes.map(|(node, up)| (node, if up { 1 } else { -1 })));
         let lead: isize = opinions.values().map(|sum| sum.signum()).sum();
         (lead != 0 && quorum.has_enough(ups + downs, named)).then_some(lead > 0)
+    }
+
+    /// Returns the endpoints that count as up although the sites are tied, because nothing else in the pool is up. While
+    /// the link between two sites is down, only one of them can see an endpoint recover.
+    pub(crate) fn last_resort_ties(&self, pool: &Pool) -> Vec<(EndpointId, bool)> {
+        if !self.has(Feature::SiteVotes) || self.remaining(pool, None, None) > Remaining::Down {
+            return Vec::new();
+        }
+        let is_tied = |id: &&EndpointId| {
+            let votes = Vec::from_iter(
+                self.live_votes(id).map(|(node, vote)| (node, vote.up && !vote.is_old)),
+            );
+            self.config.monitor_by_endpoint(id).map(|monitor| monitor.quorum).is_some_and(
+                |quorum| {
+                    quorum.rule == QuorumRule::Majority
+                        && votes.iter().any(|vote| vote.1)
+                        && quorum.has_enough(
+                            votes.len(),
+                            self.named_sites(votes.iter().map(|vote| vote.0)),
+                        )
+                        && self.count_votes(quorum, votes.iter().copied()).is_none()
+                },
+            )
+        };
+        let down = pool
+            .endpoints
+            .iter()
+            .map(|it| &it.id)
+            .filter(|id| !self.health.is_up(id) && !self.is_probe_paused(id));
+        down.filter(is_tied).map(|id| (id.clone(), true)).collect()
     }
 
     /// Counts sites for `min_regions`, for which all nodes without a site are one site.

@@ -120,7 +120,7 @@ impl State {
         without
     }
 
-    fn is_offline(&self, endpoint: &Endpoint) -> bool {
+    pub(crate) fn is_offline(&self, endpoint: &Endpoint) -> bool {
         !self.offline_regions.is_empty()
             && endpoint.regions().any(|region| self.offline_regions.contains(region))
     }
@@ -134,7 +134,9 @@ impl State {
     fn is_removed_by_site_weight(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         let is_zero = |region: &RegionId| self.has_runtime_weight_0(&pool.id, region);
         endpoint.site.as_ref().is_some_and(is_zero)
-            && self.has_replacement(pool, endpoint, |other| !other.regions().any(is_zero))
+            && self.has_replacement(pool, endpoint, |other| {
+                !other.regions().any(is_zero) && !self.is_removed_by_drill(pool, other)
+            })
     }
 
     /// Returns whether an eligible endpoint of the same address family can take the clients of `endpoint`.
@@ -153,7 +155,6 @@ impl State {
                 && is_eligible(other)
                 && !self.is_offline(other)
                 && self.state_without_drill(pool, other).0 == EndpointState::Up
-                && !self.is_removed_by_drill(pool, other)
         };
         pool.endpoints.iter().any(can_replace)
     }
