@@ -68,7 +68,17 @@ pub async fn catch_up(cluster: &Cluster) {
             sleep(RETRY_DELAY).await;
         }
     };
-    if timeout(CATCH_UP_TIMEOUT, current).await.is_err() {
+    if timeout(CATCH_UP_TIMEOUT, current).await.is_ok() {
+        return;
+    }
+    // Other members are reachable, and the stored state would send clients back to a region that they have left.
+    let extension = async {
+        while cluster.has_adopted_failovers() && cluster.linearizable().await.is_err() {
+            sleep(RETRY_DELAY).await;
+        }
+    };
+    let _ = timeout(cluster.timers().quorum_timeout() / 2, extension).await;
+    if !cluster.hears_leader() {
         tracing::warn!("no contact with other nodes: using the stored state");
     }
 }

@@ -3,11 +3,12 @@
 //! The rule is implemented here independently of the product. Among the live probing nodes that have voted, the
 //! majority decides. If there is a tie or no vote, the previous verdict stays. The mass-failure brake keeps endpoints
 //! from being marked down. If only some nodes probe an endpoint, the previous verdict may persist until all of those
-//! nodes have voted.
+//! nodes have voted. Old votes of silent nodes decide nothing by themselves, but can block a change.
 
 use super::Invariant;
 use crate::checker::Published;
 use gslb_state::State;
+use gslb_state::safety::Remaining;
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -44,14 +45,19 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
         let agreed = state.health.agreed.get(&endpoint.id).map(|health| health.up);
         let live = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|v| v.live);
         let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
-        let live_votes: Vec<bool> =
-            votes.filter(|(node, _)| live(node)).map(|(_, vote)| vote.up).collect();
+        let (old, current): (Vec<_>, Vec<_>) =
+            votes.filter(|(node, _)| live(node)).partition(|(_, vote)| vote.is_old);
+        let live_votes: Vec<bool> = current.iter().map(|(_, vote)| vote.up).collect();
         let ups = live_votes.iter().filter(|up| **up).count();
         let majority = match ups.cmp(&(live_votes.len() - ups)) {
             std::cmp::Ordering::Greater => true,
             std::cmp::Ordering::Less => false,
             std::cmp::Ordering::Equal => continue,
         };
+        let agreeing = old.iter().chain(&current).filter(|(_, vote)| vote.up == majority).count();
+        if agreeing * 2 < old.len() + current.len() {
+            continue;
+        }
         let is_held = !majority && agreed != Some(false) && state.brakes.since(&pool.id).is_some();
         let monitor = pool.monitor.as_ref().and_then(|id| state.config.monitors.get(id));
         let vantages = monitor.and_then(|monitor| monitor.vantages).map_or(0, usize::from);
@@ -88,12 +94,20 @@ fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     let live = |state: &State| {
         let live_nodes =
             state.health.probing_nodes.iter().filter(|(_, probing_node)| probing_node.live);
-        live_nodes.map(|(node, _)| *node).collect::<Vec<u64>>()
+        live_nodes.map(|(node, known)| (*node, known.is_silent)).collect::<Vec<_>>()
     };
     let voted = before.health.votes != state.health.votes || live(before) != live(state);
     let braked = before.brakes.since(&pool.id) != state.brakes.since(&pool.id);
     let declared = before.config_index != state.config_index;
-    if voted || braked || declared {
+    // A tie counts as up once overrides leave no other region.
+    let lead: i32 = state
+        .live_votes(&endpoint.id)
+        .map(|(_, vote)| if vote.up && !vote.is_old { 1 } else { -1 })
+        .sum();
+    let is_last_resort = lead == 0
+        && state.health.is_up(&endpoint.id)
+        && before.remaining(pool, None, None) <= Remaining::Down;
+    if voted || braked || declared || is_last_resort {
         return Ok(());
     }
     Err(format!(

@@ -85,6 +85,16 @@ impl Memory {
         Stored::V1 { own: self.own.clone(), verdicts: self.verdicts.clone() }
     }
 
+    /// Returns whether the node's own verdicts still keep the region out. The majority may be about to agree.
+    fn still_fails(&self, state: &State, LocalFailover { key, .. }: &LocalFailover) -> bool {
+        let mut down = self
+            .verdicts
+            .iter()
+            .filter(|it| !it.1)
+            .filter_map(|it| state.config.endpoint(&it.0.endpoint));
+        down.any(|(pool, endpoint)| pool.id == key.0 && endpoint.region == key.1)
+    }
+
     pub(super) fn all(&self) -> Vec<LocalFailover> {
         [&*self.own, &self.adopted].concat()
     }
@@ -114,6 +124,11 @@ impl Cluster {
 
     pub fn remembered_verdicts(&self) -> BTreeMap<Subject, bool> {
         self.core.failovers().verdicts.iter().cloned().collect()
+    }
+
+    /// Returns whether other members have reported failovers that this node's committed state lacks.
+    pub fn has_adopted_failovers(&self) -> bool {
+        !self.core.failovers().adopted.is_empty()
     }
 
     /// Records that clients cannot reach this node. Its quorum then does not outweigh the failovers of other sites.
@@ -215,13 +230,15 @@ impl Exchange<'_> {
             return;
         }
         self.poll(&state).await;
-        let (node, own) = (core.identity.node_id, core.failovers().own.clone());
-        let (overruled, mut kept): (Vec<_>, Vec<_>) =
+        let (node, own, state) =
+            (core.identity.node_id, core.failovers().own.clone(), core.view.state());
+        let (mut overruled, mut kept): (Vec<_>, Vec<_>) =
             own.into_iter().partition(|failover| self.is_overruled(&state, node, failover));
         // Let the other nodes report their probe results first, or old votes could end the failover at once.
         if self.unstable_at.elapsed() <= timers.election() + timers.ping_timeout() {
             kept.clear();
         }
+        overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
         if !kept.is_empty() || !overruled.is_empty() {
             core.propose_internal(
                 Command::RecordFailovers(RecordFailovers { node, kept, overruled }),
@@ -266,15 +283,22 @@ impl Exchange<'_> {
         adopted.into_iter().filter(|failover| state.is_unsettled(failover)).cloned().collect()
     }
 
-    /// Returns whether a node outside the site of `origin` has served with a quorum since before the failover.
+    /// Returns whether a node outside the site of `origin` has had a quorum since before the failover, and the
+    /// region is still healthy.
     fn is_overruled(&self, state: &State, origin: u64, failover: &LocalFailover) -> bool {
         let peers =
             self.reports.iter().filter(|(_, (_, report))| report.revision.history == state.history);
         let peers = peers.map(|(id, (_, report))| (*id, report.serving_since_ms));
         let own = (self.core.identity.node_id, self.core.failovers().serving_since_ms);
-        peers.chain([own]).any(|(id, since_ms)| {
-            state.site_of(id) != state.site_of(origin)
-                && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)
-        })
+        let region = state
+            .config
+            .pools
+            .get(&failover.key.0)
+            .map(|pool| state.region_in(pool, &failover.key.1));
+        region.is_some_and(|region| region.healthy > 0)
+            && peers.chain([own]).any(|(id, since_ms)| {
+                state.site_of(id) != state.site_of(origin)
+                    && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)
+            })
     }
 }
