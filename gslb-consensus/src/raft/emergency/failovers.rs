@@ -46,6 +46,8 @@ pub(super) struct Memory {
     /// The node's own verdicts that affect its answers.
     verdicts: Vec<(Subject, bool)>,
     saved: Stored,
+    /// The failovers in `own` that the majority has outlasted. Each ends together with the verdicts that caused it.
+    overruled: Vec<LocalFailover>,
     /// The failovers of other nodes that this node serves.
     adopted: Vec<LocalFailover>,
     /// The time since which this node has had its uplink, and a quorum except during elections.
@@ -119,7 +121,7 @@ impl Cluster {
 
     /// Stores the node's own verdicts that affect its answers, so that a restart does not return clients to a dead site.
     pub fn remember_verdicts(&self, verdicts: &BTreeMap<Subject, bool>) {
-        self.core.failovers().verdicts = Vec::from_iter(verdicts.clone());
+        self.core.change_failovers(|memory| memory.verdicts = Vec::from_iter(verdicts.clone()));
     }
 
     pub fn remembered_verdicts(&self) -> BTreeMap<Subject, bool> {
@@ -145,7 +147,11 @@ impl Core {
     fn change_failovers(&self, change: impl FnOnce(&mut Memory)) {
         let mut memory = self.failovers();
         change(&mut memory);
-        self.emergency.store.set_failovers(memory.all());
+        let (mut served, state) = (memory.all(), self.view.state());
+        served.retain(|failover| {
+            !memory.overruled.contains(failover) || memory.still_fails(&state, failover)
+        });
+        self.emergency.store.set_failovers(served);
     }
 
     fn save_failovers(&self) -> io::Result<()> {
@@ -238,6 +244,7 @@ impl Exchange<'_> {
         if self.unstable_at.elapsed() <= timers.election() + timers.ping_timeout() {
             kept.clear();
         }
+        core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
         overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
         if !kept.is_empty() || !overruled.is_empty() {
             core.propose_internal(
