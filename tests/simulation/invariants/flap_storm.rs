@@ -7,13 +7,15 @@ use crate::lab::Lab;
 use gslb_model::EndpointId;
 use std::collections::BTreeMap;
 
-/// Maximum number of committed health changes of one endpoint in a run.
+/// Maximum number of committed health changes of one endpoint within `WINDOW_MS`.
 const TRANSITIONS_MAX: usize = 16;
+/// The hold-down stops growing at 8 s, so it limits the rate of changes, but not their number in a long run.
+const WINDOW_MS: u64 = 20_000;
 
-/// Tracks the number of committed health changes per endpoint, and the last log index that was checked.
+/// Tracks the cluster times of the recent health changes per endpoint, and the last log index that was checked.
 #[derive(Default)]
 pub(super) struct FlapStorm {
-    transitions: BTreeMap<EndpointId, usize>,
+    transitions: BTreeMap<EndpointId, Vec<u64>>,
     checked_index: u64,
 }
 
@@ -29,12 +31,14 @@ impl Invariant for FlapStorm {
             .newest()
             .take_while(|transition| transition.index > self.checked_index)
         {
-            *self.transitions.entry(transition.endpoint.clone()).or_default() += 1;
+            let times = self.transitions.entry(transition.endpoint.clone()).or_default();
+            times.retain(|at_ms| at_ms + WINDOW_MS > transition.at_ms);
+            times.push(transition.at_ms);
         }
         self.checked_index = self.checked_index.max(state.index);
-        match self.transitions.iter().find(|(_, transitions)| **transitions > TRANSITIONS_MAX) {
+        match self.transitions.iter().find(|(_, transitions)| transitions.len() > TRANSITIONS_MAX) {
             Some((endpoint, transitions)) => {
-                Err(format!("{endpoint} has changed {transitions} times"))
+                Err(format!("{endpoint} has changed {} times", transitions.len()))
             }
             None => Ok(()),
         }
