@@ -28,7 +28,15 @@ pub(super) fn during_failure(lab: &Lab, since_ms: u64) -> String {
         assert_eq!(answers, cell.outcome().answers_at(site), "node {id}");
         let most = switches(&timeline, |it| it.db).max(switches(&timeline, |it| it.www));
         if !follows_flapping(lab, site) {
-            assert!(most <= 1, "node {id} has switched back");
+            // A report that is lost with a flapping link delays the next one, so the node may use its own verdict
+            // briefly. Both sites are healthy, and `db` must not move.
+            let is_brief = |pair: &[(u64, Answers)]| {
+                pair[0].1 == answers
+                    || (pair[0].1.db == answers.db && pair[1].0 - pair[0].0 < 3_000)
+            };
+            let is_harmless =
+                cell.event == Event::FlappingLink && timeline.windows(2).all(is_brief);
+            assert!(most <= 1 || is_harmless, "node {id} has switched back");
             longest_ms = longest_ms.max(at_ms.saturating_sub(since_ms));
         }
 
