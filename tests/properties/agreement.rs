@@ -139,7 +139,7 @@ fn invariants(before: &State, after: &State) -> Result<(), TestCaseError> {
             target
         );
     }
-    for (key, expiry) in &after.weights.expiries {
+    for (ref key, expiry) in after.weights.expiries() {
         prop_assert!(expiry.at_ms > after.time_ms && after.weights.get(key).is_some());
     }
     for weight in after.weights.regions.values().chain(after.weights.pools.values()) {

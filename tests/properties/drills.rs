@@ -121,7 +121,7 @@ proptest! {
             if matches!(reply, Reply::Refused { .. }) {
                 prop_assert_eq!(&one.rules, &before.rules);
                 // A refused command still advances the time, at which a temporary weight may expire.
-                let has_expired = before.weights.expiries.values().any(|expiry| expiry.at_ms <= one.time_ms);
+                let has_expired = before.weights.expiries().any(|(_, expiry)| expiry.at_ms <= one.time_ms);
                 prop_assert!(has_expired || one.weights == before.weights);
                 prop_assert_eq!(&one.config, &before.config);
             }

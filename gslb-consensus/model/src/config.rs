@@ -117,7 +117,7 @@ mod tests {
         let mut config = Config::default();
         for apex in ["example.", "b.example.", "x.a.b.example.", "z.y.other."] {
             let name: DnsName = apex.parse().unwrap();
-            let zone = Zone { name: name.clone(), records: Records::default() };
+            let zone = Zone::new(name.clone(), Records::default());
             config.zones.insert(name, Arc::new(zone));
         }
         for (name, apex) in [

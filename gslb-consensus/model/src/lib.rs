@@ -36,6 +36,7 @@ pub mod limits;
 pub mod moment;
 pub mod monitor;
 pub mod percent;
+mod released;
 #[doc(hidden)]
 pub mod stored;
 pub mod text;

@@ -31,8 +31,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 // Each line is `tag field: Type, restore;`. The tag identifies the section in snapshots, and is never reused. A restore
-// from a backup either keeps or resets the field. If answers depend on only part of a field, a closure compares that
-// part.
+// from a backup either keeps or resets the field. A `derived` field is reset too, and backups in older formats omit it.
+// If answers depend on only part of a field, a closure compares that part.
 //
 // A new control field needs only its line here. For a field that affects answers, the compiler then reports the two
 // other places: `feed/object.rs`, and `compile/pool/changed_pools.rs` in the data path.
@@ -76,10 +76,10 @@ state! {
         /// have 100 %.
         22 server_shares: Arc<BTreeMap<EndpointId, u8>>, keep;
         /// The regions whose `uplink` has failed.
-        61 offline_regions: Arc<BTreeSet<RegionId>>, reset;
+        61 offline_regions: Arc<BTreeSet<RegionId>>, derived;
         /// The endpoints that a node without a quorum has returned to its answers, each with the time until which its
         /// drains count as expired. Always empty in the committed state.
-        62 rescued: Arc<BTreeMap<EndpointId, u64>>, reset;
+        62 rescued: Arc<BTreeMap<EndpointId, u64>>, derived;
     }
     control {
         23 history: u32, keep;
@@ -144,7 +144,7 @@ state! {
         59 awaiting_verdict: Arc<BTreeSet<EndpointId>>, keep;
         60 emergencies: Arc<Emergencies>, keep;
         /// Whether each node reaches its references. Nodes without usable references are not listed.
-        63 uplinks: Arc<BTreeMap<u64, bool>>, reset;
+        63 uplinks: Arc<BTreeMap<u64, bool>>, derived;
         64 settled_failovers: Arc<SettledFailovers>, keep;
     }
 }

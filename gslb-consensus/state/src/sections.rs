@@ -85,6 +85,12 @@ macro_rules! state {
                 names.into_iter().flatten().collect()
             }
 
+            pub(crate) fn drop_derived_sections(&mut self) {
+                $(if stringify!($restore) == "derived" {
+                    self.$field = Default::default();
+                })+
+            }
+
             pub(crate) fn reset_for_restore(&mut self) {
                 $(state!(@$restore self.$field);)+
             }
@@ -95,6 +101,7 @@ macro_rules! state {
         Arc::ptr_eq(&$one, &$other) || same(&$one, &$other)
     })};
     (@keep $field:expr) => {};
+    (@derived $field:expr) => { state!(@reset $field) };
     (@reset $field:expr) => {
         $field = Default::default()
     };

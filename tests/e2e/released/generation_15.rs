@@ -12,7 +12,7 @@ use std::path::Path;
 pub(super) fn check(cluster: &Reopened<'_>) {
     every_node_serves_the_stored_records(cluster);
     // Read these from the stored snapshot, because the weight expires and new probes change the health.
-    assert_eq!(cluster.snapshot.weights.expiries.len(), 1);
+    assert_eq!(cluster.snapshot.weights.expiries().count(), 1);
     assert!(!cluster.snapshot.address_health.is_empty());
     assert!(cluster.snapshot.lowered_to(Generation::FOURTEENTH).is_err());
     let backup = BackupFile::open(&cluster.directory.join("saved.gslb")).unwrap();

@@ -20,7 +20,7 @@ use std::sync::Arc;
 pub fn check(config: &Config) -> Faults {
     let mut errors = Faults::default();
     check_counts(config, &mut errors);
-    for zone in config.zones.values().filter(|zone| zone.primaries().is_none()) {
+    for zone in config.zones.values().filter(|zone| !zone.is_secondary()) {
         zone::check::check(zone, &mut errors);
     }
     check_monitors(config, &mut errors);

@@ -250,7 +250,7 @@ fn read_zone(
     let (file, records) = (fields.text("file"), fields.text("records"));
     let (bytes, file) = match (file, records, Primaries::read(fields, sources)) {
         (None, None, Some(primaries)) => {
-            let zone = Zone::secondary(name?, &primaries);
+            let zone = Zone::secondary(name?, primaries);
             if zone.is_none() {
                 fields.error("ca", "at most 60 KiB: give the authority of the primaries alone");
             }

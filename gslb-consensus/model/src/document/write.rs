@@ -30,7 +30,7 @@ fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
     let mut out = String::new();
     for zone in config.zones.values() {
         let _ = writeln!(out, "[[zones]]\nname = {}", quoted(&zone.name));
-        if let Some(primaries) = zone.primaries() {
+        if let Some(primaries) = &zone.primaries {
             primaries.write(&mut out);
             out.push('\n');
             continue;

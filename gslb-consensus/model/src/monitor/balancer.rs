@@ -6,6 +6,7 @@ use super::tls::{self, TlsOptions};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::document::write::quoted;
+use crate::released::{ROUTE_SEPARATOR, StoredCheck};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
@@ -19,40 +20,6 @@ pub struct BalancerCheck {
     pub backend: Option<String>,
     /// The frontends of HAProxy that the monitor names.
     pub frontends: Vec<String>,
-}
-
-/// The released layout of [`BalancerCheck`]. Stored deltas refer to the bytes of a configuration, so it cannot change.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct StoredCheck {
-    program: BalancerKind,
-    http: HttpCheck,
-    /// The backend, after any frontends: `http,https -> web`. Names in HAProxy contain neither spaces nor commas.
-    backend: Option<String>,
-}
-
-const ROUTE_SEPARATOR: &str = " -> ";
-
-impl From<BalancerCheck> for StoredCheck {
-    fn from(BalancerCheck { program, http, mut backend, frontends }: BalancerCheck) -> Self {
-        if !frontends.is_empty() {
-            backend =
-                Some([frontends.join(","), backend.unwrap_or_default()].join(ROUTE_SEPARATOR));
-        }
-        Self { program, http, backend }
-    }
-}
-
-impl From<StoredCheck> for BalancerCheck {
-    fn from(StoredCheck { program, http, backend }: StoredCheck) -> Self {
-        let route = backend.as_deref().filter(|_| program == BalancerKind::Haproxy);
-        let Some((frontends, name)) = route.and_then(|route| route.split_once(ROUTE_SEPARATOR))
-        else {
-            return Self { program, http, backend, frontends: Vec::new() };
-        };
-        let frontends = frontends.split(',').map(str::to_owned).collect();
-        Self { program, http, backend: (!name.is_empty()).then(|| name.to_owned()), frontends }
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

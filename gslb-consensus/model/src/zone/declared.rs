@@ -1,20 +1,22 @@
 //! A zone as declared in the configuration.
 
+use super::Primaries;
 use super::check::check;
 use super::records::Records;
 use crate::dns::name::DnsName;
 use crate::dns::record::{RecordRef, rtype};
 use crate::error::Faults;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// A zone: its apex and its static records, in canonical order and without duplicates.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Zone {
     pub name: DnsName,
     /// Every static record, sorted by owner, type and RDATA.
     pub records: Records,
+    /// The source of a secondary zone, which declares no records.
+    pub primaries: Option<Box<Primaries>>,
 }
 
 /// The TTL and the numeric fields of a SOA record.
@@ -51,6 +53,10 @@ pub fn is_newer(serial: u32, than: u32) -> bool {
 }
 
 impl Zone {
+    pub fn new(name: DnsName, records: Records) -> Self {
+        Self { name, records, primaries: None }
+    }
+
     /// Returns the records of one owner, sorted by type.
     pub fn records_of<'a>(
         &'a self,

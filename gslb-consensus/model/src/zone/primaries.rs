@@ -1,22 +1,15 @@
 //! The declaration of a secondary zone, which lists primary servers instead of records.
-//!
-//! The transfer settings are stored as the zone's only record, which has type 0 and is at the apex. The configuration
-//! history, staged chunks and the state feed can therefore carry a secondary zone like any other zone. No ordinary zone
-//! can be mistaken for a secondary zone, because it always has a SOA and an NS record.
 
-use super::{RecordsBuilder, Zone};
+use super::{Records, Zone};
+use crate::DnsName;
 use crate::dns::server_address::{DNS_PORT, ServerAddress, TLS_PORT};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::limits::PRIMARIES_MAX;
 use crate::monitor::TlsOptions;
 use crate::monitor::fields::{field, list};
-use crate::{DnsName, RecordRef};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
-
-/// The type of the settings record. Type 0 is reserved and never used for data (RFC 6895 3.1).
-const SETTINGS_TYPE: u16 = 0;
 
 /// The primary servers of a secondary zone, and the settings for zone transfers from them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,30 +62,17 @@ impl Primaries {
 
 impl Zone {
     /// Creates a secondary zone. Returns `None` if the settings exceed 64 KiB.
-    pub fn secondary(name: DnsName, primaries: &Primaries) -> Option<Self> {
-        let rdata = serde_json::to_vec(primaries).ok()?;
-        let mut records = RecordsBuilder::default();
-        records
-            .push(RecordRef { owner: name.wire(), rtype: SETTINGS_TYPE, ttl: 0, rdata: &rdata })
-            .ok()?;
-        Some(Self { records: records.finish(), name })
+    pub fn secondary(name: DnsName, primaries: Primaries) -> Option<Self> {
+        let zone = Self { name, records: Records::default(), primaries: Some(Box::new(primaries)) };
+        (!zone.stored_records().is_empty()).then_some(zone)
     }
 
     pub fn is_secondary(&self) -> bool {
-        self.settings().is_some()
-    }
-
-    pub fn primaries(&self) -> Option<Primaries> {
-        serde_json::from_slice(self.settings()?).ok()
+        self.primaries.is_some()
     }
 
     pub fn is_catalog(&self) -> bool {
-        self.primaries().is_some_and(|primaries| primaries.is_catalog)
-    }
-
-    fn settings(&self) -> Option<&[u8]> {
-        let only = self.records.iter().next().filter(|_| self.records.len() == 1)?;
-        (only.rtype == SETTINGS_TYPE).then_some(only.rdata)
+        self.primaries.as_ref().is_some_and(|primaries| primaries.is_catalog)
     }
 }
 

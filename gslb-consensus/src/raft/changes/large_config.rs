@@ -172,7 +172,7 @@ const OBJECT_BYTES_MIN: usize = 50;
 
 /// Returns whether a configuration exceeds the chunk size, so that it should not be sent as one command.
 pub(crate) fn is_large(config: &Config) -> bool {
-    let zones = config.zones.values().map(|zone| zone.records.packed().len());
+    let zones = config.zones.values().map(|zone| zone.stored_records().packed().len());
     // Check a cheap lower bound on the size first, to avoid encoding a configuration that has many objects.
     let objects = (config.names.len() + config.endpoints().count()) * OBJECT_BYTES_MIN;
     zones.sum::<usize>() + objects > CHUNK_BYTES_MAX

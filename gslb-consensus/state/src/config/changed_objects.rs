@@ -129,7 +129,7 @@ fn describe_object(config: &Config, object: &ChangedObject, redact: bool) -> Opt
     match object {
         ChangedObject::Zone(name) => {
             let zone = config.zones.get(name)?;
-            if let Some(primaries) = zone.primaries() {
+            if let Some(primaries) = &zone.primaries {
                 let from: Vec<String> =
                     primaries.addresses.iter().map(ToString::to_string).collect();
                 return Some(format!("{}: from {}", object.path(), from.join(", ")));

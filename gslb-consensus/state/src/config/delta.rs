@@ -82,8 +82,8 @@ fn write_zones(base: &Config, next: &Config, bytes: &mut Vec<u8>) {
         if before != Some(zone) {
             bytes.push(ZONE);
             write_apex(name, bytes);
-            let before = before.map_or(&[][..], |zone| zone.records.packed());
-            write_object(before, zone.records.packed(), bytes);
+            let before = before.map(|zone| zone.stored_records()).unwrap_or_default();
+            write_object(before.packed(), zone.stored_records().packed(), bytes);
         }
     }
     for name in base.zones.keys().filter(|name| !next.zones.contains_key(*name)) {
@@ -192,10 +192,11 @@ pub(crate) fn apply_delta<'d>(
             }
             ZONE => {
                 let name = reader.apex()?;
-                let before = base.zones.get(&name).map_or(&[][..], |zone| zone.records.packed());
-                let records = Records::from_packed(reader.object(before)?)
+                let before =
+                    base.zones.get(&name).map(|zone| zone.stored_records()).unwrap_or_default();
+                let records = Records::from_packed(reader.object(before.packed())?)
                     .map_err(|_| DeltaError("the records of a zone cannot be read"))?;
-                next.zones.insert(name.clone(), Arc::new(Zone { name, records }));
+                next.zones.insert(name.clone(), Arc::new(Zone::from_stored(name, records)));
             }
             ZONE_REMOVED => drop(next.zones.remove(&reader.apex()?)),
             _ => return Err(DeltaError("it holds something that is not known")),

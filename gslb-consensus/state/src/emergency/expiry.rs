@@ -106,10 +106,10 @@ impl State {
         let current = self.weights.get(key)?;
         let history = self.emergencies.targets.get(&EmergencyTarget::Weight(key.clone()));
         let expiry = history.and_then(|it| it.expiry).filter(|it| it.set_at == current.changed);
-        let Some(expiry) = expiry.filter(|_| !self.weights.expiries.contains_key(key)) else {
+        let Some(expiry) = expiry.filter(|_| current.expiry.is_none()) else {
             return self.lasting_weight(key);
         };
         let NextWeight { weight, is_dial } = expiry.next_weight?;
-        Some(PreviousWeight { runtime: RuntimeWeight { weight, ..current.clone() }, is_dial })
+        Some(PreviousWeight { runtime: RuntimeWeight { weight, ..current.plain() }, is_dial })
     }
 }

@@ -166,6 +166,7 @@ impl State {
                     actor: author,
                     at_ms: since_ms,
                     changed,
+                    ..RuntimeWeight::default()
                 });
                 previous = self.weight_to_restore(key);
                 let expiry =

@@ -117,7 +117,8 @@ impl Assembly {
                 let pending = self.pending.as_mut();
                 let pending =
                     pending.ok_or(FeedError::Order("received objects before their header"))?;
-                gone.iter().for_each(|key| pending.remove(key));
+                // A dial marker follows its weight, and must be removed before it.
+                gone.iter().rev().for_each(|key| pending.remove(key));
                 put.into_iter().for_each(|object| pending.put(object));
                 Ok(FeedEvent::Nothing)
             }

@@ -163,7 +163,7 @@ pub(super) fn diff_weights(old: &Weights, new: &Weights, emit: &mut Emit<'_>) {
     };
     diff_maps(&old.pools, &new.pools, of_pool, emit);
     let dial = |(pool, region): &WeightKey| Object::Dial(region.clone(), pool.clone());
-    diff_sets(&old.dials, &new.dials, dial, emit);
+    diff_sets(&old.dials(), &new.dials(), dial, emit);
 }
 
 /// Emits each element that is in only one of two sets.

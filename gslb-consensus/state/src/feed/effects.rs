@@ -51,7 +51,7 @@ impl From<&RuntimeWeight> for Weight {
 impl From<Weight> for RuntimeWeight {
     fn from(value: Weight) -> Self {
         let Weight { weight, declared, at_ms, changed } = value;
-        Self { weight, declared, actor: String::new(), at_ms, changed }
+        Self { weight, declared, at_ms, changed, ..Self::default() }
     }
 }
 

@@ -235,7 +235,7 @@ impl Object {
             }
             Key::Disputed(id) => state.disputed.get(id).cloned().map(Self::Disputed),
             Key::Dial(region, pool) => {
-                let is_dial = state.weights.dials.contains(&(pool.clone(), region.clone()));
+                let is_dial = state.weights.is_dial(&(pool.clone(), region.clone()));
                 is_dial.then(|| Self::Dial(region.clone(), pool.clone()))
             }
             Key::Sticky => Self::sticky(state),
@@ -287,7 +287,9 @@ impl Object {
                 Arc::make_mut(&mut state.serials).insert(zone, serial);
             }
             Self::Weight(region, pool, weight) => {
-                Arc::make_mut(&mut state.weights).put((pool, region), Some(weight.into()));
+                let key = (pool, region);
+                let is_dial = state.weights.is_dial(&key);
+                Arc::make_mut(&mut state.weights).set(key, Some(weight.into()), is_dial, None);
             }
             Self::Override(target, effect) => put(&mut state.overrides, target, effect.into()),
             Self::Health(id, health) => {
@@ -308,7 +310,7 @@ impl Object {
             }
             Self::Disputed(id) => drop(Arc::make_mut(&mut state.disputed).insert(id)),
             Self::Dial(region, pool) => {
-                Arc::make_mut(&mut state.weights).dials.insert((pool, region));
+                Arc::make_mut(&mut state.weights).update((pool, region), |set| set.is_dial = true);
             }
             Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
@@ -371,7 +373,7 @@ impl Object {
             Key::Disputed(id) => drop(Arc::make_mut(&mut state.disputed).remove(id)),
             Key::Dial(region, pool) => {
                 let key = (pool.clone(), region.clone());
-                Arc::make_mut(&mut state.weights).dials.remove(&key);
+                Arc::make_mut(&mut state.weights).update(key, |set| set.is_dial = false);
             }
             Key::OldSettings => state.legacy = Arc::default(),
             Key::Anycast => state.anycast = Arc::default(),

@@ -33,7 +33,7 @@ fn delta(old: &State, new: &State) -> Vec<Frame> {
 
 fn weight(weight: u16, declared: u16) -> RuntimeWeight {
     let (actor, changed) = ("secret actor".to_owned(), Revision::default());
-    RuntimeWeight { weight, declared, actor, at_ms: 2, changed }
+    RuntimeWeight { weight, declared, actor, at_ms: 2, changed, ..Default::default() }
 }
 
 /// Returns a follower's state after it receives the delta from `old` to `new`. Asserts that the delta contains no
@@ -163,13 +163,17 @@ fn a_dial_reaches_an_observer_and_needs_version_4() {
         let mut state = state(index, &[1]);
         let weights = Arc::make_mut(&mut state.weights);
         weights.regions.insert("eu".parse().unwrap(), weight(20, 100));
-        weights.dials.extend(is_dial.then(|| (None, "eu".parse().unwrap())));
+        weights.update((None, "eu".parse().unwrap()), |set| set.is_dial = is_dial);
         state
     };
     let dial =
         |state: &State| state.dial(&"web".parse().unwrap(), &"eu".parse().unwrap()).millionths();
     let (plain, turned, back) = (with(1, false), with(2, true), with(3, false));
-    for (old, new, expected) in [(&plain, &turned, 200_000), (&turned, &back, 1_000_000)] {
+    for (old, new, expected) in [
+        (&plain, &turned, 200_000),
+        (&turned, &back, 1_000_000),
+        (&turned, &state(3, &[1]), 1_000_000),
+    ] {
         assert_eq!((dial(&followed(old, new)), dial(new)), (expected, expected));
     }
     assert!(

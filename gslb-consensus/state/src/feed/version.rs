@@ -60,7 +60,7 @@ fn needed_generation(state: &State) -> Generation {
     let uses = [
         (Feature::Dnssec, !state.dnssec.is_empty()),
         (Feature::Anycast, !state.anycast.announcers.is_empty()),
-        (Feature::Dials, !state.weights.dials.is_empty()),
+        (Feature::Dials, !state.weights.dials().is_empty()),
         (Feature::Latency, !state.latency.measured.is_empty()),
         (Feature::HostNames, !state.hosts.is_empty()),
         (Feature::BalancerChecks, !state.server_shares.is_empty()),

@@ -31,6 +31,7 @@ impl State {
             return Ok(lowered);
         }
         lowered.generation = to;
+        lowered.drop_derived_sections();
         lowered.drop_bookkeeping();
         let mut parts = self.newer_settings(to);
         parts.extend(lowered.lost_sections());
@@ -82,8 +83,7 @@ impl State {
         Arc::make_mut(&mut self.inverses).retain_known_in(self.generation);
         if !self.has(Feature::SiteVotes) {
             self.mark_votes(|_| Some(false));
-            (self.uplinks, self.offline_regions, self.settled_failovers, self.rescued) =
-                Default::default();
+            self.settled_failovers = Arc::default();
         }
         if !self.has(Feature::ConfirmedFailures) {
             Arc::make_mut(&mut self.health).forget_votes();

@@ -7,7 +7,7 @@ use crate::formats::released::codec::{append, write};
 use crate::formats::{Encoding, oldest, optional};
 use crate::traffic::WeightExpiries;
 use crate::traffic::weights::{WeightKey, describe_weight};
-use crate::{ChunkBytes, Feature, Override, OverrideTarget, RuntimeWeight, State, Weights};
+use crate::{ChunkBytes, Feature, Override, OverrideTarget, RuntimeWeight, State};
 use gslb_model::Config;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -87,19 +87,11 @@ impl DroppedSettings {
     fn new(before: &State, after: &State) -> Self {
         let mut overrides = (*before.overrides).clone();
         overrides.retain(|target, _| !after.overrides.contains_key(target));
-        let Weights { regions, pools, dials, expiries } = &*before.weights;
-        let regions = regions.iter().map(|(region, runtime)| ((None, region.clone()), runtime));
-        let pools = pools.iter();
-        let pools =
-            pools.map(|((pool, region), runtime)| ((Some(pool.clone()), region.clone()), runtime));
-        let with_dial = |(key, runtime): (WeightKey, &RuntimeWeight)| {
-            let is_dial = dials.contains(&key);
-            (key, (runtime.clone(), is_dial))
-        };
-        let mut weights: BTreeMap<_, _> = regions.chain(pools).map(with_dial).collect();
-        weights.retain(|key, _| after.weights.get(key).is_none());
-        let mut weight_expiries = expiries.clone();
-        weight_expiries.retain(|key, _| weights.contains_key(key));
+        let is_dropped = |key: &WeightKey| after.weights.get(key).is_none();
+        let weights = before.weights.iter().filter(|(key, _)| is_dropped(key));
+        let weights = weights.map(|(key, set)| (key, (set.plain(), set.is_dial))).collect();
+        let expiries = before.weights.expiries().filter(|(key, _)| is_dropped(key));
+        let weight_expiries = expiries.map(|(key, expiry)| (key, expiry.clone())).collect();
         Self { overrides, weights, weight_expiries }
     }
 

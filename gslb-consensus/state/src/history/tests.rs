@@ -133,7 +133,7 @@ fn undo_restores_config_overrides_and_weights() {
         bench.state.weights.pools.values().map(|runtime| runtime.weight).collect::<Vec<_>>(),
         [30]
     );
-    assert_eq!(bench.state.weights.dials, before.weights.dials);
+    assert_eq!(bench.state.weights.dials(), before.weights.dials());
     let trail: Vec<&str> =
         bench.state.audit.entries.iter().rev().take(5).map(|entry| entry.change.as_str()).collect();
     assert!(trail[0].starts_with("undo 0.7: removed zone mail.example.; "), "{trail:?}");
@@ -373,7 +373,7 @@ fn inverse_undoes_change_unless_changed_since() {
         |bench: &Bench| bench.state.weights.regions.get("fra").map(|runtime| runtime.weight);
     let undone = bench.commit(undo(second));
     assert_eq!(weight(&bench), Some(20));
-    assert_eq!(bench.state.weights.dials.len(), 1);
+    assert_eq!(bench.state.weights.dials().len(), 1);
     bench.done(undo(undone));
     assert_eq!(weight(&bench), Some(50), "an undo is undone like any change");
     assert_eq!(bench.last_audit_entry().change, format!("undo {undone}: set-weight fra 50"));

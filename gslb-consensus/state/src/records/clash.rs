@@ -156,7 +156,8 @@ pub(super) fn steered_wildcard<'c>(
 ) -> Option<&'c Arc<SteeredName>> {
     let exists = |name: &DnsName| {
         let steered = config.names.range(name..).next();
-        steered.is_some_and(|(first, _)| first.is_in(name))
+        *name == zone.name
+            || steered.is_some_and(|(first, _)| first.is_in(name))
             || zone.records.from_owner(name).next().is_some_and(|first| first.is_in(name))
     };
     if exists(name) {

@@ -51,7 +51,7 @@ impl State {
                 served.names.insert(name.clone(), Arc::new(steered));
             }
             if !records.is_empty() {
-                let zone = Zone { name: apex.clone(), records: merge_records(zone, records) };
+                let zone = Zone::new(apex.clone(), merge_records(zone, records));
                 served.zones.insert(apex.clone(), Arc::new(zone));
             }
         }

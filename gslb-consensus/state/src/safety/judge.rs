@@ -101,7 +101,7 @@ impl State {
         let step = |state: &Self, key: &WeightKey| {
             Some((state.weights.get(key)?.weight, state.weight_after_expiry(key)?))
         };
-        self.weights.expiries.keys().filter(|key| watched(&key.1)).find_map(|key| {
+        self.weights.expiries().filter(|(key, _)| watched(&key.1)).find_map(|(ref key, _)| {
             let (during, after) = step(self, key)?;
             let existing = step(before, key).map_or(0, |(during, after)| during.abs_diff(after));
             (during.abs_diff(after) > max_step.max(existing)).then(|| {

@@ -132,7 +132,7 @@ impl State {
 
     /// Returns the primaries of a secondary zone.
     pub fn primaries(&self, apex: &DnsName) -> Option<Primaries> {
-        let declared = |apex| self.config.zones.get(apex)?.primaries();
+        let declared = |apex| self.config.zones.get(apex)?.primaries.as_deref().cloned();
         match &self.secondary_zones.get(apex)?.member_of {
             Some(member) => Some(Primaries { is_catalog: false, ..declared(&member.catalog)? }),
             None => declared(apex),

@@ -84,7 +84,7 @@ impl PutTransfer {
         let Ok(records) = kept.with(&added) else {
             refuse!(Limit, "the zone {apex} is too large");
         };
-        let zone = Zone { name: apex.clone(), records };
+        let zone = Zone::new(apex.clone(), records);
         state.check_transfer(&zone)?;
         Ok((known.clone(), Received { zone: Arc::new(zone), removed, added }))
     }

@@ -31,7 +31,7 @@ impl State {
     /// Returns a secondary zone as it is served: empty if it has no records, `None` if it is a catalog.
     pub fn served_secondary_zone(&self, apex: &DnsName) -> Option<Arc<Zone>> {
         let known = self.secondary_zones.get(apex).filter(|_| !self.is_catalog(apex))?;
-        let empty = || Arc::new(Zone { name: apex.clone(), records: Records::default() });
+        let empty = || Arc::new(Zone::new(apex.clone(), Records::default()));
         Some(known.zone.as_ref().map_or_else(empty, |zone| self.under_steered_names(zone)))
     }
 
@@ -120,7 +120,7 @@ impl State {
         if replaced.is_empty() {
             return Arc::clone(zone);
         }
-        Arc::new(Zone { name: zone.name.clone(), records: zone.records.without(&replaced) })
+        Arc::new(Zone::new(zone.name.clone(), zone.records.without(&replaced)))
     }
 
     pub(super) fn steered_name_replaces(&self, name: &SteeredName, record_type: u16) -> bool {

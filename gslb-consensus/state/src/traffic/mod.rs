@@ -41,4 +41,4 @@ pub use set_override::SetOverride;
 pub use set_weight::{AfterExpiry, SetWeight, TimeLimit};
 pub use slow_start::{SlowStart, SlowStarts};
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
-pub use weights::{Dial, Dials, RuntimeWeight, WeightKey, Weights};
+pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

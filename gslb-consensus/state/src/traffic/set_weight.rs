@@ -71,6 +71,7 @@ impl Change for SetWeight {
             actor: by.name.to_owned(),
             at_ms: state.time_ms,
             changed: state.revision(),
+            ..RuntimeWeight::default()
         });
         let expiry = self.limit.as_ref().map(|limit| WeightExpiry {
             at_ms: state.time_ms.saturating_add(limit.for_ms),
@@ -87,9 +88,9 @@ impl SetWeight {
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let dial = before.weights.dials.contains(&self.key());
+        let dial = before.weights.is_dial(&self.key());
         let (weight, reason) = (self.current(before).map(|was| was.weight), String::new());
-        let limit = before.weights.expiries.get(&self.key()).map(|expiry| TimeLimit {
+        let limit = before.weights.expiry(&self.key()).map(|expiry| TimeLimit {
             for_ms: expiry.at_ms.saturating_sub(before.time_ms),
             then: AfterExpiry::Fixed(expiry.previous.clone().map(Box::new)),
         });

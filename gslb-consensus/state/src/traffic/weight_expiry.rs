@@ -34,7 +34,7 @@ impl State {
     /// Returns the weight that applies to `key` once its temporary weight has expired. Returns `None` if `key` has no
     /// temporary weight.
     pub fn weight_after_expiry(&self, key: &WeightKey) -> Option<u16> {
-        Some(match (&self.weights.expiries.get(key)?.previous, key) {
+        Some(match (&self.weights.expiry(key)?.previous, key) {
             (Some(previous), _) => previous.runtime.weight,
             (None, (Some(_), region)) => self.region_weight(region),
             (None, (None, region)) => self.config.regions.get(region)?.weight,
@@ -43,11 +43,11 @@ impl State {
 
     /// Returns the runtime weight that a new temporary weight for `key` must restore.
     pub fn lasting_weight(&self, key: &WeightKey) -> Option<PreviousWeight> {
-        if let Some(expiry) = self.weights.expiries.get(key) {
+        if let Some(expiry) = self.weights.expiry(key) {
             return expiry.previous.clone();
         }
-        let runtime = self.weights.get(key)?.clone();
-        Some(PreviousWeight { runtime, is_dial: self.weights.dials.contains(key) })
+        let runtime = self.weights.get(key)?.plain();
+        Some(PreviousWeight { runtime, is_dial: self.weights.is_dial(key) })
     }
 
     /// Describes the weight of a region, or of a region in one pool, for the audit trail.
@@ -57,7 +57,7 @@ impl State {
             let source = if pool.is_some() { "of the region" } else { "declared" };
             return format!("weight {} as {source}", self.region_weight(region));
         };
-        match self.weights.expiries.get(key) {
+        match self.weights.expiry(key) {
             None => format!("weight {weight}"),
             Some(WeightExpiry { at_ms, previous: None }) => {
                 format!("weight {weight} until {at_ms} ms, then cleared")
@@ -69,14 +69,14 @@ impl State {
     }
 
     pub(crate) fn next_weight_expiry(&self) -> Option<u64> {
-        self.weights.expiries.values().map(|expiry| expiry.at_ms).min()
+        self.weights.expiries().map(|(_, expiry)| expiry.at_ms).min()
     }
 
     /// Replaces each expired weight with its previous weight. As with drains, no safety rule can prevent an expiry.
     pub(crate) fn expire_weights(&mut self) -> Vec<Expired> {
         let (weights, now_ms) = (Arc::clone(&self.weights), self.time_ms);
         let mut ended = Vec::new();
-        for (key, expiry) in weights.expiries.iter().filter(|(_, expiry)| expiry.at_ms <= now_ms) {
+        for (ref key, expiry) in weights.expiries().filter(|(_, expiry)| expiry.at_ms <= now_ms) {
             let Some(temporary) = weights.get(key) else { continue };
             let (object, before) =
                 (describe_weight(key, temporary.weight), self.describe_weight_of(key));

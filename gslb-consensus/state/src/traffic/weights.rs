@@ -4,7 +4,7 @@
 //! fifth of the traffic that any policy steers to it, and the rest goes to the next regions. Weights set before format
 //! generation 13 only split traffic among equally ranked regions until they are set again.
 
-use super::{WeightExpiries, WeightExpiry};
+use super::WeightExpiry;
 use crate::formats::optional;
 use crate::{Revision, State};
 use gslb_model::limits::WEIGHT_MAX;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A weight set at run time. It lasts until it expires, it is cleared or the configured weight changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuntimeWeight {
     /// The weight, 0 to 1000.
     pub weight: u16,
@@ -23,6 +23,19 @@ pub struct RuntimeWeight {
     pub at_ms: u64,
     /// Revision at which the weight was set, used for compare-and-set.
     pub changed: Revision,
+    /// Whether the weight is a traffic dial.
+    #[serde(with = "optional")]
+    pub is_dial: bool,
+    /// The end of a temporary weight.
+    #[serde(with = "optional")]
+    pub expiry: Option<Box<WeightExpiry>>,
+}
+
+impl RuntimeWeight {
+    /// Returns the fields that the released layouts store together.
+    pub(crate) fn plain(&self) -> Self {
+        Self { is_dial: false, expiry: None, ..self.clone() }
+    }
 }
 
 /// The target of a runtime weight: a region, optionally limited to one pool.
@@ -33,21 +46,12 @@ pub(crate) fn describe_weight((pool, region): &WeightKey, weight: u16) -> String
     format!("weight {weight} of region {region}{pool}")
 }
 
-/// The keys of the runtime weights that are traffic dials.
-pub type Dials = BTreeSet<WeightKey>;
-
 /// The runtime weights of regions, either for all pools or for one pool.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weights {
     pub regions: BTreeMap<RegionId, RuntimeWeight>,
     /// Per-pool weights, which take precedence over the weight of the region.
     pub pools: BTreeMap<(PoolId, RegionId), RuntimeWeight>,
-    /// The keys in `regions` and `pools` whose weights are traffic dials.
-    #[serde(with = "optional")]
-    pub dials: Dials,
-    /// The expiries of the temporary weights in `regions` and `pools`.
-    #[serde(with = "optional")]
-    pub expiries: WeightExpiries,
 }
 
 impl Weights {
@@ -66,14 +70,42 @@ impl Weights {
         is_dial: bool,
         expiry: Option<WeightExpiry>,
     ) {
-        self.dials.remove(&key);
-        self.dials.extend(is_dial.then(|| key.clone()));
-        self.expiries.remove(&key);
-        self.expiries.extend(expiry.map(|expiry| (key.clone(), expiry)));
+        let expiry = expiry.map(Box::new);
+        self.put(key, weight.map(|weight| RuntimeWeight { is_dial, expiry, ..weight }));
+    }
+
+    /// Changes a runtime weight, if it is set.
+    pub(crate) fn update(&mut self, key: WeightKey, change: impl FnOnce(&mut RuntimeWeight)) {
+        let mut weight = self.get(&key).cloned();
+        weight.as_mut().map(change);
         self.put(key, weight);
     }
 
-    pub(crate) fn put(&mut self, key: WeightKey, weight: Option<RuntimeWeight>) {
+    /// Returns all runtime weights in the order of their keys.
+    pub fn iter(&self) -> impl Iterator<Item = (WeightKey, &RuntimeWeight)> {
+        let regions = self.regions.iter().map(|(region, set)| ((None, region.clone()), set));
+        let pools = self.pools.iter();
+        regions
+            .chain(pools.map(|((pool, region), set)| ((Some(pool.clone()), region.clone()), set)))
+    }
+
+    pub fn is_dial(&self, key: &WeightKey) -> bool {
+        self.get(key).is_some_and(|set| set.is_dial)
+    }
+
+    pub(crate) fn dials(&self) -> BTreeSet<WeightKey> {
+        self.iter().filter(|(_, set)| set.is_dial).map(|(key, _)| key).collect()
+    }
+
+    pub fn expiry(&self, key: &WeightKey) -> Option<&WeightExpiry> {
+        self.get(key)?.expiry.as_deref()
+    }
+
+    pub fn expiries(&self) -> impl Iterator<Item = (WeightKey, &WeightExpiry)> {
+        self.iter().filter_map(|(key, set)| Some((key, set.expiry.as_deref()?)))
+    }
+
+    pub fn put(&mut self, key: WeightKey, weight: Option<RuntimeWeight>) {
         match (key, weight) {
             ((None, region), Some(weight)) => drop(self.regions.insert(region, weight)),
             ((None, region), None) => drop(self.regions.remove(&region)),
@@ -93,12 +125,6 @@ impl Weights {
         self.pools.retain(|(pool, region), weight| {
             is_valid(region, weight) && config.pool_reaches(pool, region)
         });
-        let mut dials = std::mem::take(&mut self.dials);
-        dials.retain(|key| self.get(key).is_some());
-        self.dials = dials;
-        let mut expiries = std::mem::take(&mut self.expiries);
-        expiries.retain(|key, _| self.get(key).is_some());
-        self.expiries = expiries;
     }
 }
 
@@ -175,13 +201,8 @@ impl State {
 
     /// Returns the fraction of its steered traffic that a region keeps in a pool.
     pub fn dial(&self, pool: &PoolId, region: &RegionId) -> Dial {
-        let weights = &self.weights;
-        if weights.dials.is_empty() {
-            return Dial::WHOLE;
-        }
-        let of_pool = (Some(pool.clone()), region.clone());
-        let key = if weights.get(&of_pool).is_some() { of_pool } else { (None, region.clone()) };
-        let runtime = weights.get(&key).filter(|_| weights.dials.contains(&key));
+        let own = self.weights.pools.get(&(pool.clone(), region.clone()));
+        let runtime = own.or_else(|| self.weights.regions.get(region)).filter(|set| set.is_dial);
         runtime.map_or(Dial::WHOLE, |runtime| Dial::from_weights(runtime.weight, runtime.declared))
     }
 

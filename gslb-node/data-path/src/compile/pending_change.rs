@@ -104,23 +104,12 @@ fn copy_entry<V: Clone>(
 /// Restores the runtime weights that the pending configuration clears. They must stay in effect until that
 /// configuration is served.
 fn keep_weights(state: &mut State, active: &State, pending: &Config) {
-    let region_weights = active.weights.regions.iter().map(|(region, set)| (None, region, set));
-    let pool_weights =
-        active.weights.pools.iter().map(|((pool, region), set)| (Some(pool), region, set));
-    for (pool, region, set) in region_weights.chain(pool_weights) {
+    for (key, set) in active.weights.iter() {
+        let (pool, region) = &key;
         let stays = pending.regions.get(region).is_some_and(|new| new.weight == set.declared)
-            && pool.is_none_or(|pool| pending.pool_reaches(pool, region));
-        let target = (pool.cloned(), region.clone());
-        if stays || state.weights.get(&target).is_some() {
-            continue;
-        }
-        let weights = Arc::make_mut(&mut state.weights);
-        match pool {
-            None => weights.regions.insert(region.clone(), set.clone()),
-            Some(pool) => weights.pools.insert((pool.clone(), region.clone()), set.clone()),
-        };
-        if active.weights.dials.contains(&target) {
-            weights.dials.insert(target);
+            && pool.as_ref().is_none_or(|pool| pending.pool_reaches(pool, region));
+        if !stays && state.weights.get(&key).is_none() {
+            Arc::make_mut(&mut state.weights).put(key, Some(set.clone()));
         }
     }
 }

@@ -46,7 +46,7 @@ pub(super) fn declared(config: &Config, dynamic: &[RecordLine]) -> Names {
     for zone in config.zones.values() {
         names.add(zone.name.clone(), Some(SOA));
         zone.name.wildcard_below().into_iter().for_each(|name| names.add(name, None));
-        for record in zone.records.iter().filter(|_| !zone.is_secondary()) {
+        for record in zone.records.iter() {
             names.add(record.owner_name(), Some(record.rtype));
         }
     }

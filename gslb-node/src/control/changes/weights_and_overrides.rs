@@ -71,8 +71,7 @@ fn pool_weights_note(state: &State, set: &SetWeight) -> Option<String> {
 fn expiry_note(state: &State, set: &SetWeight) -> Option<String> {
     let (key, region) = (set.key(), &set.region);
     let Some(limit) = &set.limit else {
-        let (at_ms, after) =
-            (state.weights.expiries.get(&key)?.at_ms, state.weight_after_expiry(&key)?);
+        let (at_ms, after) = (state.weights.expiry(&key)?.at_ms, state.weight_after_expiry(&key)?);
         let left = format_span(at_ms.saturating_sub(now_ms(state)).div_ceil(1_000));
         let changes_outcome = set.weight.is_some() || state.lasting_weight(&key).is_some();
         return changes_outcome

@@ -30,7 +30,7 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
         }
         let source = |zone: &Arc<Zone>| {
             let mut text = String::new();
-            match zone.primaries() {
+            match &zone.primaries {
                 Some(primaries) => primaries.write(&mut text),
                 None => text = format!("{} records", zone.records.len()),
             }

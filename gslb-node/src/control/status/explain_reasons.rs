@@ -112,7 +112,7 @@ mod tests {
         };
         assert_eq!(["own", "web"].map(|pool| describe(&state, pool)), ["weight 3", "weight 100"]);
         let (declared, actor, changed) = (100, "ann".to_owned(), state.revision());
-        let set = RuntimeWeight { weight: 50, declared, actor, at_ms: 1, changed };
+        let set = RuntimeWeight { weight: 50, declared, actor, changed, ..Default::default() };
         let regions = [("fra".parse().unwrap(), set)].into();
         state.weights = Arc::new(Weights { regions, ..Weights::default() });
         assert_eq!(describe(&state, "own"), "weight 3, runtime weight 50 (declared: 100)");

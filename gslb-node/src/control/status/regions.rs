@@ -168,7 +168,7 @@ fn region_pool(state: &State, pool: &Pool, region: &RegionId, counts: RegionInPo
 
 pub(crate) fn runtime_weight_line(state: &State, key: &WeightKey) -> Option<RuntimeWeightLine> {
     let RuntimeWeight { weight, actor, at_ms, changed, .. } = state.weights.get(key)?.clone();
-    let expires_ms = state.weights.expiries.get(key).map(|expiry| expiry.at_ms);
+    let expires_ms = state.weights.expiry(key).map(|expiry| expiry.at_ms);
     let returns_to = state.weight_after_expiry(key);
     Some(RuntimeWeightLine { weight, actor, at_ms, changed, expires_ms, returns_to })
 }

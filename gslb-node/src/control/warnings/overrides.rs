@@ -2,7 +2,6 @@
 //! before an upgrade and do not work under every policy.
 
 use crate::context::text::{attribution, format_span};
-use gslb_model::{PoolId, RegionId};
 use gslb_state::{Feature, Override, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeMap;
 
@@ -32,7 +31,7 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
             attribution(&entry.owner, &entry.reason)
         ))
     });
-    let weights = state.weights.expiries.iter().filter_map(|(key, expiry)| {
+    let weights = state.weights.expiries().filter_map(|(ref key, expiry)| {
         let ((pool, region), runtime) = (key, state.weights.get(key)?);
         let remaining = ends_soon(runtime.at_ms, expiry.at_ms, now_ms)?;
         let pool = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
@@ -94,26 +93,17 @@ pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
     if !state.has(Feature::Dials) {
         return Vec::new();
     }
-    let weights = &state.weights;
-    let warning_for = |region: &RegionId, pool: Option<&PoolId>, weight: u16| {
+    let old = state.weights.iter().filter(|(_, set)| !set.is_dial);
+    let warnings = old.map(|((pool, region), set)| {
         let pool_flag = pool.map_or_else(String::new, |pool| format!(" --pool {pool}"));
-        let is_dial = weights.dials.contains(&(pool.cloned(), region.clone()));
-        (!is_dial).then(|| {
-            format!(
-                "the weight {weight} of {region}{pool_flag} was set before the upgrade, and only works \
-                 among regions that a policy ranks equally. To make it work under every policy, set \
-                 it again: gslbctl set-weight {region} {weight}{pool_flag}"
-            )
-        })
-    };
-    let regions = weights
-        .regions
-        .iter()
-        .filter_map(|(region, entry)| warning_for(region, None, entry.weight));
-    let pools = weights.pools.iter();
-    let pools =
-        pools.filter_map(|((pool, region), entry)| warning_for(region, Some(pool), entry.weight));
-    regions.chain(pools).collect()
+        let weight = set.weight;
+        format!(
+            "the weight {weight} of {region}{pool_flag} was set before the upgrade, and only works \
+             among regions that a policy ranks equally. To make it work under every policy, set \
+             it again: gslbctl set-weight {region} {weight}{pool_flag}"
+        )
+    });
+    warnings.collect()
 }
 
 #[cfg(test)]
@@ -192,14 +182,13 @@ mod tests {
             weight: 20,
             declared: 100,
             actor: "ann".to_owned(),
-            at_ms: 1,
-            changed: Revision::default(),
+            ..Default::default()
         };
         let weights = Arc::make_mut(&mut state.weights);
         weights.regions.insert("fra".parse().unwrap(), weight.clone());
         weights.regions.insert("iad".parse().unwrap(), weight.clone());
         weights.pools.insert(("web".parse().unwrap(), "fra".parse().unwrap()), weight);
-        weights.dials.insert((None, "iad".parse().unwrap()));
+        weights.regions.get_mut("iad").unwrap().is_dial = true;
         let warnings = old_weight_warnings(&state);
         assert_eq!(warnings.len(), 2, "{warnings:?}");
         assert!(warnings[0].ends_with("gslbctl set-weight fra 20"), "{warnings:?}");

@@ -217,7 +217,7 @@ impl Transfer<'_> {
             // A client that is not a secondary gets only the records that it can update, without steered names or
             // signatures.
             let serial = state.serials.get(&apex).copied().unwrap_or_default();
-            let zone = Zone { name: apex, records: state.records_of_zone(zone) };
+            let zone = Zone::new(apex, state.records_of_zone(zone));
             ZoneCopy::new(&zone, serial, &Records::default(), None, false)
                 .map_err(|error| error.to_string())
         };

@@ -217,7 +217,7 @@ fn with_occluders(state: &State, served: Arc<Zone>, next: &Zone) -> Arc<Zone> {
     }
     let occluders = Some(occluders.finish()).filter(|records| !records.is_empty());
     match occluders.and_then(|records| served.records.with(&records).ok()) {
-        Some(records) => Arc::new(Zone { name: served.name.clone(), records }),
+        Some(records) => Arc::new(Zone::new(served.name.clone(), records)),
         None => served,
     }
 }
@@ -236,5 +236,5 @@ fn without_acme_challenges(zone: &Arc<Zone>) -> Arc<Zone> {
     if challenges.is_empty() {
         return Arc::clone(zone);
     }
-    Arc::new(Zone { name: zone.name.clone(), records: zone.records.without(&challenges) })
+    Arc::new(Zone::new(zone.name.clone(), zone.records.without(&challenges)))
 }

@@ -164,7 +164,7 @@ impl ZoneAssembler {
             }
         }
         let records = kept.with(&self.records.finish())?.without_case_duplicates();
-        Ok(Zone { name: self.apex, records })
+        Ok(Zone::new(self.apex, records))
     }
 }
 

@@ -62,7 +62,7 @@ pub fn read_all(
     reader.warn_about_signatures();
     let Reader { records, found, aliases, budget: left, .. } = reader;
     *budget = left;
-    let zone = Zone { name: apex.clone(), records: records.finish().without_case_duplicates() };
+    let zone = Zone::new(apex.clone(), records.finish().without_case_duplicates());
     found.errors.or(ReadZone { zone, warnings: found.warnings, aliases })
 }
 

@@ -30,7 +30,7 @@ fn committed_changes_expire_without_a_leader_as_they_do_with_one() {
         let weights = |state: &State| ["iad", "sin"].map(|id| weight(state, id));
         assert!(view.is_overlaid && view.state.overrides.is_empty());
         assert_eq!(weights(&view.state), weights(&majority.state));
-        assert_eq!(view.state.weights.dials, majority.state.weights.dials);
+        assert_eq!(view.state.weights.dials(), majority.state.weights.dials());
         assert_eq!(view.state.slow_starts, majority.state.slow_starts);
         assert_eq!(view.next_update_ms(expires_ms), Some(expires_ms + 1_000));
     }

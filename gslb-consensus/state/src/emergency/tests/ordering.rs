@@ -70,7 +70,7 @@ fn settings(state: &State) -> Vec<String> {
     let overrides =
         state.overrides.keys().map(|it| format!("{it} {}", state.describe_override(it)));
     let weights = ["fra", "iad", "sin"].map(|id| weight(state, id).to_string());
-    let expiries = state.weights.expiries.iter().map(|(key, it)| format!("{key:?} {}", it.at_ms));
+    let expiries = state.weights.expiries().map(|(key, it)| format!("{key:?} {}", it.at_ms));
     overrides.chain(weights).chain(expiries).collect()
 }
 

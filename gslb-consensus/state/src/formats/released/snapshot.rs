@@ -21,7 +21,7 @@ use crate::secondary_zones::{Dnames, HeldTransfer, SecondaryZone, ServedLoss};
 use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
 use crate::traffic::slow_start::SlowStarts;
-use crate::traffic::{Dials, WeightExpiries};
+use crate::traffic::{RuntimeWeight, WeightExpiry, WeightKey};
 use crate::tsig::TsigKeys;
 use crate::{
     Access, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation, HealthTable,
@@ -132,7 +132,8 @@ layouts! {
         failed_while_out: Arc<BTreeSet<EndpointId>>;
     }
     Format11 {
-        dials: Dials = |state| state.weights.dials.clone(), |state, all| Arc::make_mut(&mut state.weights).dials = all;
+        dials: Vec<(WeightKey, ())> = |state| state.weights.dials().into_iter().map(|key| (key, ())).collect(),
+            |state, all| for_weights(state, all, |set, ()| set.is_dial = true);
         applied: Arc<AppliedConfigs>;
         inverses: Arc<Inverses>;
         anycast: Arc<Anycast>;
@@ -191,8 +192,9 @@ layouts! {
         sticky: Arc<StickySeeds>;
         address_health: Arc<BTreeMap<EndpointId, HostHealth>>;
         excluded_addresses: Arc<BTreeMap<EndpointId, Exclusions>>;
-        weight_expiries: WeightExpiries = |state| state.weights.expiries.clone(),
-            |state, all| Arc::make_mut(&mut state.weights).expiries = all;
+        weight_expiries: Vec<(WeightKey, WeightExpiry)> =
+            |state| state.weights.expiries().map(|(key, expiry)| (key, expiry.clone())).collect(),
+            |state, all| for_weights(state, all, |set, expiry| set.expiry = Some(Box::new(expiry)));
     }
 }
 
@@ -202,8 +204,15 @@ type ByZone<T> = BTreeMap<DnsName, T>;
 type Confirmations = BTreeMap<EndpointId, Vec<u64>>;
 
 pub(super) fn plain_weights(state: &State) -> Arc<Weights> {
-    let (dials, expiries) = Default::default();
-    Arc::new(Weights { dials, expiries, ..Weights::clone(&state.weights) })
+    let mut weights = Weights::default();
+    state.weights.iter().for_each(|(key, set)| weights.put(key, Some(set.plain())));
+    Arc::new(weights)
+}
+
+fn for_weights<T>(state: &mut State, all: Vec<(WeightKey, T)>, put: fn(&mut RuntimeWeight, T)) {
+    for (key, value) in all {
+        Arc::make_mut(&mut state.weights).update(key, |set| put(set, value));
+    }
 }
 
 pub(super) fn unconfirmed_health(state: &State) -> Arc<HealthTable> {

@@ -150,7 +150,7 @@ mod tests {
         let mut config = Config::default();
         let mut add = |apex: &str| {
             let name: DnsName = apex.parse().unwrap();
-            let zone = Zone { name: name.clone(), records: Default::default() };
+            let zone = Zone::new(name.clone(), Default::default());
             config.zones.insert(name, Arc::new(zone));
             State { config: Arc::new(config.clone()), ..State::default() }
         };

@@ -48,7 +48,6 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
     let pairs = pairs.chain(differing(&old.awaiting_failback, awaiting_failback));
     let mut pools: BTreeSet<PoolId> = pairs.map(|(pool, _)| pool.clone()).collect();
 
-    regions.extend(old.weights.dials.symmetric_difference(&weights.dials).map(|(_, id)| id));
     for target in differing(&old.overrides, overrides) {
         match target {
             OverrideTarget::Region(region) => regions.insert(region),

@@ -243,7 +243,7 @@ fn served_zones(state: &State) -> (Arc<Config>, SharedMap<DnsName, Arc<Zone>>) {
         };
         secondary.insert(apex.clone(), zone);
         if !config.zones.contains_key(apex) {
-            let member = Zone { name: apex.clone(), records: Default::default() };
+            let member = Zone::new(apex.clone(), Default::default());
             Arc::make_mut(&mut config).zones.insert(apex.clone(), Arc::new(member));
         }
     }

@@ -20,7 +20,7 @@ pub(super) fn removal(
     rates: &QueryRates,
 ) -> Removal {
     let steered = old.names.keys().filter(|name| !has_records(old, name)).count();
-    let owners: usize = old.zones.values().map(|zone| zone.records.by_owner().count()).sum();
+    let owners: usize = old.zones.values().map(|zone| zone.records.by_owner().count().max(1)).sum();
     let mut removal =
         Removal { names: removed_names.len(), of: owners + steered, ..Removal::default() };
     let lost = old.zones.keys().filter(|apex| !new.zones.contains_key(*apex));
