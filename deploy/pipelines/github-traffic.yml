@@ -12,10 +12,8 @@ permissions:
 
 env:
   GSLBCTL_CONTEXT: gslb/ctl.toml
-  # If a change removes names that are in use, set this to the number of removed names that the preview reports.
-  REMOVED_NAMES: "0"
-  # If a change is meant to break other answers that are in use, set this to --confirm-losses.
-  LOSSES: ""
+  # To approve the findings of a preview, set this to their codes, such as removal=12,lost-answers. Empty it afterwards.
+  ACCEPT: ""
 
 jobs:
   plan:
@@ -27,7 +25,7 @@ jobs:
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_VIEWER_TOKEN }}
         run: |
-          gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES" $LOSSES 2>&1 |
+          gslbctl apply -f traffic.toml --plan --accept "$ACCEPT" 2>&1 |
             sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
 
   apply:
@@ -43,4 +41,4 @@ jobs:
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}
         run: |
-          gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" $LOSSES --wait --timeout 1m --reason "$GITHUB_SHA"
+          gslbctl apply -f traffic.toml --accept "$ACCEPT" --wait --timeout 1m --reason "$GITHUB_SHA"

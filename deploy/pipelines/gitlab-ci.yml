@@ -6,10 +6,8 @@ default:
 
 variables:
   GSLBCTL_CONTEXT: gslb/ctl.toml
-  # If a change removes names that are in use, set this to the number of removed names that the preview reports.
-  REMOVED_NAMES: "0"
-  # If a change is meant to break other answers that are in use, set this to --confirm-losses.
-  LOSSES: ""
+  # To approve the findings of a preview, set this to their codes, such as removal=12,lost-answers. Empty it afterwards.
+  ACCEPT: ""
 
 plan:
   stage: test
@@ -18,7 +16,7 @@ plan:
   variables:
     GSLBCTL_TOKEN: $GSLB_VIEWER_TOKEN
   script:
-    - gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES" $LOSSES
+    - gslbctl apply -f traffic.toml --plan --accept "$ACCEPT"
 
 apply:
   stage: deploy
@@ -29,7 +27,7 @@ apply:
   variables:
     GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
   script:
-    - gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" $LOSSES --wait --timeout 1m --reason "$CI_COMMIT_SHA"
+    - gslbctl apply -f traffic.toml --accept "$ACCEPT" --wait --timeout 1m --reason "$CI_COMMIT_SHA"
 
 # If the deployment fails, the region stays drained until the one-hour drain expires.
 deploy:
