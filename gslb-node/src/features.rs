@@ -16,7 +16,7 @@ use crate::latency::LatencyTables;
 use crate::probe_first::ProbeFirst;
 use crate::serving::Serving;
 use crate::telemetry::Metrics;
-use crate::trial::admission::Admission;
+use crate::trial::runner::TrialRunner;
 use crate::zones::Zones;
 use gslb_api::CertificateReport;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use tokio::sync::watch;
 pub(crate) struct Features {
     pub(crate) context: Arc<Context>,
     pub(crate) metrics: Metrics,
-    pub(crate) admission: Arc<Admission>,
+    pub(crate) trial_runner: Arc<TrialRunner>,
     pub(crate) anycast: Arc<Anycast>,
     pub(crate) audit: Arc<AuditTrail>,
     pub(crate) backups: Arc<Backups>,

@@ -11,9 +11,10 @@ const DATA_PATH: &[Row] = &[
     ("wire", &[]),
     ("steer", &[]),
     ("compile", &["wire", "steer"]),
-    ("demand", &["wire", "steer", "compile"]),
+    ("outlook", &["steer", "compile"]),
+    ("demand", &["wire", "steer", "compile", "outlook"]),
     ("answer", &["wire", "steer", "compile", "demand"]),
-    ("compare", &["wire", "steer", "compile", "demand"]),
+    ("compare", &["wire", "steer", "compile", "outlook", "demand"]),
 ];
 
 const NODE: &[Row] = &[
@@ -47,7 +48,7 @@ const NODE: &[Row] = &[
     ),
     ("trial", &["compiling", "config", "context", "dnssec", "geoip"]),
     ("anycast", &["capacity", "config", "context", "probe", "telemetry"]),
-    ("drills", &["capacity", "context", "serving", "telemetry"]),
+    ("drills", &["capacity", "context", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
     (
@@ -120,8 +121,8 @@ const NODE: &[Row] = &[
     (
         "leader",
         &[
-            "anycast", "capacity", "context", "dnssec", "drills", "features", "geoip", "hosts",
-            "latency", "rollback", "zones",
+            "anycast", "capacity", "context", "control", "dnssec", "drills", "features", "geoip",
+            "hosts", "latency", "rollback", "zones",
         ],
     ),
     (

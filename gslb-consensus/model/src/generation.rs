@@ -90,6 +90,8 @@ generations! {
         LocalRescue: "Without a quorum, a node whose answers all fail uses other endpoints that pass its probes.",
         RememberedFailovers: "Manual failback also applies after a failover without a quorum, and after a drained \
             site fails. If the quorum survives the loss of any site, an isolated node does not switch such names.",
+        NamesBesideWildcards: "A dynamic record takes its own name from a steered wildcard.",
+        Acceptance: "Operators can drain a site whose alternatives have weight 0, with `--accept standby-only`.",
         Uplinks: "Regions can set `uplink`.",
     ]
 }

@@ -5,7 +5,11 @@ use super::audit::AuditEntry;
 use super::command::change::Sender;
 use super::{Command, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
 use crate::Feature;
+use crate::safety::{Risk, Violation};
 use std::sync::Arc;
+
+/// Decides whether a violation refuses the command.
+type Judge<'j> = dyn FnMut(Violation) -> Result<(), Reply> + 'j;
 
 impl State {
     /// Applies the command at `index` of the log. The same state and input produce the same state and reply on every
@@ -44,12 +48,12 @@ impl State {
         let resolved = resolved_envelope.as_ref().unwrap_or(envelope);
         let reply = match self.role_for(resolved) {
             Ok(role) => {
-                let config = Arc::clone(&self.config);
-                let reply = self.apply_authorized(resolved, role, &envelope.proposal);
-                self.follow_sticky_chains(&config, &resolved.proposal.command);
-                self.advance_drills();
-                self.evaluate_drills();
-                reply
+                let generation = self.generation;
+                let mut judge = |found: Violation| match resolved.proposal.accepts(found.risk) {
+                    true => Ok(()),
+                    false => Err(found.refusal(generation)),
+                };
+                self.apply_authorized(resolved, role, &envelope.proposal, &mut judge)
             }
             Err(refused) => refused,
         };
@@ -96,6 +100,29 @@ impl State {
         }
     }
 
+    /// Like a dry run, but returns all violations instead of refusing the first. `proposal` must be
+    /// [resolved](Self::resolved). Nothing expires, because nothing does while there is no leader.
+    pub fn rehearse(
+        &self,
+        actor: &str,
+        proposal: &Proposal,
+        now_ms: u64,
+    ) -> Result<(Self, Vec<Violation>), Reply> {
+        let mut found = Vec::from_iter(self.nothing_moves(&proposal.command)?);
+        let mut copy = Self { index: self.index + 1, time_ms: now_ms, ..self.clone() };
+        let (actor, proposal) = (actor.to_owned(), proposal.clone().into_logged());
+        let envelope =
+            Envelope { client: 0, seq: 0, actor, caller: None, stamp_ms: now_ms, proposal };
+        let mut collect = |violation| {
+            found.push(violation);
+            Ok(())
+        };
+        match copy.apply_authorized(&envelope, String::new(), &envelope.proposal, &mut collect) {
+            Reply::Done { .. } => Ok((copy, found)),
+            refused @ Reply::Refused { .. } => Err(refused),
+        }
+    }
+
     /// Frees the staged chunks that the command used. Also caches the command's reply, so that a retry gets the same
     /// reply. Does neither for `StageChunk`.
     fn finish_command(&mut self, index: u64, envelope: &Envelope, reply: Reply) -> Reply {
@@ -118,15 +145,16 @@ impl State {
 
     /// Applies an authorized command and adds it to the audit trail. `sent` is the original proposal, before a rollback
     /// or a staged configuration was converted into the actual change.
-    pub(crate) fn apply_authorized(
+    fn apply_authorized(
         &mut self,
         envelope: &Envelope,
         role: String,
         sent: &Proposal,
+        judge: &mut Judge<'_>,
     ) -> Reply {
-        let proposal = &envelope.proposal;
+        let (proposal, config) = (&envelope.proposal, Arc::clone(&self.config));
         let before = proposal.command.is_audited().then(|| self.clone());
-        let result = self.check_drill_conflict(envelope).and_then(|()| {
+        let result = self.check_drill_conflict(envelope, judge).and_then(|()| {
             self.check_rollover_pause(&proposal.command)?;
             let address_inputs = AddressInputs::of(self);
             let id = proposal.apply(self, Sender::from_envelope(envelope))?;
@@ -136,18 +164,11 @@ impl State {
             self.update_offline_regions();
             if let Some(before) = &before {
                 self.reconcile_after_command(before, &proposal.command);
-                self.check_safety_rules(before, proposal)?;
-                // Only the rule `probe-first` refuses a change because its new endpoints fail, and needs no admin.
-                self.check_remaining_regions(before, proposal).or_else(|refused| {
-                    let unprobed = self.without_first_verdicts(before, proposal).ok_or(refused)?;
-                    unprobed.check_remaining_regions(before, proposal)
-                })?;
-                self.check_other_regions(proposal)?;
-                self.check_other_sites(proposal)?;
+                self.violations(before, proposal).into_iter().try_for_each(judge)?;
             }
             Ok(id)
         });
-        match result {
+        let reply = match result {
             Ok(id) => {
                 if let Some(before) = before {
                     self.record_inverse(&before, proposal, &envelope.actor);
@@ -166,26 +187,36 @@ impl State {
                 self.note_refused(envelope, &refused);
                 refused
             }
-        }
+        };
+        self.follow_sticky_chains(&config, &proposal.command);
+        self.advance_drills();
+        self.evaluate_drills();
+        reply
     }
 
-    /// Refuses a command that would interfere with a running drill. With a safety override, aborts the drill instead.
-    fn check_drill_conflict(&mut self, envelope: &Envelope) -> Result<(), Reply> {
-        let Proposal { command, override_safety, .. } = &envelope.proposal;
+    /// Refuses a command that would interfere with a running drill, or aborts the drill if that is accepted.
+    fn check_drill_conflict(
+        &mut self,
+        envelope: &Envelope,
+        judge: &mut Judge<'_>,
+    ) -> Result<(), Reply> {
+        let command = &envelope.proposal.command;
         let Some(drill) = self.conflicting_drill(command) else { return Ok(()) };
-        if override_safety.is_some() {
-            self.abort_conflicting_drill(command, &envelope.actor);
-            return Ok(());
-        }
         let (id, scope) = (drill.id, drill.scope());
-        refuse!(
-            Drill,
+        let problem = worded!(
             self.generation,
             "drill {id} is running on {scope} and gives its traffic back by itself: stop it first (gslbctl drill \
-             stop {id}). An admin can end it with --override-safety",
-            "drill {id} runs on {scope} and reverts by itself: stop it first (gslbctl drill stop {id}), \
-             or as an admin overrule and end it (--override-safety)"
-        )
+             stop {id})",
+            "drill {id} runs on {scope} and reverts by itself: stop it first (gslbctl drill stop {id})"
+        );
+        let released_advice = worded!(
+            self.generation,
+            ". An admin can end it with --override-safety",
+            ", or as an admin overrule and end it (--override-safety)"
+        );
+        judge(Violation { risk: Risk::RunningDrill, problem, released_advice })?;
+        self.abort_conflicting_drill(command, &envelope.actor);
+        Ok(())
     }
 
     /// Adds a refusal caused by a drill or a safety rule to the reports of the running drills.

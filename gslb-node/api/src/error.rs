@@ -1,5 +1,6 @@
 //! Error responses, with a machine-readable code and a human-readable message.
 
+use crate::SafetyFinding;
 use gslb_model::Fault;
 use gslb_state::RefusalCode;
 use serde::{Deserialize, Serialize};
@@ -14,6 +15,9 @@ pub struct ErrorBody {
     /// The individual errors found in the request, if there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
+    /// All findings for which a change was refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<SafetyFinding>,
     /// The current leader. Present only if contacting the leader would help.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<Box<LeaderHint>>,
@@ -21,7 +25,13 @@ pub struct ErrorBody {
 
 impl ErrorBody {
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), faults: Vec::new(), leader: None }
+        Self {
+            code,
+            message: message.into(),
+            faults: Vec::new(),
+            findings: Vec::new(),
+            leader: None,
+        }
     }
 }
 

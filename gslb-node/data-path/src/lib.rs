@@ -15,6 +15,7 @@ pub mod answer;
 pub mod compare;
 pub mod compile;
 pub mod demand;
+pub mod outlook;
 pub mod protobuf;
 pub mod steer;
 pub mod wire;

@@ -9,8 +9,8 @@ use crate::race::first_success;
 use crate::{ConnectError, CtlError, Result};
 use futures::future::join_all;
 use gslb_api::{
-    ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole, PERSON_HEADER, REMOVED_HEADER,
-    ReadParams, StatusReply,
+    ACCEPT_HEADER, Accepted, ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole,
+    PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
 };
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
@@ -65,6 +65,7 @@ pub struct Client {
     user_address: Arc<Mutex<Option<String>>>,
     /// The output on which waits for a busy node are reported.
     output: Option<Output>,
+    pub(crate) accepted: Option<Accepted>,
 }
 
 /// The content type and bytes of a request body, if there is a body.
@@ -101,7 +102,16 @@ impl Client {
             })?;
         let (servers, token) = (context.servers().to_vec(), context.token()?);
         let (preferred, has_selected, user_address) = Default::default();
-        Ok(Self { http, servers, preferred, has_selected, token, user_address, output: None })
+        Ok(Self {
+            http,
+            servers,
+            preferred,
+            has_selected,
+            token,
+            user_address,
+            output: None,
+            accepted: None,
+        })
     }
 
     pub fn with_token(self, token: &str) -> Self {
@@ -127,6 +137,7 @@ impl Client {
             token: self.token.clone(),
             user_address: self.user_address(),
             output: self.output,
+            accepted: self.accepted.clone(),
         }
     }
 
@@ -399,6 +410,9 @@ impl Client {
         }
         if let Some(person) = &*self.user_address.lock().ignore_poison() {
             request = request.header(PERSON_HEADER, person);
+        }
+        if let Some(accepted) = &self.accepted {
+            request = request.header(ACCEPT_HEADER, accepted.to_string());
         }
         if let Some(token) = &self.token {
             request = request.bearer_auth(token);

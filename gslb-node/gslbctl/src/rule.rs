@@ -55,7 +55,7 @@ RULE is one of the following, where R is a region and S is an anycast site:
 
 The rules apply to `apply`, `set-weight`, `force`, `drain`, `clear`, `failback`, `anycast` and the start of a drill. \
 They never block health checks or the end of a drill. If a rule is already violated, it refuses only changes that \
-make the violation worse. An admin can ignore the rules with --override-safety and a reason.
+make the violation worse. An admin can waive one rule with --accept CODE and a reason.
 
 Examples:
   gslbctl rule add two-left 'at-least 2 of fra,iad,sin' --reason \"capacity\"

@@ -5,6 +5,8 @@ use crate::client::Client;
 use crate::context::{Context, FILE_NAME};
 use crate::print::Output;
 use crate::snapshot::Restore;
+use gslb_api::Accepted;
+use gslb_state::safety::Risk;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -15,11 +17,17 @@ pub struct Session {
     pub args: Vec<OsString>,
     /// The function that restores a backup in this process. If `None`, the `gslb-node` binary is run instead.
     pub restore: Option<Restore>,
+    /// The values of `--accept`.
+    pub accepted: Option<Accepted>,
 }
 
 impl Session {
     pub(crate) fn context(&self) -> Result<Context> {
         Context::load(&Context::find(self.context.as_deref())?)
+    }
+
+    pub(crate) fn accepts(&self, risk: Risk) -> bool {
+        self.accepted.as_ref().is_some_and(|accepted| accepted.risks.contains(&risk))
     }
 
     pub(crate) fn client(&self) -> Result<Client> {
@@ -28,7 +36,8 @@ impl Session {
 
     pub(crate) fn connect(&self) -> Result<(Context, Client)> {
         let context = self.context()?;
-        let client = Client::new(&context)?.with_progress(self.output);
+        let mut client = Client::new(&context)?.with_progress(self.output);
+        client.accepted.clone_from(&self.accepted);
         Ok((context, client))
     }
 
@@ -40,7 +49,7 @@ impl Session {
     /// Returns a session that uses the context file in the cluster directory `dir`.
     pub(crate) fn in_dir(&self, dir: &Path) -> Self {
         let context = Some(dir.join(FILE_NAME));
-        Self { context, output: self.output, args: Vec::new(), restore: None }
+        Self { context, output: self.output, args: Vec::new(), restore: None, accepted: None }
     }
 
     /// Returns the cluster directory: `dir` if given, and otherwise the directory of the context file.

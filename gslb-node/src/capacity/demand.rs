@@ -62,6 +62,8 @@ pub(crate) struct ClusterDemand {
     pub(crate) observers: usize,
     /// Number of observers that have not reported recently but may still be answering queries.
     pub(crate) missing_observers: usize,
+    /// Whether an earlier report stands in for a member.
+    is_fading: bool,
 }
 
 impl ClusterDemand {
@@ -78,7 +80,11 @@ impl ClusterDemand {
         let mut demand = Self::default();
         for (id, node) in state.serving_members() {
             match tally_of(&id) {
-                Some(tally) => {
+                Some(mut tally) => {
+                    // The resolvers of a lost member move to the other nodes, whose load includes them after a minute.
+                    let age_ms = newest.get(&id).map_or(0, |report| report.age_ms);
+                    tally.scale(1.0 - age_ms as f64 / MEMBER_REPORT_MAX_AGE_MS as f64);
+                    demand.is_fading |= age_ms > 0;
                     demand.arrivals.add(id, &tally);
                     demand.tally.add(tally);
                     demand.nodes.push(node.name.clone());
@@ -102,7 +108,7 @@ impl ClusterDemand {
 
     /// Returns whether all nodes reported. A missing report must not be mistaken for zero demand.
     pub(crate) fn is_complete(&self) -> bool {
-        self.missing.is_empty() && self.missing_observers == 0
+        self.missing.is_empty() && self.missing_observers == 0 && !self.is_fading
     }
 }
 

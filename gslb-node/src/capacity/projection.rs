@@ -2,12 +2,12 @@
 
 use super::Capacity;
 use crate::context::{ApiError, Result};
-use gslb_data_path::compile::Compiler;
 use gslb_model::{PoolId, RegionId};
-use gslb_state::drill::{Condition, Drill, StartDrill, Test};
-use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
+use gslb_state::drill::{Drill, Test};
+use gslb_state::{Command, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tokio::task::spawn_blocking;
 
 /// Returns a copy of the state in which drill `id` has taken `region` out of service.
 pub(crate) fn with_region_out(
@@ -22,14 +22,17 @@ pub(crate) fn with_region_out(
     state
 }
 
-/// Returns the state once a change has taken full effect. For a new drill, the drill's region is out of service. For
-/// any other change, all slow starts have finished.
-pub(crate) fn state_after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
-    let tried = now.dry_run(proposal)?;
-    Ok(match &proposal.command {
-        Command::StartDrill(start) => with_region_out(now, 0, &start.region, start.pool.as_ref()),
-        _ => tried.without_slow_starts(),
-    })
+/// Returns the states before and after a change, once all slow starts have finished and a new drill has taken its region
+/// out of service.
+pub(crate) fn settled(before: &State, after: &State, command: &Command) -> [State; 2] {
+    let before = before.without_slow_starts();
+    let after = match command {
+        Command::StartDrill(start) => {
+            with_region_out(&before, 0, &start.region, start.pool.as_ref())
+        }
+        _ => after.without_slow_starts(),
+    };
+    [before, after]
 }
 
 /// The predicted shares of the regions while a drill has taken its region out of service.
@@ -41,44 +44,22 @@ pub(crate) struct Projection {
     pub(crate) is_measured: bool,
 }
 
-/// Refuses a drill whose predicted shares would trigger its own abort condition. Returns `None` if the drill has no
-/// condition on shares.
-pub(crate) async fn check_abort_shares(
-    capacity: &Capacity,
-    start: &StartDrill,
-) -> Result<Option<Projection>> {
-    let conditions = start.abort_if.as_ref().map_or(&[][..], Condition::tests);
-    if !conditions.iter().any(|test| matches!(test, Test::Share(..))) {
-        return Ok(None);
+impl Capacity {
+    /// Returns each region's share of the load in `state`. With too few queries, every country counts equally.
+    pub(crate) async fn project(&self, state: State) -> Result<Projection> {
+        let (measured, uniform) =
+            (self.demand_for_check().await.cells, Arc::clone(&self.uniform_demand));
+        let work = move || {
+            let is_measured = measured.is_representative();
+            let cells = if is_measured { measured } else { uniform.cells(&state) };
+            let (all, loads) = (cells.queries().max(f64::MIN_POSITIVE), cells.loads(&state));
+            let share = |id| (loads.get(id).unwrap_or(&0.0) / all * 1_000.0).round() as u16;
+            let shares =
+                state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect();
+            Projection { shares, is_measured }
+        };
+        spawn_blocking(work).await.map_err(ApiError::internal)
     }
-    let now = capacity.context.cluster.state();
-    let state = with_region_out(&now, now.drills.last_id + 1, &start.region, start.pool.as_ref());
-    let (shares, is_measured) = match capacity.measured_shares(&state).await {
-        Some(shares) => (shares, true),
-        None => (compiled_shares(capacity, state).await?, false),
-    };
-    let Some(reason) = exceeded_share(conditions, &shares) else {
-        return Ok(Some(Projection { shares, is_measured }));
-    };
-    let caveat = match is_measured {
-        true => "",
-        false => " (too few queries to measure: assumes equal traffic from everywhere)",
-    };
-    let message = format!("the drill would abort as soon as the region is out: {reason}{caveat}");
-    Err(ApiError::refused(RefusalCode::Drill, message))
-}
-
-/// Compiles `state` and returns the traffic shares of the regions. Assumes that all client classes of a name send equal
-/// traffic. A client class is a group of clients that the name's policy steers alike.
-async fn compiled_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
-    let geoip = capacity.geoip.table();
-    let compile = move || Compiler::new(0).compile(&state, &geoip);
-    let compiled =
-        capacity.context.within_memory("computing the effect of the drill", compile).await?;
-    let failed = |reason: String| {
-        ApiError::internal(format!("cannot compute the effect of the drill: {reason}"))
-    };
-    Ok(compiled.map_err(|error| failed(error.to_string()))?.shares())
 }
 
 /// Describes the first share condition whose threshold is exceeded, including the actual share.
@@ -94,6 +75,7 @@ pub(crate) fn exceeded_share(tests: &[Test], shares: &BTreeMap<String, u16>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_state::drill::Condition;
 
     #[test]
     fn exceeded_share_is_reported_with_its_value() {

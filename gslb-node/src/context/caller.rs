@@ -4,9 +4,9 @@ use super::error::{ApiError, Result};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use gslb_api::ErrorCode;
+use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode};
 use gslb_consensus::raft::Origin;
-use gslb_state::{Caller, Grant};
+use gslb_state::{Caller, Grant, Role};
 
 /// Extractor for the user or token that requests a change. It includes the origin of the request, which is recorded
 /// with the change. The caller's role is checked later, because the required role depends on the change.
@@ -14,6 +14,8 @@ use gslb_state::{Caller, Grant};
 pub(crate) struct Operator {
     pub(crate) principal: Principal,
     pub(crate) origin: Origin,
+    /// `None` if the client does not know `--accept`.
+    pub(crate) accepted: Option<Accepted>,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Operator {
@@ -23,7 +25,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
         let Some(principal) = parts.extensions.get::<Principal>().cloned() else {
             return Err(unauthorized("no credentials"));
         };
-        if let Some(id) = principal.node {
+        // A plan changes nothing, so a node may request it.
+        if let Some(id) = principal.node.filter(|_| parts.uri.path() != "/v1/plan") {
             let message =
                 format!("this is the certificate of node {id}; only operators can make changes");
             return Err(ApiError::forbidden(message));
@@ -33,16 +36,32 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
         if let Some(ChangeId { client, seq }) = parts.extensions.get().copied() {
             (origin.client, origin.seq) = (client, seq);
         }
-        Ok(Self { principal, origin })
+        let accepted = accept_header(parts).map(|text| text.parse::<Accepted>()).transpose();
+        Ok(Self { principal, origin, accepted: accepted.map_err(ApiError::bad_request)? })
     }
 }
 
+/// Returns the joined values of the header with the accepted findings.
+pub(crate) fn accept_header(parts: &Parts) -> Option<String> {
+    let values = parts.headers.get_all(ACCEPT_HEADER).iter();
+    let values = values.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+    values.reduce(|all, next| format!("{all},{next}"))
+}
+
 impl Operator {
+    /// Returns the author of the leader's scheduled changes.
+    pub(crate) fn leader() -> Self {
+        let origin = Origin::new("leader");
+        let (name, caller) = (origin.actor.clone(), origin.caller.clone());
+        let principal = Principal { name, caller, grant: Grant::new(Role::Admin), node: None };
+        Self { principal, origin, accepted: None }
+    }
+
     /// Returns a copy of this operator without the change ID. Used when one request needs a second change, which would
     /// otherwise be mistaken for a retry of the first.
     pub(crate) fn for_additional_change(&self) -> Self {
         let Origin { actor, caller, .. } = self.origin.clone();
-        Self { principal: self.principal.clone(), origin: Origin { caller, ..Origin::new(actor) } }
+        Self { origin: Origin { caller, ..Origin::new(actor) }, ..self.clone() }
     }
 }
 

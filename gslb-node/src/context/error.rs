@@ -22,7 +22,7 @@ pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) body: ErrorBody,
     /// Value of the `Retry-After` header, in seconds.
-    retry_after_s: Option<f64>,
+    retry_after_s: Option<f32>,
 }
 
 impl ApiError {
@@ -56,7 +56,7 @@ impl ApiError {
         retry_after_s: f64,
     ) -> Self {
         let error = Self::new(StatusCode::TOO_MANY_REQUESTS, code, message);
-        Self { retry_after_s: Some(retry_after_s), ..error }
+        Self { retry_after_s: Some(retry_after_s as f32), ..error }
     }
 
     pub(crate) fn conflict(message: impl ToString) -> Self {

@@ -18,7 +18,8 @@
 //! Reads use the local state of the node, whose age is reported as `age_ms`. With `?consistency=linearizable` the node
 //! contacts the leader first, and fails without a quorum. `/v1/status` and `/v1/wait` query all nodes.
 
-mod changes;
+pub(crate) mod admission;
+pub(crate) mod changes;
 mod cluster;
 mod config;
 mod http;

@@ -36,7 +36,7 @@ pub(crate) struct Control {
     pub(crate) features: Arc<Features>,
     pub(crate) reports: Arc<Reports>,
     authenticator: Arc<Authenticator>,
-    pub(super) changes: Arc<Changes>,
+    pub(crate) changes: Arc<Changes>,
     clients: Arc<Clients>,
 }
 

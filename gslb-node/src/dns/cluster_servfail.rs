@@ -3,8 +3,8 @@
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, ServfailLine, percent};
-use gslb_data_path::compile::shortage::all_down_names;
 use gslb_data_path::demand::{QueryRates, SERVFAIL_WINDOW_S};
+use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::{DnsName, Filter, SteeredName};
 use gslb_state::State;
 use std::cmp::Reverse;

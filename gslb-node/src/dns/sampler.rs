@@ -1,7 +1,11 @@
 //! Measures demand. Collects the query samples of the DNS workers every second, and adjusts their sampling rate.
 
+use gslb_consensus::raft::Cluster;
+use gslb_data_path::compile::Steered;
+use gslb_model::SteeredName;
+use gslb_state::State;
 use gslb_sync::IgnorePoison;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -49,7 +53,8 @@ impl Sampler {
     }
 
     /// Collects the workers' samples until the node stops. If `samples_clients` is false, only questions are sampled.
-    pub(crate) async fn run(self, dns: Arc<Dns>, samples_clients: bool) {
+    pub(crate) async fn run(self, dns: Arc<Dns>, cluster: Cluster, samples_clients: bool) {
+        let (mut revision, mut shortened) = (None, HashMap::new());
         let (started, mut steered, mut all) = (Instant::now(), Rate::default(), Rate::default());
         self.source.get_or_init(|| (Arc::downgrade(&dns), started));
         let mut tick = clock::ticks(COLLECT_INTERVAL);
@@ -64,7 +69,14 @@ impl Sampler {
                 ring.sample_one_in(every);
             }
             if samples_clients {
-                self.steered.lock().ignore_poison().add(now_s, queries, &batch);
+                let state = cluster.state();
+                if revision.replace(state.revision()) != Some(state.revision()) {
+                    shortened =
+                        spawn_blocking(move || shortened_ttls(&state)).await.unwrap_or_default();
+                }
+                let mut sample = self.steered.lock().ignore_poison();
+                sample.add(now_s, queries, &batch);
+                sample.note_short_ttls(&shortened);
             }
             let queries = all.count(dns.total(|counters| counters.by_type().map(|(_, n)| n).sum()));
             let every = all.one_in(queries, QUESTIONS_PER_SECOND);
@@ -91,6 +103,16 @@ impl Sampler {
         }
         counts
     }
+}
+
+/// Returns the share of its TTL that each name with `ttl_min` in its answers lacks, by statistics key.
+fn shortened_ttls(state: &State) -> HashMap<u64, f32> {
+    let pools = state.config.pools.values().filter(|pool| state.unsettled(pool).is_some());
+    let pools = BTreeSet::from_iter(pools.map(|pool| &pool.id));
+    let names = state.config.names.values().take_while(|_| !pools.is_empty());
+    let short = names.filter(|name| name.ttl_min() < name.ttl && pools.contains(&name.pool));
+    let lacking = |name: &SteeredName| 1.0 - name.ttl_min().max(1) as f32 / name.ttl as f32;
+    short.map(|name| (Steered::key_of(name.name.wire()), lacking(name))).collect()
 }
 
 /// Tracks the recent number of queries per second.

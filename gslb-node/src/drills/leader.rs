@@ -3,14 +3,14 @@
 
 use crate::capacity::Capacity;
 use crate::capacity::projection::exceeded_share;
-use crate::context::Context;
 use crate::context::peers::PEER_TIMEOUT;
-use crate::serving::Serving;
+use crate::context::{Context, Result};
+use futures::future::BoxFuture;
+use gslb_api::ErrorCode;
 use gslb_clock as clock;
-use gslb_consensus::raft::Origin;
 use gslb_model::RegionId;
 use gslb_state::drill::{AbortDrill, Condition, Drill, Drills, NoteDrill, SkipSchedule, TakenStep};
-use gslb_state::{Command, RefusalCode, Reply, Revision};
+use gslb_state::{Command, Revision, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) struct Supervisor<'a> {
     pub(crate) context: &'a Context,
     pub(crate) capacity: &'a Capacity,
-    pub(crate) serving: &'a Serving,
+    /// Checks and commits a change, as for an operator.
+    pub(crate) propose: &'a (dyn Fn(Command) -> BoxFuture<'a, Result<()>> + Sync),
 }
 
 pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
@@ -66,19 +67,17 @@ async fn start_due_drills(supervisor: &Supervisor<'_>, drills: &Drills) {
         let Some(due_ms) = schedule.due_ms(now_ms) else { continue };
         let reason = if schedule.is_in_time(due_ms, now_ms) {
             let start = Command::StartDrill(schedule.start(name, due_ms));
-            if let Err(refused) = supervisor.capacity.refuse_overload(&start.clone().into()).await {
-                skip(supervisor, name, due_ms, refused.message().to_owned()).await;
-                continue;
-            }
-            match supervisor.context.cluster.propose(start, Origin::new("leader")).await {
-                Ok(Reply::Done { .. }) => continue,
+            match (supervisor.propose)(start).await {
+                Ok(()) => continue,
                 // The drill is not due yet by cluster time, or another leader has already started it.
-                Ok(Reply::Refused { code: RefusalCode::Conflict, .. }) => continue,
-                Ok(Reply::Refused { message, .. }) => message,
-                Err(error) => {
-                    tracing::warn!(name, %error, "cannot start a scheduled drill");
+                Err(error) if error.body.code == ErrorCode::Conflict => continue,
+                Err(error)
+                    if error.status.is_server_error() || error.body.code == ErrorCode::Busy =>
+                {
+                    tracing::warn!(name, error = error.message(), "cannot start a scheduled drill");
                     continue;
                 }
+                Err(refusal) => refusal.body.message,
             }
         } else {
             "no leader could start it in time".to_owned()
@@ -165,12 +164,11 @@ async fn shares_after(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap
     shares.into_iter().filter_map(parse).collect()
 }
 
-/// Returns the served revision and each region's traffic share. The shares come from the measured demand if there are
-/// enough queries. Otherwise all client classes (groups of clients) of a name get equal weight.
+/// Returns the served revision and each region's traffic share.
 async fn current_shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<String, u16>) {
-    let (served, unweighted) = supervisor.serving.shares();
-    let state = supervisor.context.cluster.state();
-    (served, supervisor.capacity.measured_shares(&state).await.unwrap_or(unweighted))
+    let (served, state) =
+        (supervisor.context.served(), State::clone(&supervisor.context.cluster.state()));
+    (served, supervisor.capacity.project(state).await.unwrap_or_default().shares)
 }
 
 /// Waits briefly for this node to serve a revision, and returns whether it does.

@@ -6,7 +6,7 @@ use crate::context;
 use crate::context::Context;
 use crate::context::activation::Pending;
 use crate::context::reports::Reports;
-use crate::trial::admission::{Admission, Subject};
+use crate::trial::runner::{Subject, TrialRunner};
 use gslb_api::NodeReport;
 use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Sample, Samples};
@@ -95,7 +95,7 @@ impl Gathering {
     }
 }
 
-pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, admission: &Admission) {
+pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, trial_runner: &TrialRunner) {
     let first = Arc::clone(&tables.context.cluster.state().latency);
     let mut newest = NewestTable(Arc::clone(&first.measured));
     // The previous leader may have made no table since the last rollback.
@@ -119,12 +119,12 @@ pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, admission: &A
         let interval = Duration::from_millis(TABLE_INTERVAL_MS);
         let is_new = unix_ms().saturating_sub(latency.at_ms) < TABLE_INTERVAL_MS;
         let is_early = is_new || last_estimate.is_some_and(|at| at.elapsed() < interval);
-        let is_refused = admission.refusals.is_recent(&Subject::Latency);
+        let is_refused = trial_runner.refusals.is_recent(&Subject::Latency);
         let is_awaited = is_due
             || (lacks_samples(&latency.measured, last_estimate.map(|at| at.elapsed()))
                 && !is_refused);
         // Leave the override in place while an awaited table has no samples.
-        let take_override = || admission.trials.latency_override.take();
+        let take_override = || trial_runner.trials.latency_override.take();
         let is_forced = !is_awaited && take_override();
         if (is_refused || is_early) && !(is_awaited || is_forced) {
             continue;
@@ -138,7 +138,7 @@ pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, admission: &A
         let is_forced = is_forced || (!samples.is_empty() && take_override());
         (last_estimate, is_due) = (Some(Instant::now()), is_due && samples.is_empty());
         if let Some(measured) = estimate(tables, &state, samples).await
-            && admission.try_latency(&measured, is_forced).await
+            && trial_runner.try_latency(&measured, is_forced).await
             && tables.context.cluster.state().latency.rolled_back_ms == latency.rolled_back_ms
         {
             propose_table(&tables.context, &measured).await;

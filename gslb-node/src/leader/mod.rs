@@ -4,11 +4,14 @@
 //! this node becomes leader -> the task of each feature runs -> leadership ends -> all tasks are dropped
 //! ```
 
-use crate::context::Context;
 use crate::context::reports::Reports;
+use crate::context::{Context, Operator};
+use crate::control::admission::propose;
+use crate::control::changes::Changes;
 use crate::drills::leader::Supervisor;
 use crate::features::Features;
 use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, rollback, zones};
+use futures::{FutureExt, TryFutureExt};
 use gslb_consensus::raft::Role;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +22,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs the leader's tasks whenever this node is the leader. The tasks and their local state are dropped when
 /// leadership ends.
-pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
-    let Features {
-        context, admission, capacity, dnssec, host_names, latency, serving, zones, ..
-    } = &*features;
-    let supervisor = Supervisor { context, capacity, serving };
-    let passes_trial = move |command| async move { admission.try_scheduled_keys(&command).await };
+pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes: Arc<Changes>) {
+    let Features { context, trial_runner, capacity, dnssec, host_names, latency, zones, .. } =
+        &*features;
+    let propose = |command| propose(&changes, command, Operator::leader()).map_ok(drop).boxed();
+    let supervisor = Supervisor { context, capacity, propose: &propose };
+    let passes_trial =
+        move |command| async move { trial_runner.try_scheduled_keys(&command).await };
     loop {
         until_leading(context, true).await;
         tokio::select! {
@@ -32,7 +36,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
-            () = latency::leader::run(latency, &reports, admission) => return,
+            () = latency::leader::run(latency, &reports, trial_runner) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,
             () = anycast::leader::record_observers(context) => return,
             () = geoip::leader::run(&reports) => return,

@@ -220,7 +220,7 @@ impl RunningNode {
     fn start_demand(&mut self, sampler: Sampler) {
         let dns = Arc::clone(&self.features.dns);
         self.tasks.spawn(Arc::clone(&dns).sample_answer_rates());
-        self.tasks.spawn(sampler.run(dns, self.config.dns.sample_clients));
+        self.tasks.spawn(sampler.run(dns, self.cluster(), self.config.dns.sample_clients));
     }
 
     async fn serve(&mut self, mut signals: Signals) -> Result<(), StartError> {
@@ -440,7 +440,11 @@ impl RunningNode {
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
-            self.tasks.spawn(leader::lead(Arc::clone(&self.features), Arc::clone(reports)));
+            self.tasks.spawn(leader::lead(
+                Arc::clone(&self.features),
+                Arc::clone(reports),
+                Arc::clone(&self.control.changes),
+            ));
             self.tasks
                 .spawn(notify_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));
             self.tasks.spawn(watch_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));

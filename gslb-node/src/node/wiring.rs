@@ -16,7 +16,7 @@ use crate::probe_first::ProbeFirst;
 use crate::serving::Lanes;
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
-use crate::trial::admission::Admission;
+use crate::trial::runner::TrialRunner;
 use crate::zones::requests::DnsRequests;
 use crate::zones::{TransferSources, Zones};
 use gslb_api::CertificateReport;
@@ -55,12 +55,12 @@ impl Wiring<'_> {
         let probes = Arc::new(Probes::new(context()));
         let locations = self.lanes.outputs.locations.subscribe();
         let geoip = Arc::new(Geoip::new(context(), self.sampler.clone(), self.rollout, locations));
-        let admission = Arc::new(Admission::new(context(), geoip.clone(), self.trials));
+        let trial_runner = Arc::new(TrialRunner::new(context(), geoip.clone(), self.trials));
         let zones = Arc::new(Zones::new(
             context(),
             serving.clone(),
             geoip.clone(),
-            admission.clone(),
+            trial_runner.clone(),
             self.transfer_sources,
         ));
         let capacity =
@@ -78,7 +78,7 @@ impl Wiring<'_> {
             host_names: Arc::default(),
             latency: Arc::new(LatencyTables::new(context(), geoip.clone())),
             probe_first: Arc::new(ProbeFirst::new(context())),
-            admission,
+            trial_runner,
             geoip,
             probes,
             serving,

@@ -3,8 +3,8 @@
 use super::ProbeFirst;
 use super::changed::{Subject, changed_endpoints, fallback_subjects, new_fallbacks, touched_pools};
 use super::findings::Findings;
-use super::judge::{FailingName, Judge, Observed, Service, failing_names};
-use super::names::{Dependent, dependents, pools_of};
+use super::judge::{FailingName, Observed, Service, failing_names};
+use super::names::{Dependent, dependents};
 use super::round::Round;
 use super::routes::count_missing_routes;
 use super::sample::{self, Group};
@@ -68,9 +68,8 @@ impl Plan {
             return None;
         }
         let mut dependents = dependents(&before.config, &put.config, &suspects);
-        let nothing = Observed::default();
-        let mut judge = Judge::new(&before, &nothing);
-        dependents.retain(|dependent| judge.may_work(&dependent.old));
+        let checked = Observed::default().applied_to(&before);
+        dependents.retain(|dependent| dependent.old.may_work(&checked));
         let is_first_apply = before.config.pools.is_empty() && dependents.is_empty();
         if is_first_apply && mode != Mode::ProbingPreview {
             return None;
@@ -81,7 +80,7 @@ impl Plan {
         let mut subjects = changed_endpoints(&before, &next, &touched);
         subjects.extend(fallback_subjects(&next, &fallbacks));
         let in_use: BTreeSet<&PoolId> =
-            dependents.iter().flat_map(|it| pools_of(&put.config, &it.new)).collect();
+            dependents.iter().flat_map(|it| it.new.pools(&put.config)).collect();
         for subject in &mut subjects {
             match mode {
                 // A slow endpoint must not delay a change that cannot break a working name.

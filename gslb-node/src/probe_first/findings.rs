@@ -1,12 +1,13 @@
 //! The outcome of the probes of a change: the first verdicts to commit, and the report for the operator.
 
 use super::examine::Plan;
-use super::judge::{FailingName, Judge, Observed};
+use super::judge::{FailingName, Observed};
+use super::names::Source;
 use super::round::{Probed, Round, Votes};
 use gslb_api::{ProbeResult, ProbeSummary};
 use gslb_model::{Endpoint, PoolId};
 use gslb_state::health::{FirstProbes, FirstVerdict};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of endpoints that a report lists.
 pub(super) const RESULTS_LISTED_MAX: usize = 20;
@@ -66,9 +67,11 @@ impl Findings {
 /// working name uses, the servers may still be starting. An address without a route always gets its verdict, because
 /// the regular probes abstain.
 fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstVerdict> {
-    let judge = Judge::new(&plan.next, observed);
     let mut down: BTreeSet<&PoolId> = round.probed.iter().map(|it| &it.subject.pool).collect();
-    down.retain(|id| plan.next.config.pools.get(*id).is_some_and(|pool| judge.is_down(pool)));
+    let next = observed.applied_to(&plan.next);
+    down.retain(|&id| {
+        !Source::Steered { pool: id.clone(), policy: None, is_resolved: false }.may_work(&next)
+    });
     let is_served = |new: &Endpoint| {
         plan.before.config.endpoint(&new.id).is_some_and(|(_, old)| old.target == new.target)
     };
@@ -143,10 +146,12 @@ fn reason(Votes { passed, failed, inconclusive, .. }: &Votes) -> String {
 }
 
 fn describe(failing: &[FailingName]) -> Option<String> {
-    let listed =
-        failing.iter().take(NAMES_LISTED_MAX).map(|FailingName { name, types, .. }| {
-            format!("{} ({})", name.to_string().trim_end_matches('.'), types.join(", "))
-        });
+    let failing = failing.iter().flat_map(|it| it.names.iter().map(|name| (name, &it.answers)));
+    let failing = BTreeMap::from_iter(failing);
+    let listed = failing
+        .iter()
+        .take(NAMES_LISTED_MAX)
+        .map(|(name, answers)| format!("{} ({answers})", name.to_string().trim_end_matches('.')));
     let mut names = listed.reduce(|all, name| format!("{all}, {name}"))?;
     if failing.len() > NAMES_LISTED_MAX {
         names = format!("{names} and {} more", failing.len() - NAMES_LISTED_MAX);

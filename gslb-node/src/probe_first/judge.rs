@@ -1,12 +1,14 @@
 //! Decides, for each name and address family, whether a change leaves a working name with only failing endpoints.
 
-use super::names::{Dependent, Source, pools_of};
-use gslb_model::{
-    AllDown, DnsName, Endpoint, EndpointId, Fallback, PolicyId, Pool, PoolId, SteeredName, Target,
-};
-use gslb_state::{EndpointState, State};
+use super::names::{Dependent, Source};
+use gslb_data_path::compile::AllDownAnswer;
+use gslb_data_path::compile::pool_view::Kind;
+use gslb_data_path::outlook::{Outlook, SampleClient};
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId};
+use gslb_state::{Health, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 /// The record types of the two address families, in the order of [`ByFamily`].
 const TYPES: [&str; 2] = ["A", "AAAA"];
@@ -33,8 +35,13 @@ impl Service {
         self >= Self::Fallback
     }
 
-    fn fails(self) -> bool {
-        matches!(self, Self::Unresolved | Self::Failing)
+    fn is_worse_than(self, old: Self) -> bool {
+        match self {
+            Self::Failing => old == Self::Absent || old.may_work(),
+            Self::Unresolved => old.may_work(),
+            Self::Fallback => old > Self::Fallback,
+            Self::Absent | Self::Unknown | Self::Working => false,
+        }
     }
 }
 
@@ -45,223 +52,148 @@ pub(super) struct Observed {
     pub(super) failed_fallbacks: BTreeSet<(PoolId, IpAddr)>,
 }
 
-/// A name that a change would leave with only failing endpoints.
+/// Names that a change would leave with only failing endpoints.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FailingName {
-    pub(super) name: DnsName,
-    /// The record types whose answers would fail.
-    pub(super) types: Vec<&'static str>,
+    pub(super) names: Vec<DnsName>,
+    /// Describes the record types and the clients whose answers would fail.
+    pub(super) answers: String,
     /// The name's pool and fallback pool after the change.
     pub(super) pools: Vec<PoolId>,
     /// The name's current pool, if that pool has no verdicts yet and may be failing already.
     pub(super) unproven_pool: Option<PoolId>,
 }
 
-/// Computes the service of names in one state.
-pub(super) struct Judge<'s> {
-    state: &'s State,
-    observed: &'s Observed,
-    /// The service of steered names, by pool, policy and whether host names are resolved to addresses.
-    known: BTreeMap<(PoolId, Option<PolicyId>, bool), ByFamily<Service>>,
-    /// Cached, because thousands of names may share one large pool.
-    pools: BTreeMap<PoolId, PoolFacts>,
-}
-
-#[derive(Clone, Copy, Default)]
-struct PoolFacts {
-    has_aliases: bool,
-    has_failures: bool,
-    /// The address families of the endpoints whose addresses are known.
-    families: ByFamily<bool>,
-}
-
-impl<'s> Judge<'s> {
-    pub(super) fn new(state: &'s State, observed: &'s Observed) -> Self {
-        Self { state, observed, known: BTreeMap::new(), pools: BTreeMap::new() }
-    }
-
-    /// Returns whether a name works, or may work, in some address family.
-    pub(super) fn may_work(&mut self, source: &Source) -> bool {
-        self.source(source).into_iter().any(Service::may_work)
-    }
-
-    /// Returns whether a pool is left without a working region.
-    pub(super) fn is_down(&self, pool: &Pool) -> bool {
-        !self.pool(pool, false).into_iter().any(Service::may_work)
-    }
-
-    fn source(&mut self, source: &Source) -> ByFamily<Service> {
-        match source {
-            Source::Steered(name) => self.name(name),
-            Source::Fixed(families) => [families.v4, families.v6]
-                .map(|has| if has { Service::Working } else { Service::Absent }),
-        }
-    }
-
-    fn name(&mut self, name: &SteeredName) -> ByFamily<Service> {
-        let config = &*self.state.config;
-        let Some(pool) = config.pools.get(&name.pool) else { return [Service::Absent; 2] };
-        let resolves =
-            self.facts(&pool.id).has_aliases && config.resolves_aliases(&name.name, pool);
-        let key = (name.pool.clone(), name.policy.clone(), resolves);
-        if let Some(known) = self.known.get(&key) {
-            return *known;
-        }
-        let mut services = self.pool(pool, resolves);
-        let is_down = self.is_taken_out(pool) || !services.into_iter().any(Service::may_work);
-        if let Some(fallback) = self.fallback(name, resolves).filter(|_| is_down) {
-            for (service, fallback) in services.iter_mut().zip(fallback) {
-                if *service != Service::Absent && fallback != Service::Absent {
-                    *service = fallback.min(Service::Fallback);
-                }
-            }
-        }
-        self.known.insert(key, services);
-        services
-    }
-
-    fn fallback(&self, name: &SteeredName, resolves: bool) -> Option<ByFamily<Service>> {
-        let config = &*self.state.config;
-        let AllDown::Fallback(fallback) = &config.policies.get(name.policy.as_ref()?)?.all_down
-        else {
-            return None;
-        };
-        let addresses = match fallback {
-            Fallback::Pool(id) => return Some(self.pool(config.pools.get(id)?, resolves)),
-            Fallback::Addresses(addresses) => addresses,
-        };
-        let service = |address: &IpAddr| {
-            let has_failed =
-                self.observed.failed_fallbacks.contains(&(name.pool.clone(), *address));
-            if has_failed { Service::Failing } else { Service::Working }
-        };
-        Some([true, false].map(|is_ipv4| {
-            let of_family = addresses.iter().filter(|address| address.is_ipv4() == is_ipv4);
-            of_family.map(service).max().unwrap_or(Service::Absent)
-        }))
-    }
-
-    /// Returns the service of a pool's best endpoints. `resolves` is whether host names are resolved to addresses.
-    fn pool(&self, pool: &Pool, resolves: bool) -> ByFamily<Service> {
-        // If operators have taken out all endpoints, clients still get the healthy ones.
-        let serves_all = self.is_taken_out(pool);
-        let held: BTreeSet<&EndpointId> = self.state.held_by_brake(&pool.id).into_iter().collect();
-        let service = |endpoint: &Endpoint| match self.observed.endpoints.get(&endpoint.id) {
-            _ if !serves_all && self.is_out(pool, endpoint) => Service::Absent,
-            Some(service) => *service,
-            None if held.contains(&endpoint.id) => Service::Failing,
-            None => self.committed(pool, endpoint),
-        };
-        let regions = self.state.regions_if(pool, |endpoint| service(endpoint).may_work());
-        let mut best = [Service::Absent; 2];
-        for endpoint in &pool.endpoints {
-            let is_region_up = regions.get(&endpoint.region).is_some_and(|region| region.is_up());
-            let (service, families) = match (service(endpoint), self.families(endpoint, resolves)) {
-                (service, _) if service.may_work() && !is_region_up => continue,
-                (Service::Failing, None) => (Service::Unresolved, [true; 2]),
-                (service, None) => (service.min(Service::Unknown), [true; 2]),
-                (service, Some(families)) => (service, families),
+impl Observed {
+    /// Returns `state` as it will be once these results, and those that a brake holds back, are committed.
+    pub(super) fn applied_to(&self, state: &State) -> State {
+        let held = state.brakes.pools.keys().flat_map(|pool| state.held_by_brake(pool));
+        let waiting = state.awaiting_verdict.iter().map(|id| (id, &Service::Unknown));
+        let mut next = State { awaiting_verdict: Arc::default(), ..state.clone() };
+        for (id, service) in
+            held.map(|id| (id, &Service::Failing)).chain(waiting).chain(&self.endpoints)
+        {
+            let agreed = &mut Arc::make_mut(&mut next.health).agreed;
+            match service {
+                Service::Unknown => agreed.remove(id),
+                _ => agreed.insert(id.clone(), Health { up: service.may_work(), since_ms: 0 }),
             };
-            for (best, _) in best.iter_mut().zip(families).filter(|(_, has)| *has) {
-                *best = (*best).max(service);
-            }
         }
-        best
+        next
     }
 
-    fn committed(&self, pool: &Pool, endpoint: &Endpoint) -> Service {
-        let (state, id) = (self.state, &endpoint.id);
-        match state.health.agreed.get(id) {
-            _ if state.awaiting_verdict.contains(id) => Service::Unknown,
+    /// Rates the answers of one client. `state` must include these results.
+    fn rate(
+        &self,
+        state: &State,
+        outlook: &Outlook,
+        client: &SampleClient<'_>,
+    ) -> ByFamily<Service> {
+        let of = |pool: &Pool, endpoint: &Endpoint| match state.health.agreed.get(&endpoint.id) {
             Some(health) if !health.up => Service::Failing,
-            None if state.is_probed(pool, endpoint) && !state.is_probe_paused(id) => {
+            None if state.is_probed(pool, endpoint) && !state.is_probe_paused(&endpoint.id) => {
                 Service::Unknown
             }
             _ => Service::Working,
-        }
-    }
-
-    /// Returns the address families that an endpoint serves, or `None` if its host name has no addresses.
-    fn families(&self, endpoint: &Endpoint, resolves: bool) -> Option<ByFamily<bool>> {
-        let addresses = match &self.state.followed(endpoint).target {
-            Target::Address(address) => vec![*address],
-            Target::Alias(_) if !resolves => return Some([true; 2]),
-            Target::Alias(host) => self.state.addresses_of(host).filter(|all| !all.is_empty())?,
         };
-        Some([addresses.iter().any(IpAddr::is_ipv4), addresses.iter().any(IpAddr::is_ipv6)])
-    }
-
-    fn is_out(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        self.state.endpoint_state(pool, endpoint).0 > EndpointState::Sick
-    }
-
-    fn is_taken_out(&self, pool: &Pool) -> bool {
-        pool.endpoints.iter().all(|endpoint| self.is_out(pool, endpoint))
-    }
-
-    /// Returns the record types of a name that fail after the change, given its services `old` before the change.
-    fn failing_types(&mut self, name: &SteeredName, old: ByFamily<Service>) -> Vec<&'static str> {
-        let (new, has_failures) = (self.name(name), self.facts(&name.pool).has_failures);
-        let fails = |((old, new), _): &((Service, Service), &str)| match new {
-            Service::Failing => !old.fails(),
-            Service::Unresolved => old.may_work(),
-            Service::Fallback => *old > Service::Fallback && has_failures,
-            Service::Absent | Service::Unknown | Service::Working => false,
-        };
-        old.into_iter().zip(new).zip(TYPES).filter(fails).map(|(_, name)| name).collect()
-    }
-
-    fn facts(&mut self, id: &PoolId) -> PoolFacts {
-        if let Some(facts) = self.pools.get(id) {
-            return *facts;
+        let (ranks, view) = (outlook.ranks(client), &outlook.source.view);
+        let allowed = BTreeMap::from_iter(outlook.allowed(&ranks));
+        let mut own = view.pool.endpoints.iter().filter(|it| allowed.contains_key(&it.region));
+        let has_failures = own.any(|endpoint| of(&view.pool, endpoint) == Service::Failing);
+        let mut services = [Service::Absent; 2];
+        for answer in outlook.answers(&ranks) {
+            let fixed = answer.addresses.iter().map(|at| {
+                match self.failed_fallbacks.contains(&(view.pool.id.clone(), *at)) {
+                    true => Service::Failing,
+                    false => Service::Working,
+                }
+            });
+            let best =
+                answer.endpoints.iter().map(|(it, _)| of(answer.pool, it)).chain(fixed).max();
+            let service = match (best, answer.all_down) {
+                (None, _) if view.lacks_addresses() && has_failures => Service::Unresolved,
+                (None, _) if view.lacks_addresses() => Service::Unknown,
+                (None, _) if has_failures => Service::Failing,
+                (Some(best), Some(AllDownAnswer::Fallback)) if has_failures => {
+                    best.min(Service::Fallback)
+                }
+                // A region below `min_healthy` serves its failing endpoints too.
+                (_, Some(_)) if has_failures && allowed.values().any(|it| it.servable) => {
+                    Service::Failing
+                }
+                (best, _) => best.unwrap_or(Service::Absent),
+            };
+            let [v4, v6] = &mut services;
+            match answer.kind {
+                Kind::V4 => *v4 = service,
+                Kind::V6 => *v6 = service,
+                Kind::Alias => services = [service; 2],
+            }
         }
-        let facts = self.state.config.pools.get(id).map(|pool| PoolFacts {
-            has_aliases: pool.families(None).alias,
-            has_failures: self.pool(pool, false).into_iter().any(Service::fails),
-            families: (pool.endpoints.iter())
-                .filter_map(|endpoint| self.families(endpoint, true))
-                .fold([false; 2], either),
-        });
-        *self.pools.entry(id.clone()).or_insert(facts.unwrap_or_default())
+        services
     }
 }
 
-fn either(one: ByFamily<bool>, other: ByFamily<bool>) -> ByFamily<bool> {
-    [one[0] || other[0], one[1] || other[1]]
-}
-
-/// Returns the names that work in `before`, and that have only failing endpoints in an address family in `next`.
+/// Returns the names that work for some clients in `before`, and that give these clients only failing endpoints in an
+/// address family in `next`.
 pub(super) fn failing_names(
     before: &State,
     next: &State,
     observed: &Observed,
     dependents: &[Dependent],
 ) -> Vec<FailingName> {
-    let nothing = Observed::default();
-    let (mut old_judge, mut new_judge) = (Judge::new(before, &nothing), Judge::new(next, observed));
-    let mut failing = Vec::new();
-    for Dependent { name, old: source, new } in dependents {
-        let old = old_judge.source(source);
-        let mut types = new_judge.failing_types(new, old);
-        if types.is_empty() || !old.into_iter().any(Service::may_work) {
-            continue;
+    let (nothing, mut failing) = (Observed::default(), Vec::new());
+    let (before, next) = (nothing.applied_to(before), observed.applied_to(next));
+    for Dependent { names, old, new } in dependents {
+        let Some(later) = new.outlook(&next) else { continue };
+        let earlier = old.outlook(&before);
+        let (mut fails, mut is_proven, mut fenced) = ([false; 2], false, None);
+        for client in [&later].into_iter().chain(&earlier).flat_map(SampleClient::by_fence) {
+            let old = old.service(|| earlier.as_ref().map(|it| nothing.rate(&before, it, &client)));
+            let new = observed.rate(&next, &later, &client);
+            for ((was, now), fails) in old.into_iter().zip(new).zip(&mut fails) {
+                if now.is_worse_than(was) && old.into_iter().any(Service::may_work) {
+                    *fails = true;
+                    is_proven |=
+                        old.contains(&Service::Working) || old.contains(&Service::Fallback);
+                    fenced.get_or_insert_with(|| client.fenced.first().map(ToString::to_string));
+                }
+            }
         }
+        let Some(fenced) = fenced else { continue };
         // A CNAME fails for both types, although its target may have only one of them.
-        let mut families = new_judge.facts(&new.pool).families;
-        if let Source::Steered(steered) = source {
-            families = either(families, old_judge.facts(&steered.pool).families);
-        }
-        if types == TYPES && families.contains(&true) {
-            types =
-                TYPES.into_iter().zip(families).filter(|(_, has)| *has).map(|(it, _)| it).collect();
-        }
-        let is_proven = old.contains(&Service::Working) || old.contains(&Service::Fallback);
-        let unproven_pool = match source {
-            Source::Steered(steered) if !is_proven => Some(steered.pool.clone()),
-            _ => None,
-        };
-        let pools = pools_of(&next.config, new).cloned().collect();
-        failing.push(FailingName { name: name.clone(), types, pools, unproven_pool });
+        let pools = earlier.iter().map(|it| (&before, it)).chain([(&next, &later)]);
+        let has =
+            pools.map(|(state, it)| state.with_addresses(&it.source.view.pool).families(None));
+        let has = has.fold([false; 2], |[v4, v6], has| [v4 || has.v4, v6 || has.v6]);
+        let fails = if fails == [true; 2] && has.contains(&true) { has } else { fails };
+        let types =
+            Vec::from_iter(TYPES.into_iter().zip(fails).filter(|(_, it)| *it).map(|(it, _)| it));
+        let answers = types.join(", ")
+            + &fenced.map(|at| format!(", for clients in {at}")).unwrap_or_default();
+        let unproven_pool = earlier.filter(|_| !is_proven).map(|it| it.source.view.pool.id.clone());
+        let pools = new.pools(&next.config).cloned().collect();
+        failing.push(FailingName { names: names.clone(), answers, pools, unproven_pool });
     }
     failing
+}
+
+impl Source {
+    /// Returns whether some client gets an answer that works, or may work.
+    pub(super) fn may_work(&self, state: &State) -> bool {
+        self.outlook(state).is_none_or(|outlook| {
+            let clients = SampleClient::by_fence(&outlook);
+            clients
+                .iter()
+                .flat_map(|it| Observed::default().rate(state, &outlook, it))
+                .any(Service::may_work)
+        })
+    }
+
+    fn service(&self, steered: impl FnOnce() -> Option<ByFamily<Service>>) -> ByFamily<Service> {
+        match self {
+            Self::Fixed(has) => has.map(|has| if has { Service::Working } else { Service::Absent }),
+            Self::Steered { .. } => steered().unwrap_or([Service::Absent; 2]),
+        }
+    }
 }

@@ -22,7 +22,6 @@ mod sample;
 mod tests;
 
 pub(crate) use examine::{Mode, Proposed};
-pub(crate) use findings::Findings;
 
 use crate::context::Context;
 use crate::probe::OneOffProber;

@@ -2,11 +2,11 @@
 
 use super::changed::Subject;
 use super::examine::Plan;
-use super::findings::RESULTS_LISTED_MAX;
+use super::findings::{Findings, RESULTS_LISTED_MAX};
 use super::round::{Probed, Round, Votes};
 use super::routes::count_missing_routes;
 use super::sample::{PER_ADDRESS_MAX, PER_GROUP_MAX, PROBES_MAX};
-use super::{Findings, Mode, Proposed};
+use super::{Mode, Proposed};
 use crate::hosts::Lookups;
 use crate::probe::{Outcome, parse_config};
 use gslb_model::document::has_secrets;
@@ -324,4 +324,18 @@ fn cname_is_reported_with_the_families_of_its_target() {
     let text = with_dead_pool().replace("address = \"203.0.113.9\"", "alias = \"lb.x.example\"");
     let dead = text.replace("192.0.2.81", "203.0.113.81");
     assert_eq!(broken(&serving(&text, &[]), &dead), "new.x.example (A)");
+}
+
+#[test]
+fn fenced_clients_are_judged_by_their_own_regions() {
+    let fence =
+        r#"filters = [{ kind = "fence", rules = [{ country = "US", regions = ["iad"] }] }]"#;
+    for all_down in ["all", "nodata", "servfail"] {
+        let text = traffic_file()
+            .replace("all_down = \"all\"", &format!("all_down = {all_down:?}\n{fence}"));
+        let before = serving(&text, &[]);
+        assert_eq!(broken(&before, &text.replace("198.51.100.1", "203.0.113.1")), "");
+        let found = broken(&before, &text.replace("198.51.100.2", "203.0.113.2"));
+        assert!(found.ends_with("for clients in country US)"), "{all_down}: {found}");
+    }
 }

@@ -32,8 +32,7 @@ use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{Published, ZoneKeys};
 use gslb_serve::Publication;
-use gslb_state::{Revision, State};
-use std::collections::BTreeMap;
+use gslb_state::State;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -51,12 +50,6 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Returns the served revision, and the share of each region in the answers of all names, in per mille.
-    pub(crate) fn shares(&self) -> (Revision, BTreeMap<String, u16>) {
-        let published = self.publication.current();
-        (published.revision, published.shares())
-    }
-
     /// Returns the endpoints that this node omits because its own probes fail while it has no quorum.
     pub(crate) fn subtracted(&self) -> Arc<Subtracted> {
         Arc::clone(&self.subtracted.borrow())

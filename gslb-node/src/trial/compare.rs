@@ -12,9 +12,9 @@ use postcard::experimental::serialized_size;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::admission::Subject;
 use super::placeholder_keys::placeholder_keys;
 use super::refusal::Overrun;
+use super::runner::Subject;
 use super::{Trial, spare_signatures};
 
 /// Size difference between two serving sets that still counts as equal, in bytes. It allows for small growth, such as

@@ -6,7 +6,7 @@ use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
 use std::sync::Arc;
 
 use super::Trials;
-use super::admission::{LargeChange, Purpose};
+use super::runner::{LargeChange, Purpose};
 
 impl Trials {
     pub(crate) fn gate(self: &Arc<Self>) -> Gate {
@@ -19,7 +19,12 @@ impl Trials {
         match &proposal.command {
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => {
                 state.check_something_moves(proposal)?;
-                let change = LargeChange::from_config_change(state, proposal, Purpose::Commit)?;
+                let change = LargeChange::from_config_change(
+                    state,
+                    state.dry_run(proposal)?,
+                    proposal,
+                    Purpose::Commit,
+                );
                 change.map_or(Ok(()), |change| self.check(&change))
             }
             Command::PutTransfer(put) => {

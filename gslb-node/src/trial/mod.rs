@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! gate (leader): configurations, transfers --+
-//! admission: GeoIP, keys, latency, ----------+-> build on top of the active state -> within the budget? -> accepted
+//! runner: GeoIP, keys, latency, -------------+-> build on top of the active state -> within the budget? -> accepted
 //!            previews                                | no
 //!                                                    `-> an override or a rollback? -> accepted
 //!                                                         | no
@@ -18,12 +18,12 @@
 //! stays in memory until the new set replaces it. Trials share no lock or queue, so a trial never delays another
 //! change.
 
-pub(crate) mod admission;
 mod causes;
 mod compare;
 mod gate;
 mod placeholder_keys;
 mod refusal;
+pub(crate) mod runner;
 mod spare_signatures;
 mod transfers;
 
@@ -44,10 +44,10 @@ use crate::context::Context;
 use crate::context::budget::{ClusterBudget, own_budget};
 use crate::dnssec::keyring::Keyring;
 use crate::geoip::tables::{GeoipTables, RolledOut};
-use admission::{LargeChange, LatencyOverride, Purpose, Subject};
 use compare::Comparison;
 use placeholder_keys::placeholder_keys;
 use refusal::Overrun;
+use runner::{LargeChange, LatencyOverride, Purpose, Subject};
 use transfers::Transfers;
 
 /// If a trial's peak memory exceeds this many bytes, freed memory is returned to the system afterwards.

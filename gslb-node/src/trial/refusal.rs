@@ -6,10 +6,10 @@ use gslb_model::Config;
 use gslb_state::{RefusalCode, Reply};
 use std::time::Duration;
 
-use super::admission::{LargeChange, Subject};
 use super::causes;
 use super::causes::OBJECTS_NAMED;
 use super::compare::{Comparison, FullBuild};
+use super::runner::{LargeChange, Subject};
 use crate::context::budget::ClusterBudget;
 
 /// A build that exceeded the budget.
@@ -98,7 +98,7 @@ impl Overrun {
             Subject::Latency => return raise.to_owned(),
             Subject::Configuration | Subject::GeoIp(_) | Subject::Keys(_) => "",
         };
-        format!("{raise}; an admin can force it with {command}--override-safety and --reason")
+        format!("{raise}; an admin can force it with {command}--accept budget and --reason")
     }
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-use super::admission::rollback_warning;
+use super::runner::rollback_warning;
 use super::{Trials, *};
 use crate::compiling::SharedCompiler;
 use crate::config::BudgetConfig;

@@ -15,9 +15,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use super::Trials;
-use super::admission::{LargeChange, Purpose, Subject};
 use super::compare::Comparison;
 use super::refusal::Overrun;
+use super::runner::{LargeChange, Purpose, Subject};
 
 /// Peak memory for compiling one record, excluding its name and data, in bytes.
 const RECORD_BYTES: u64 = 220;

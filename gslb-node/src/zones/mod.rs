@@ -30,7 +30,7 @@ use crate::context::Context;
 use crate::geoip::Geoip;
 use crate::serving::Serving;
 use crate::telemetry::{Exposition, by};
-use crate::trial::admission::Admission;
+use crate::trial::runner::TrialRunner;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -42,7 +42,7 @@ pub(crate) struct Zones {
     context: Arc<Context>,
     serving: Arc<Serving>,
     geoip: Arc<Geoip>,
-    admission: Arc<Admission>,
+    trial_runner: Arc<TrialRunner>,
     sources: Arc<TransferSources>,
     prepared: Mutex<Option<Arc<Prepared>>>,
     sent: Mutex<primary::sent::SentCopies>,
@@ -63,7 +63,7 @@ impl Zones {
         context: Arc<Context>,
         serving: Arc<Serving>,
         geoip: Arc<Geoip>,
-        admission: Arc<Admission>,
+        trial_runner: Arc<TrialRunner>,
         sources: Arc<TransferSources>,
     ) -> Self {
         let (prepared, sent, notified, silent) = Default::default();
@@ -72,7 +72,7 @@ impl Zones {
             context,
             serving,
             geoip,
-            admission,
+            trial_runner,
             sources,
             hidden: Mutex::default(),
             prepared,

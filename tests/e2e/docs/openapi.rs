@@ -11,7 +11,7 @@ use syn::{
 };
 
 /// The source paths that define the types of bodies and parameters.
-const SOURCES: [&str; 9] = [
+const SOURCES: [&str; 8] = [
     "gslb-consensus/state/src/revision.rs",
     "gslb-consensus/state/src/nodes/disk.rs",
     "gslb-consensus/state/src/nodes/record.rs",
@@ -20,7 +20,6 @@ const SOURCES: [&str; 9] = [
     "geo/src/location/place.rs",
     "gslb-consensus/model/src/error.rs",
     "gslb-consensus/state/src/drill/record.rs",
-    "gslb-consensus/state/src/safety/stuck_names.rs",
 ];
 
 /// The types that are serialized as JSON strings.

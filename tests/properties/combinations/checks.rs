@@ -6,8 +6,10 @@ use super::scenario::{Draw, Family, PLACES, Scenario, UNKNOWN};
 use super::wire::{NOERROR, Query, Response, SERVFAIL, address_in};
 use geo::{PlaceTable, Prefix};
 use gslb_data_path::answer::Worker;
-use gslb_data_path::compile::Published;
-use gslb_model::DnsName;
+use gslb_data_path::compile::pool_view::Kind;
+use gslb_data_path::compile::{AllDownAnswer, Published, names_with_groups};
+use gslb_data_path::outlook::Outlook;
+use gslb_model::{DnsName, Target};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -78,6 +80,7 @@ impl Stage<'_> {
             self.check_scope(query, &response, &expected);
             if number == 0 {
                 explanation::check(self, query, &response, &expected);
+                self.check_prediction(query, &response, &expected);
             }
         }
         if self.scenario.policy.draw == Draw::Sticky {
@@ -101,6 +104,41 @@ impl Stage<'_> {
 
     fn query(&self, audience: Audience, client: IpAddr) -> Query<'_> {
         Query { name: self.name, family: audience.family, client, has_ecs: audience.has_ecs }
+    }
+
+    /// Checks that the prediction for guards and previews has the addresses and shares of the real answers.
+    fn check_prediction(&self, query: Query<'_>, response: &Response, expected: &Expected) {
+        let (_, group) =
+            names_with_groups(&self.state.config).find(|(it, _)| it.name == *self.name).unwrap();
+        let kind = if query.family == Family::V4 { Kind::V4 } else { Kind::V6 };
+        let place = self.places.place_of(query.client).0;
+        let outlooks =
+            [Outlook::for_group, Outlook::eligible].map(|new| new(self.state, group).unwrap());
+        let client = outlooks[0].source.policy.as_ref().map_or(place.into(), |it| {
+            it.client(place, query.client, &self.state.latency.measured)
+        });
+        let [answer, eligible] = outlooks.each_ref().map(|it| it.answer(&it.ranks(client), kind));
+        let targets = BTreeSet::from_iter(answer.targets());
+        assert_eq!(answer.all_down, eligible.all_down);
+        assert_eq!(answer.all_down == Some(AllDownAnswer::Servfail), response.rcode == SERVFAIL);
+        assert_eq!(targets.is_empty(), response.addresses.is_empty(), "{answer:?}");
+        assert!(
+            response.addresses.iter().all(|it| targets.contains(&Target::Address(*it))),
+            "{answer:?}"
+        );
+        let Expected::Shares { addresses, .. } = expected else { return };
+        assert_eq!(targets, addresses.keys().copied().map(Target::Address).collect());
+        for (address, share) in addresses
+            .iter()
+            .filter(|_| self.scenario.policy.max_answers == 1 && answer.addresses.is_empty())
+        {
+            let own =
+                answer.endpoints.iter().filter(|(it, _)| it.target == Target::Address(*address));
+            assert!(
+                (own.map(|(_, it)| it).sum::<f64>() - share).abs() < 0.005,
+                "{address}: {answer:?}"
+            );
+        }
     }
 
     /// Checks the size and the signature of an answer, and that its addresses are from one region.

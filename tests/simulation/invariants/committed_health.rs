@@ -106,7 +106,7 @@ fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
         .sum();
     let is_last_resort = lead == 0
         && state.health.is_up(&endpoint.id)
-        && before.remaining(pool, None, None) <= Remaining::Down;
+        && before.remaining(pool, None) <= Remaining::Down;
     if voted || braked || declared || is_last_resort {
         return Ok(());
     }

@@ -51,7 +51,7 @@ impl State {
         {
             return self.authorize(actor, grant, &resolved);
         }
-        let needs_admin = proposal.has_safety_override() || self.confirms_override(command);
+        let needs_admin = proposal.needs_admin() || self.confirms_override(command);
         let needed = if needs_admin { Role::Admin } else { command.rules().role };
         if grant.role < needed {
             refuse!(

@@ -14,7 +14,8 @@ use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::drill::record::hash_report;
 use crate::drill::{End, Ended};
 use crate::formats::released::codec::append;
-use crate::{AuditEntry, Command, Generation, Proposal, Reply, Revision, State};
+use crate::safety::{Risk, Violation};
+use crate::{AuditEntry, Command, Generation, Reply, Revision, State};
 use gslb_model::limits::{DRILL_MS_MIN, DRILL_REPORTS_MAX, OVERRIDE_MS_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -121,21 +122,17 @@ impl Change for StartSiteDrill {
 }
 
 impl State {
-    /// Refuses a site drill while another site is out of service, because it could cause a real outage. An admin may
-    /// override this check.
-    pub(crate) fn check_other_sites(&self, proposal: &Proposal) -> Result<(), Reply> {
-        let Command::StartSiteDrill(start) = &proposal.command else { return Ok(()) };
-        let is_out = |(site, status): &(&String, &super::Site)| {
-            **site != start.site && status.route != Route::Announced
-        };
-        let out = self.anycast.sites.iter().find(is_out).filter(|_| !proposal.overrides_safety());
-        let Some((site, status)) = out else { return Ok(()) };
-        refuse!(
-            Drill,
-            "site {site} is {}: a drill starts only while all other sites are announced. An admin can start it \
-             anyway with --override-safety",
-            status.route
-        )
+    /// Reports a site drill while another site is out of service, because it could cause a real outage.
+    pub(crate) fn other_site_out(&self, command: &Command) -> Option<Violation> {
+        let Command::StartSiteDrill(start) = command else { return None };
+        let mut routes = self.anycast.sites.iter().map(|(site, status)| (site, status.route));
+        let (site, route) =
+            routes.find(|(site, route)| **site != start.site && *route != Route::Announced)?;
+        let problem = format!(
+            "site {site} is {route}: a drill starts only while all other sites are announced"
+        );
+        let released_advice = ". An admin can start it anyway with --override-safety".to_owned();
+        Some(Violation { risk: Risk::DrillDuringOutage, problem, released_advice })
     }
 
     /// Ends the running site drill if its time is up, its override was changed, or another site has left service.

@@ -2,8 +2,10 @@
 
 use super::change::{Change, Sender};
 use super::{Command, PutConfig};
+use crate::safety::Risk;
 use crate::{ApplyDetails, Feature, Generation, Reply, Revision, State};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
@@ -14,7 +16,7 @@ pub struct Proposal {
     pub expect: Option<LastChange>,
     /// The admin's reason for making the change although a drill or a safety rule forbids it.
     pub override_safety: Option<String>,
-    /// Data that is committed together with a new configuration. Empty for all other commands.
+    /// The accepted risks, and data that is committed together with a new configuration.
     pub details: ApplyDetails,
 }
 
@@ -92,8 +94,15 @@ impl Proposal {
         if self.override_safety.is_some() { overriding(generation, &change) } else { change }
     }
 
-    pub(crate) fn reason(&self) -> &str {
+    pub fn reason(&self) -> &str {
         self.override_safety.as_deref().unwrap_or_else(|| self.command.reason())
+    }
+
+    /// Returns the reason followed by the accepted risks, for formats that have no field for these.
+    pub(crate) fn reason_with_flags(&self) -> String {
+        let flags = self.details.flags().join(" ");
+        let suffix = if flags.is_empty() { flags } else { format!(" (with {flags})") };
+        format!("{}{suffix}", self.command.reason())
     }
 
     /// Returns whether the proposal bypasses the checks for drills, safety rules and capacities.
@@ -128,6 +137,23 @@ impl Proposal {
         Ok(self)
     }
 
+    /// Replaces the accepted risks with the safety override of older formats, which waives every check. The proposing
+    /// node must have run all checks.
+    #[must_use]
+    pub fn with_released_override(mut self) -> Self {
+        let overrides = self.needs_admin() || self.details.accepted.contains(&Risk::StandbyOnly);
+        self.details.accepted.clear();
+        match &mut self.command {
+            Command::PutConfig(put) => put.overrules = overrides,
+            Command::Revert(revert) => revert.overrules = overrides,
+            other if overrides && other.moves_traffic() => {
+                self.override_safety = Some(other.reason().to_owned())
+            }
+            _ => {}
+        }
+        self
+    }
+
     /// Returns the proposal as it is written to the log. If a safety override only lifts the cost budget for large
     /// changes, removes the override and notes it in the reason for the audit trail. The budget is checked before the
     /// command is logged, and released versions would refuse such a command with an override.
@@ -143,13 +169,14 @@ impl Proposal {
     pub(crate) fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check_override(state.generation)?;
         self.check_precondition(state)?;
+        let for_config = || ApplyDetails { accepted: BTreeSet::new(), ..self.details.clone() };
         let id = match &self.command {
             Command::PutConfig(put) => self.apply_config(put, state, by).map(|()| None)?,
-            _ if self.details.is_empty() => self.command.change().apply(state, by)?,
+            _ if for_config().is_empty() => self.command.change().apply(state, by)?,
             _ => refuse!(Invalid, "these options are only for changes of the configuration"),
         };
-        if let (Command::StartDrill(_), Some(id), Some(_)) =
-            (&self.command, id, &self.override_safety)
+        if let (Command::StartDrill(_), Some(id), true) =
+            (&self.command, id, self.accepts(Risk::Overload))
         {
             state.mark_safety_override(id);
         }
@@ -172,7 +199,7 @@ impl Proposal {
             state.keep_weights_under(&put.config);
         }
         put.apply(state, by)?;
-        state.update_rollback(&before, put, self.details.rollback, by.name);
+        state.update_rollback(&before, self, by.name);
         self.details.apply(&before, state, by)
     }
 

@@ -1,12 +1,14 @@
 //! Data that is committed together with a new configuration, in the same log entry.
 
 use crate::command::change::Sender;
+use crate::formats::optional;
 use crate::health::FirstProbes;
 use crate::history::Rollback;
 use crate::hosts::NewHosts;
-use crate::safety::LossDetails;
+use crate::safety::{LossDetails, Risk};
 use crate::{Reply, State};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The options of an `apply`, and the results of the checks that ran before it was proposed. Any value other than the
 /// default requires format generation 15.
@@ -20,6 +22,9 @@ pub struct ApplyDetails {
     pub hosts: NewHosts,
     /// The deadline for confirming the change, or the unconfirmed change that this change rolls back.
     pub rollback: Option<Rollback>,
+    /// The risks that the caller has accepted. Any command can have them, from format generation 16 on.
+    #[serde(with = "optional")]
+    pub accepted: BTreeSet<Risk>,
 }
 
 impl ApplyDetails {
@@ -54,6 +59,7 @@ impl ApplyDetails {
         }
 
         flags.extend(self.rollback.and_then(Rollback::flag));
+        flags.extend(self.accepted.iter().map(|risk| format!("--accept {}", risk.code())));
 
         flags
     }

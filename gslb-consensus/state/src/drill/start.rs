@@ -5,9 +5,9 @@ use super::plan::{FULL_SHARE, plan};
 use super::record::Drill;
 use super::schedule::ScheduleOutcome;
 use crate::command::change::{Change, Scope, Sender, describe_both};
-use crate::safety::Remaining;
+use crate::safety::{Remaining, Risk, Violation};
 use crate::traffic::OutReason;
-use crate::{Command, EndpointState, Generation, OverrideTarget, Proposal, Reply, State};
+use crate::{Command, EndpointState, Generation, OverrideTarget, Reply, State};
 use gslb_model::limits::{DRILL_MS_MIN, DRILLS_MAX, OVERRIDE_MS_MAX, REASON_LEN_MAX};
 use gslb_model::{Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -169,25 +169,23 @@ impl State {
         )
     }
 
-    /// Refuses a drill if another region in the drilled pools is down or was taken out of service by an operator. The
-    /// drill could then cause a real outage. An admin may override this check.
-    pub(crate) fn check_other_regions(&self, proposal: &Proposal) -> Result<(), Reply> {
-        let Command::StartDrill(start) = &proposal.command else { return Ok(()) };
-        if proposal.overrides_safety() {
-            return Ok(());
-        }
-        let Some(out) = self.other_regions_out(&start.region, start.pool.as_ref()).next() else {
-            return Ok(());
-        };
+    /// Reports a drill while another region in the drilled pools is down or was taken out of service by an operator. The
+    /// drill could then cause a real outage.
+    pub(crate) fn other_region_out(&self, command: &Command) -> Option<Violation> {
+        let Command::StartDrill(start) = command else { return None };
+        let out = self.other_regions_out(&start.region, start.pool.as_ref()).next()?;
         let reason = self.describe_outage(&out);
-        refuse!(
-            Drill,
+        let problem = worded!(
             self.generation,
-            "{reason}: a drill starts only while all other regions take traffic. An admin can start it anyway with \
-             --override-safety",
-            "{reason}: a drill takes place while all other regions are in. If it is to take place all the same, an \
-             admin starts it with --override-safety"
-        )
+            "{reason}: a drill starts only while all other regions take traffic",
+            "{reason}: a drill takes place while all other regions are in"
+        );
+        let released_advice = worded!(
+            self.generation,
+            ". An admin can start it anyway with --override-safety",
+            ". If it is to take place all the same, an admin starts it with --override-safety"
+        );
+        Some(Violation { risk: Risk::DrillDuringOutage, problem, released_advice })
     }
 
     /// Returns an error message if a drilled pool currently has no other region that is up and receives traffic.
@@ -196,8 +194,7 @@ impl State {
         region: &RegionId,
         pool: Option<&PoolId>,
     ) -> Option<String> {
-        let has_no_alternative = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region), None)
-        {
+        let has_no_alternative = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region)) {
             Remaining::Region => false,
             // An operator has set the weights of all other regions to zero. That leaves the pool without an
             // alternative, unless the drilled region's weight is zero too.

@@ -4,6 +4,7 @@ use super::change::{Action, Seen};
 use super::merge::Moment;
 use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
 use crate::command::{AddressAction, AfterExpiry};
+use crate::safety::{Risk, Violation};
 use crate::{Command, Envelope, Feature, Health, Proof, Proposal, Reply, State, Subject};
 use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_MS_MAX, REASON_LEN_MAX};
 use std::collections::BTreeMap;
@@ -106,10 +107,15 @@ impl EmergencyView {
                 "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
             );
         }
-        let mut seen = state.clone();
-        let doomed = seen.abort_drills_on_failures(submission.own_verdicts);
-        seen.rescue_all(submission.own_verdicts, now_ms);
-        seen.check_as_ordinary(envelope, submission.own_verdicts)?;
+        let proposal = &envelope.proposal;
+        state.role_for(envelope)?;
+        state.check_token_expiry(envelope)?;
+        let (after, found) =
+            state.rehearse_emergency(&envelope.actor, proposal, now_ms, submission.own_verdicts)?;
+        if let Some(open) = found.iter().find(|found| !proposal.accepts(found.risk)) {
+            return Err(open.refusal(state.generation));
+        }
+        let drills = state.drills.running.keys().copied();
         if self.changes.len() >= EMERGENCY_CHANGES_MAX {
             refuse!(
                 Limit,
@@ -129,8 +135,10 @@ impl EmergencyView {
             node_name: submission.node_name.to_owned(),
             made_ms: now_ms,
             for_ms,
-            reason: command.reason().to_owned(),
-            overrides_safety: envelope.proposal.override_safety.is_some(),
+            reason: proposal.reason_with_flags(),
+            // Only these two checks are repeated when the change is merged.
+            overrides_safety: proposal.accepts(Risk::LastRegion)
+                || proposal.accepts(Risk::RunningDrill),
             request,
             action,
             seen: Seen {
@@ -139,14 +147,14 @@ impl EmergencyView {
                 emergency: newest,
                 requests: [submission.recent_requests, &[request]].concat(),
             },
-            aborted_drills: [doomed, seen.drills_aborted_by(&envelope.proposal)].concat(),
+            aborted_drills: drills.filter(|id| !after.drills.running.contains_key(id)).collect(),
         };
         let at = Moment { now_ms, revision: state.revision() };
         let verdict = state.clone().merge_emergency(&change, at);
         if verdict.outcome != Outcome::Applied {
             refuse!(
                 SafetyRule,
-                "the change would be dropped: {}. If it is intended, an admin can use --override-safety --reason",
+                "the change would be dropped: {}. If it is intended, an admin can add --accept last-region",
                 verdict.detail
             );
         }
@@ -164,28 +172,6 @@ impl State {
         self
     }
 
-    /// Ends the drills that a leader would abort because of the node's own failures, and returns their IDs.
-    fn abort_drills_on_failures(&mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Vec<u64> {
-        let (failing, mut ended) = (self.clone().with_failures(own_verdicts), Vec::new());
-        for (id, drill) in &failing.drills.running {
-            if let Some(reason) = failing.drill_abort_reason(drill) {
-                self.end_drill(*id, &reason);
-                ended.push(*id);
-            }
-        }
-        ended
-    }
-
-    /// Returns the running drills that end if `proposal` is applied as an ordinary change.
-    fn drills_aborted_by(&self, proposal: &Proposal) -> Vec<u64> {
-        if self.drills.running.is_empty() {
-            return Vec::new();
-        }
-        let Ok(after) = self.clone().without_freezes().dry_run(proposal) else { return Vec::new() };
-        let running = self.drills.running.keys().copied();
-        running.filter(|id| !after.drills.running.contains_key(id)).collect()
-    }
-
     /// Refuses an expired token. The state still contains it, because only a leader removes it.
     fn check_token_expiry(&self, envelope: &Envelope) -> Result<(), Reply> {
         let is_token = envelope.caller.as_ref().is_some_and(|caller| caller.proof == Proof::Token);
@@ -197,39 +183,32 @@ impl State {
         Ok(())
     }
 
-    /// Runs the checks of an ordinary change, first with the committed health and then with the node's own failures.
-    fn check_as_ordinary(
+    /// Rehearses a change with the committed health, and adds the violations that the node's own failures cause.
+    pub fn rehearse_emergency(
         &self,
-        envelope: &Envelope,
+        actor: &str,
+        proposal: &Proposal,
+        now_ms: u64,
         own_verdicts: &BTreeMap<Subject, bool>,
-    ) -> Result<(), Reply> {
-        self.role_for(envelope)?;
-        self.check_token_expiry(envelope)?;
-        self.check_something_moves(&envelope.proposal)?;
-        // Set the time for change freezes, but expire nothing. Without a leader, ordinary overrides stay in the answers.
-        let state = Self { time_ms: envelope.stamp_ms, ..self.clone() };
-        let dry_run = |state: &Self| {
-            state.clone().apply_authorized(envelope, String::new(), &envelope.proposal)
-        };
-        if let Some(drill) = self.conflicting_drill(&envelope.proposal.command)
-            && envelope.proposal.override_safety.is_none()
-        {
-            refuse!(
-                Drill,
-                "drill {} is running on {}, and gslbctl drill stop needs a quorum. An admin can end the drill by \
-                 adding --override-safety",
-                drill.id,
-                drill.scope()
-            );
-        }
-        if let refused @ Reply::Refused { .. } = dry_run(&state) {
-            return Err(refused);
-        }
-        match dry_run(&state.with_failures(own_verdicts)) {
-            Reply::Done { .. } => Ok(()),
-            Reply::Refused { code, message, .. } => {
-                Err(Reply::refused(code, format!("according to this node's own probes, {message}")))
+    ) -> Result<(Self, Vec<Violation>), Reply> {
+        let (mut seen, failing) = (self.clone(), self.clone().with_failures(own_verdicts));
+        // A leader would have aborted these drills.
+        for (id, drill) in &failing.drills.running {
+            if let Some(reason) = failing.drill_abort_reason(drill) {
+                seen.end_drill(*id, &reason);
             }
         }
+        seen.rescue_all(own_verdicts, now_ms);
+        let (after, mut found) = seen.rehearse(actor, proposal, now_ms)?;
+        for mut own in seen.with_failures(own_verdicts).rehearse(actor, proposal, now_ms)?.1 {
+            if !found.iter().any(|known| known.risk == own.risk) {
+                own.problem.insert_str(0, "according to this node's own probes, ");
+                found.push(own);
+            }
+        }
+        for drill in found.iter_mut().filter(|found| found.risk == Risk::RunningDrill) {
+            drill.problem.push_str(", but gslbctl drill stop needs a quorum");
+        }
+        Ok((after, found))
     }
 }

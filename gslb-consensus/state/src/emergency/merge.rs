@@ -230,7 +230,7 @@ impl State {
     /// Failed probes alone never drop a change. After a partition, each side has marked the other side's endpoints as
     /// down, although they are about to recover.
     fn loses_last_region(&self, after: &Self, pool: &Pool, change: &EmergencyChange) -> bool {
-        if after.remaining(pool, None, None) == Remaining::Region
+        if after.remaining(pool, None) == Remaining::Region
             || has_single_region(pool)
             || !self.config.names.values().any(|name| name.pool == pool.id)
         {
@@ -247,13 +247,16 @@ impl State {
                 if ignores_health {
                     (state.health, state.server_shares) = (Arc::default(), Arc::default());
                 }
-                state.remaining(pool, None, None).max(Remaining::Down)
+                state.remaining(pool, None).max(Remaining::Down)
             };
             remaining(after) < remaining(self)
         };
+        // The accepting node has checked that its caller accepts a standby.
+        let has_standby = self.has(Feature::Acceptance)
+            && after.remaining(pool, None) == Remaining::WithoutWeight;
         match self.has_unseen_change_in(pool, change) {
             true => is_worse(true) || is_worse(false),
-            false => is_worse(true) && !change.overrides_safety,
+            false => is_worse(true) && !change.overrides_safety && !has_standby,
         }
     }
 

@@ -1,5 +1,7 @@
-//! The rules for dynamic records that changed with format generation 15.
+//! The rules for dynamic records that changed with format generations 15 and 16.
 
+use super::clash::steered_wildcard;
+use super::update_records::{Edit, UpdateRecords};
 use crate::{Feature, State};
 use gslb_model::DnsName;
 use gslb_model::zone::{is_same_rdata, lowercase_names};
@@ -15,6 +17,8 @@ pub enum RecordRules {
     /// Names in RDATA are compared without regard to case. A name that matches a steered wildcard may have its
     /// underscore label anywhere below the wildcard's parent (RFC 8552).
     Relaxed,
+    /// Like `Relaxed`, but any name with dynamic records stops matching a steered wildcard (RFC 4592 2.2.1).
+    OwnNames,
 }
 
 impl RecordRules {
@@ -22,14 +26,14 @@ impl RecordRules {
     pub(super) fn comparable(self, rtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
         match self {
             Self::Strict => Cow::Borrowed(rdata),
-            Self::Relaxed => lowercase_names(rtype, rdata),
+            Self::Relaxed | Self::OwnNames => lowercase_names(rtype, rdata),
         }
     }
 
     pub(super) fn is_same(self, rtype: u16, one: &[u8], other: &[u8]) -> bool {
         match self {
             Self::Strict => one == other,
-            Self::Relaxed => is_same_rdata(rtype, one, other),
+            Self::Relaxed | Self::OwnNames => is_same_rdata(rtype, one, other),
         }
     }
 
@@ -41,6 +45,7 @@ impl RecordRules {
         wildcard: &DnsName,
     ) -> Option<&'static str> {
         let (labels, rule) = match self {
+            Self::OwnNames => return None,
             Self::Strict => (1, "only names that begin with an underscore can be added there"),
             // An underscore in the wildcard's own name does not count, because every matching name has it.
             Self::Relaxed => (
@@ -65,11 +70,25 @@ pub(super) fn has_inner_underscore(name: &DnsName) -> bool {
 impl State {
     /// Returns the rules that apply to this state, on a member and on an observer.
     pub fn record_rules(&self) -> RecordRules {
-        if self.steers_with(Feature::RelaxedRecordRules) {
+        if self.steers_with(Feature::NamesBesideWildcards) {
+            RecordRules::OwnNames
+        } else if self.steers_with(Feature::RelaxedRecordRules) {
             RecordRules::Relaxed
         } else {
             RecordRules::Strict
         }
+    }
+
+    /// Returns whether an update adds records at a name that a steered wildcard matches.
+    pub fn adds_below_wildcard(&self, update: &UpdateRecords) -> bool {
+        let Some(zone) = self.config.zones.get(&update.zone) else { return false };
+        let mut added =
+            update.edits.iter().filter(|edit| matches!(edit, Edit::Add { .. })).map(Edit::name);
+        added.any(|name| {
+            let wildcard = steered_wildcard(&self.config, zone, name);
+            wildcard
+                .is_some_and(|it| RecordRules::Relaxed.underscore_error(name, &it.name).is_some())
+        })
     }
 
     /// Returns whether names in RDATA may be proposed in their own letter case. Older nodes expect lower case.
@@ -79,9 +98,7 @@ impl State {
 
     /// Raises the serial of each zone that serves other dynamic records than it did under the rules of `before`.
     pub(crate) fn raise_serials_for_record_rules(&mut self, before: &Self) {
-        if before.record_rules() == self.record_rules()
-            || !self.dynamic_records.has_inner_underscores()
-        {
+        if before.record_rules() == self.record_rules() {
             return;
         }
         let records = before.dynamic_records().zip(self.dynamic_records());

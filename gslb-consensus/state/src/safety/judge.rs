@@ -2,8 +2,9 @@
 
 use super::remaining::{Remaining, has_single_region};
 use super::rule::Rule;
+use super::{Risk, Violation};
 use crate::command::change::Scope;
-use crate::{Command, Feature, Proposal, Reply, SafetyRule, State, WeightKey};
+use crate::{Command, Feature, Proposal, SafetyRule, State, WeightKey};
 use gslb_model::{Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,47 +16,43 @@ impl State {
         self.rules.iter().find(|(_, entry)| entry.rule == *rule)
     }
 
-    /// Refuses a command that violates a safety rule, or worsens a violation that existed in the state `before`.
+    /// Returns the violations of a command that has turned `before` into this state.
     ///
     /// Only commands from operators and schedules are checked, never health reports.
-    pub(crate) fn check_safety_rules(
-        &self,
-        before: &Self,
-        proposal: &Proposal,
-    ) -> Result<(), Reply> {
-        let moves_traffic = proposal.command.moves_traffic();
-        if self.rules.is_empty() || proposal.overrides_safety() || !moves_traffic {
-            return Ok(());
+    pub(crate) fn violations(&self, before: &Self, proposal: &Proposal) -> Vec<Violation> {
+        if proposal.overrides_safety() || !proposal.command.moves_traffic() {
+            return Vec::new();
         }
-        for (name, entry) in before.rules.iter() {
-            if let Some(violation) = self.rule_violation(before, &entry.rule) {
-                let SafetyRule { rule, owner, reason, .. } = entry;
-                refuse!(
-                    SafetyRule,
+        let mut found = Vec::new();
+        for (name, SafetyRule { rule, owner, reason, .. }) in before.rules.iter() {
+            found.extend(self.rule_violation(before, rule).map(|(risk, violation)| Violation {
+                risk,
+                problem: format!("safety rule {name} ({rule}, by {owner}: {reason}): {violation}"),
+                released_advice: worded!(
                     self.generation,
-                    "safety rule {name} ({rule}, by {owner}: {reason}): {violation}. An admin can override it: \
-                     --override-safety --reason",
-                    "safety rule {name} ({rule}, by {owner}: {reason}): {violation}. An admin may overrule it: \
-                     --override-safety --reason"
-                );
-            }
+                    ". An admin can override it: --override-safety --reason",
+                    ". An admin may overrule it: --override-safety --reason"
+                ),
+            }));
         }
-        Ok(())
-    }
-
-    /// Returns a copy of the state without change freezes, to preview a change that will be made after the freeze.
-    pub fn without_freezes(&self) -> Self {
-        let mut state = self.clone();
-        if state.rules.values().any(|entry| matches!(entry.rule, Rule::Freeze(_))) {
-            Arc::make_mut(&mut state.rules)
-                .retain(|_, entry| !matches!(entry.rule, Rule::Freeze(_)));
-        }
-        state
+        let lost = self.lost_regions(before, proposal);
+        // Only the rule `probe-first` refuses a change because its new endpoints fail, and needs no admin.
+        let unprobed = lost.first().and_then(|_| self.without_first_verdicts(before, proposal));
+        found.extend(unprobed.map_or(lost, |state| state.lost_regions(before, proposal)));
+        found.extend(self.other_region_out(&proposal.command));
+        found.extend(self.other_site_out(&proposal.command));
+        found
     }
 
     /// Describes how `rule` is newly or more severely violated, or returns `None` if it is not.
-    fn rule_violation(&self, before: &Self, rule: &Rule) -> Option<String> {
-        match rule {
+    fn rule_violation(&self, before: &Self, rule: &Rule) -> Option<(Risk, String)> {
+        let risk = match rule {
+            Rule::AtLeast(..) | Rule::SitesAtLeast(..) => Risk::AtLeast,
+            Rule::NeverTogether(_) | Rule::SitesNeverTogether(_) => Risk::NeverTogether,
+            Rule::WeightStep(..) => Risk::WeightStep,
+            _ => Risk::Freeze,
+        };
+        let violation = match rule {
             Rule::AtLeast(count, regions) => {
                 self.too_few_regions(before, regions, usize::from(*count))
             }
@@ -88,7 +85,8 @@ impl State {
                     "nothing is changed by hand in this time"
                 )
             }),
-        }
+        };
+        Some((risk, violation?))
     }
 
     /// Describes the violation if a new temporary weight would change by more than `max_step` when it expires.
@@ -184,16 +182,12 @@ impl State {
                 || is_enabled_as_site())
     }
 
-    /// Refuses a command that takes away the last working region of a pool that a steered name uses, since that would
-    /// be a self-inflicted outage. Also refuses a command that leaves only regions of weight 0, which were deliberately
+    /// Reports a command that takes away the last working region of a pool that a steered name uses, since that would
+    /// be a self-inflicted outage. Also reports a command that leaves only regions of weight 0, which were deliberately
     /// given no traffic.
     ///
-    /// Pools with one region are exempt, because their clients stay on that region; see [`State::stuck_names`].
-    pub(crate) fn check_remaining_regions(
-        &self,
-        before: &Self,
-        proposal: &Proposal,
-    ) -> Result<(), Reply> {
+    /// Pools with one region are exempt, because their clients stay on that region.
+    pub(super) fn lost_regions(&self, before: &Self, proposal: &Proposal) -> Vec<Violation> {
         let command = &proposal.command;
         // In older format generations, check only the commands that older members check, so that all members reach the
         // same result.
@@ -212,7 +206,7 @@ impl State {
             ),
         };
         if proposal.overrides_safety() || !is_checked {
-            return Ok(());
+            return Vec::new();
         }
         let scope = match command {
             // A new configuration may change any pool.
@@ -221,7 +215,7 @@ impl State {
         };
         // Regions that are down and regions that were taken out are treated alike here.
         let remaining =
-            |state: &Self, pool: &Pool| state.remaining(pool, None, None).max(Remaining::Down);
+            |state: &Self, pool: &Pool| state.remaining(pool, None).max(Remaining::Down);
         let used: LazyCell<BTreeSet<&PoolId>, _> =
             LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
         // Returns the pool's ID and the status of its best remaining region, if the command made that status worse.
@@ -234,26 +228,37 @@ impl State {
             (now < remaining(before, was) && used.contains(&pool.id))
                 .then(|| (pool.id.clone(), now))
         };
-        let problem = match scope.pools(&self.config).into_iter().find_map(worse) {
-            None => return Ok(()),
-            Some((pool, Remaining::Down)) => worded!(
+        let pools = scope.pools(&self.config).into_iter().filter_map(worse);
+        pools.map(|(pool, left)| self.lost_region(&pool, left, command)).collect()
+    }
+
+    fn lost_region(&self, pool: &PoolId, left: Remaining, command: &Command) -> Violation {
+        let problem = match left {
+            Remaining::Down => worded!(
                 self.generation,
                 "pool {pool} would have no region left that is up, and its clients would be sent to endpoints that \
                  are down",
                 "no region of pool {pool} would be left up, and its clients would be led to what is down"
             ),
-            Some((pool, _)) => worded!(
+            _ => worded!(
                 self.generation,
                 "pool {pool} would have only regions of weight 0 left, and they would get all of its clients",
                 "of pool {pool} only regions of weight 0 would be left up, and they would get all clients"
             ),
         };
-        refuse!(
-            SafetyRule,
+        let released_advice = worded!(
             self.generation,
-            "{problem}. If that is intended, an admin can use --override-safety --reason",
-            "{problem}. If that is meant, an admin goes on with --override-safety --reason"
-        )
+            ". If that is intended, an admin can use --override-safety --reason",
+            ". If that is meant, an admin goes on with --override-safety --reason"
+        );
+        let is_override =
+            matches!(command, Command::SetOverride(_) | Command::OverrideAddresses(_));
+        let risk = if is_override && left != Remaining::Down {
+            Risk::StandbyOnly
+        } else {
+            Risk::LastRegion
+        };
+        Violation { risk, problem, released_advice }
     }
 
     /// Returns whether the first region of a pool is up and has a weight. This shortcut avoids a full evaluation for

@@ -1,4 +1,4 @@
-//! Compares [`State::check_remaining_regions`] with a reference implementation that evaluates every region of every
+//! Compares [`State::lost_regions`] with a reference implementation that evaluates every region of every
 //! pool.
 //!
 //! Released nodes use the reference algorithm, and all nodes must refuse the same log entries with the same text.
@@ -157,7 +157,13 @@ fn every_generation_refuses_the_same_changes_as_the_reference() {
                     let message = reference_message(before, after);
                     let refusal = |message| Reply::refused(RefusalCode::SafetyRule, message);
                     let expected = message.clone().map(refusal);
-                    assert_eq!(after.check_remaining_regions(before, &proposal).err(), expected);
+                    assert_eq!(
+                        after
+                            .lost_regions(before, &proposal)
+                            .first()
+                            .map(|it| it.refusal(Generation::FIFTEENTH)),
+                        expected
+                    );
                     outcomes.borrow_mut().insert(message);
                 }
             }

@@ -5,8 +5,8 @@
 //!                                                                      `--no--> accepted
 //! ```
 //!
-//! Rules are checked inside `apply` with integer arithmetic, so no client, node or schedule can bypass them. Only an
-//! admin can, with [`crate::Proposal::override_safety`], which is recorded in the audit trail. Probe reports are never
+//! Rules are checked inside `apply` with integer arithmetic, so no client, node or schedule can bypass them. A caller
+//! can accept each [`Risk`] by itself, which is recorded in the audit trail. Probe reports are never
 //! checked, so observed failures always take effect. A rule that is already violated blocks only changes that make the
 //! violation worse. [`rule`] defines the kinds of rules, [`week`] the weekly times, and `remaining` computes which
 //! regions of a pool remain without a given region.
@@ -18,8 +18,8 @@ mod default_rules;
 mod judge;
 mod lost_answers;
 mod remaining;
+mod risk;
 mod set_rule;
-mod stuck_names;
 
 #[cfg(test)]
 mod judge_tests;
@@ -30,9 +30,9 @@ mod tests;
 
 pub use default_rules::{DEFAULT_RULES, SetRules};
 pub use lost_answers::{LossCause, LossDetails, LostAnswer, LostAnswers, UnconfirmedLoss};
+pub use remaining::Remaining;
 pub(crate) use remaining::has_single_region;
-pub use remaining::{Family, Remaining};
+pub use risk::{Risk, Violation};
 pub use rule::{Freeze, Rule, SafetyRule};
 pub use set_rule::SetRule;
-pub use stuck_names::{StillGet, StuckNames};
 pub use week::{Offset, WeekSpan, WeekTime};

@@ -1,17 +1,18 @@
 //! Computes which regions can serve a pool if one region is removed.
 //!
-//! [`State::remaining`] is used to check drains, weights, drills, `apply` and `undo`. `status` also uses it to find
-//! names that stay on a region that was taken out.
+//! `apply` judges logged commands by these rules, so they must not change. They ignore fences and address families;
+//! predictions belong in the `outlook` module of the data path.
 
+use super::{Risk, Violation};
 use crate::command::{SetOverride, SetWeight};
 use crate::drill::StartDrill;
 use crate::drill::pools_of;
-use crate::history::RevertTarget;
+use crate::traffic::OutReason;
 use crate::{
     Command, EndpointState, Feature, OverrideKind, OverrideTarget, Proposal, RegionInPool, Reply,
     State,
 };
-use gslb_model::{AllDown, Endpoint, Pool, PoolId, RegionId, SteeredName, Target};
+use gslb_model::{AllDown, Endpoint, Pool, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -28,27 +29,10 @@ pub enum Remaining {
     Region,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Family {
-    V4,
-    V6,
-}
-
-impl Family {
-    pub(super) fn matches(self, target: &Target) -> bool {
-        matches!(target, Target::Address(address) if address.is_ipv4() == (self == Self::V4))
-    }
-}
-
 impl State {
     /// Returns the status of the best region that remains in a pool if the region `gone` is removed, together
-    /// with the endpoints that have it as their site. If `family` is given, only endpoints of that address family count.
-    pub fn remaining(
-        &self,
-        pool: &Pool,
-        gone: Option<&RegionId>,
-        family: Option<Family>,
-    ) -> Remaining {
+    /// with the endpoints that have it as their site.
+    pub fn remaining(&self, pool: &Pool, gone: Option<&RegionId>) -> Remaining {
         let state = |endpoint: &Endpoint| match gone.is_some_and(|site| endpoint.has_site(site)) {
             true => EndpointState::Drained,
             false => self.endpoint_state(pool, endpoint).0,
@@ -68,11 +52,9 @@ impl State {
         };
         let mut best: BTreeMap<&RegionId, EndpointState> = BTreeMap::new();
         for endpoint in &pool.endpoints {
-            if family.is_none_or(|family| family.matches(&endpoint.target)) {
-                let state = state(endpoint);
-                let known = best.entry(&endpoint.region).or_insert(state);
-                *known = (*known).min(state);
-            }
+            let state = state(endpoint);
+            let known = best.entry(&endpoint.region).or_insert(state);
+            *known = (*known).min(state);
         }
         let takes = |(id, status): (&RegionId, RegionInPool)| match best.get(id).copied() {
             Some(_) if status.is_up() && !waits(&status) && status.weight == 0 => {
@@ -85,6 +67,15 @@ impl State {
         let regions = self.regions_if(pool, is_up).into_iter();
         let others = regions.filter(|(id, _)| gone != Some(*id));
         others.map(takes).max().unwrap_or(Remaining::Nothing)
+    }
+
+    /// Returns whether a pool's only region is healthy but was taken out by an operator, and therefore still serves the
+    /// clients.
+    pub fn is_served_while_out(&self, pool: &Pool) -> bool {
+        let is_taken_out = |region: &RegionInPool| region.out_reason() == Some(OutReason::TakenOut);
+        !pool.endpoints.is_empty()
+            && has_single_region(pool)
+            && self.regions_in(pool).values().all(is_taken_out)
     }
 
     /// Returns the pools that a drill of `region` affects. These are the pools that contain `region` and at least one
@@ -119,24 +110,18 @@ impl State {
     ///
     /// Call this before proposing a command. `apply` does not repeat the check.
     pub fn check_something_moves(&self, proposal: &Proposal) -> Result<(), Reply> {
-        if proposal.overrides_safety() {
-            return Ok(());
-        }
-        let undone;
-        let command = match &proposal.command {
-            Command::Revert(revert) => match revert.to {
-                RevertTarget::Undo(at) if self.inverses.at(at).is_some() => {
-                    undone = self.resolve_revert(revert)?;
-                    &undone.command
-                }
-                _ => return Ok(()),
-            },
-            other => other,
-        };
-        let Some((region, pool)) = taken_out(command) else { return Ok(()) };
+        let undone = self.undoes_one_change(&proposal.command).then(|| self.resolved(proposal));
+        let undone = undone.transpose()?.flatten();
+        let found = self.nothing_moves(&undone.as_ref().unwrap_or(proposal).command)?;
+        let open = found.filter(|found| !proposal.accepts(found.risk));
+        open.map_or(Ok(()), |found| Err(found.refusal(self.generation)))
+    }
+
+    pub(crate) fn nothing_moves(&self, command: &Command) -> Result<Option<Violation>, Reply> {
+        let Some((region, pool)) = taken_out(command) else { return Ok(None) };
         let pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
         if pools.iter().any(|pool| !is_confined_to(pool, region)) {
-            return Ok(());
+            return Ok(None);
         }
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
         let here = |name: &&Arc<SteeredName>| ids.contains(&name.pool);
@@ -148,7 +133,7 @@ impl State {
                 && matches!(self.all_down(name), AllDown::Fallback(_))
         };
         if names.peek().is_none() || names.any(has_fallback) {
-            return Ok(());
+            return Ok(None);
         }
         let problem = match pools.as_slice() {
             [only] => format!("{region} is the only region of pool {}", only.id),
@@ -160,8 +145,9 @@ impl State {
         if let Command::StartDrill(_) = command {
             refuse!(Drill, message);
         }
-        let hint = "An admin can use --override-safety --reason to set it all the same";
-        refuse!(SafetyRule, "{message}. {hint}")
+        let released_advice =
+            ". An admin can use --override-safety --reason to set it all the same".to_owned();
+        Ok(Some(Violation { risk: Risk::NothingMoves, problem: message, released_advice }))
     }
 
     /// Returns a name's policy for the case that no region of its pool is up.

@@ -1,6 +1,6 @@
 //! Tests for the regions that remain without a given region, and for the checks that depend on them.
 
-use super::{Family, Remaining};
+use super::Remaining;
 use crate::bench::{clear, drain, endpoint, in_pool, overriding, put, region, set_override, weigh};
 use crate::drill::StartDrill;
 use crate::history::{Revert, RevertTarget};
@@ -63,7 +63,7 @@ fn mark_down(state: &mut State, endpoint: &str) {
 }
 
 #[test]
-fn remaining_regions_are_computed_per_address_family() {
+fn best_remaining_region_is_found() {
     use Remaining::{Down, Nothing, Region, WithoutWeight};
     type Before<'b> = &'b dyn Fn(&mut State);
     let done =
@@ -81,75 +81,28 @@ fn remaining_regions_are_computed_per_address_family() {
         let drill = Drill::minimal(1, "iad".parse().unwrap(), None, 0);
         Arc::make_mut(&mut state.drills).running.insert(1, drill);
     };
-    let cases: [(&str, &str, Before<'_>, &str, [Remaining; 3]); 14] = [
-        ("web", "fra4 fra6", still, "fra", [Nothing; 3]),
-        ("web", "fra4 iad4", still, "fra", [Region, Region, Nothing]),
-        ("web", "fra4 fra6 iad4 sin6", still, "fra", [Region; 3]),
-        ("web", "fra4 iad4", still, "spare", [Region, Region, Nothing]),
-        ("web", "fra4 iad4", unweighted, "fra", [WithoutWeight, WithoutWeight, Nothing]),
-        ("web", "fra4 iad4 sin4", unweighted, "fra", [Region, Region, Nothing]),
-        ("web", "fra4 iad4", down, "fra", [Down, Down, Nothing]),
-        ("web", "fra4 iad4 sin6", down, "fra", [Region, Down, Region]),
-        ("web", "fra4 iad4", forced, "fra", [Region, Region, Nothing]),
-        ("web", "fra4 iad4", drained, "fra", [Nothing; 3]),
-        ("web", "fra4 iad4", drilled, "fra", [Nothing; 3]),
-        ("web", "fra4 iad4 sin4", drained, "fra", [Region, Region, Nothing]),
-        ("unprobed", "fra4 iad4", still, "fra", [Region, Region, Nothing]),
-        ("unprobed", "fra4 iad4", down_unprobed, "fra", [Region, Region, Nothing]),
+    let cases: [(&str, &str, Before<'_>, &str, Remaining); 14] = [
+        ("web", "fra4 fra6", still, "fra", Nothing),
+        ("web", "fra4 iad4", still, "fra", Region),
+        ("web", "fra4 fra6 iad4 sin6", still, "fra", Region),
+        ("web", "fra4 iad4", still, "spare", Region),
+        ("web", "fra4 iad4", unweighted, "fra", WithoutWeight),
+        ("web", "fra4 iad4 sin4", unweighted, "fra", Region),
+        ("web", "fra4 iad4", down, "fra", Down),
+        ("web", "fra4 iad4 sin6", down, "fra", Region),
+        ("web", "fra4 iad4", forced, "fra", Region),
+        ("web", "fra4 iad4", drained, "fra", Nothing),
+        ("web", "fra4 iad4", drilled, "fra", Nothing),
+        ("web", "fra4 iad4 sin4", drained, "fra", Region),
+        ("unprobed", "fra4 iad4", still, "fra", Region),
+        ("unprobed", "fra4 iad4", down_unprobed, "fra", Region),
     ];
     for (n, (pool, endpoints, before, gone, expected)) in cases.into_iter().enumerate() {
         let mut state = state(&[(pool, endpoints)]);
         before(&mut state);
         let pool = &state.config.pools[pool];
-        let left = |family| state.remaining(pool, Some(&gone.parse().unwrap()), family);
-        let got = [left(None), left(Some(Family::V4)), left(Some(Family::V6))];
+        let got = state.remaining(pool, Some(&gone.parse().unwrap()));
         assert_eq!(got, expected, "case {n}: {endpoints} without {gone}");
-    }
-}
-
-/// Returns the names whose clients cannot leave a region that was taken out, each formatted as `region: pool answer`.
-fn stuck(state: &State) -> Vec<String> {
-    let lines = state.stuck_names().into_iter().map(|stuck| {
-        let name = stuck.names[0].to_string();
-        assert_eq!((stuck.names.len(), name), (1, format!("{}.g.example.", stuck.pool)));
-        format!("{}: {} {:?}", stuck.region, stuck.pool, stuck.get)
-    });
-    lines.collect()
-}
-
-#[test]
-fn names_are_stuck_without_another_region() {
-    let pools = [
-        ("web", "fra4 fra6 iad4 iad6"),
-        ("v4", "fra4 fra6 iad4"),
-        ("lone", "fra4"),
-        ("nodata", "fra4"),
-        ("servfail", "fra4"),
-        ("sorry", "fra4"),
-    ];
-    let before = state(&pools);
-    assert_eq!(stuck(&before), Vec::<String>::new());
-    let all_up = ["lone", "nodata", "servfail", "sorry"].map(|pool| format!("fra: {pool} Region"));
-    let of_family = "fra: v4 RegionV6".to_owned();
-    let of_family = std::slice::from_ref(&of_family);
-    let with_family = [&all_up[..], of_family].concat();
-    let by_policy =
-        ["lone Region", "nodata Nodata", "servfail Servfail"].map(|line| format!("fra: {line}"));
-    let out = [&by_policy[..], of_family].concat();
-    for (command, expected) in [
-        (drain(region("fra")), &out),
-        (set_override(region("fra"), OverrideKind::ForceDown, 60_000), &out),
-        (set_override(region("fra"), OverrideKind::ForceUp, 60_000), &Vec::new()),
-        // A region of weight 0 is still up, so no policy's `all_down` setting applies.
-        (weigh("fra", 0), &with_family),
-        (weigh("fra", 1), &Vec::new()),
-        (drain(region("iad")), &Vec::new()),
-    ] {
-        let mut expected = expected.clone();
-        expected.sort();
-        let mut got = stuck(&before.dry_run(&command).unwrap());
-        got.sort();
-        assert_eq!(got, expected, "{}", command.summary());
     }
 }
 
@@ -163,7 +116,6 @@ fn drill_skips_single_region_pools() {
     let during = before.dry_run(drill("fra")).unwrap();
     assert_eq!(first_state(&during, "web"), EndpointState::Drained);
     assert_eq!(first_state(&during, "nodata"), EndpointState::Up);
-    assert_eq!(stuck(&during), ["fra: nodata Region"]);
     // In format generation 13, drills do not skip single-region pools, so the same drill is refused.
     let old = State { generation: Generation::THIRTEENTH, ..before.clone() };
     let Err(Reply::Refused { code, message, .. }) = old.dry_run(drill("fra")) else { panic!() };

@@ -53,7 +53,7 @@ impl State {
     /// Returns the endpoints that count as up although the sites are tied, because nothing else in the pool is up. While
     /// the link between two sites is down, only one of them can see an endpoint recover.
     pub(crate) fn last_resort_ties(&self, pool: &Pool) -> Vec<(EndpointId, bool)> {
-        if !self.has(Feature::SiteVotes) || self.remaining(pool, None, None) > Remaining::Down {
+        if !self.has(Feature::SiteVotes) || self.remaining(pool, None) > Remaining::Down {
             return Vec::new();
         }
         let is_tied = |id: &&EndpointId| {

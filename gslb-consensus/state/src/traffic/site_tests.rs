@@ -52,11 +52,6 @@ fn taken_out(bench: &Bench) -> Vec<&'static str> {
     ids.filter(|id| bench.state_of(id).0 != EndpointState::Up).collect()
 }
 
-fn stuck(bench: &Bench) -> Vec<String> {
-    let stuck = bench.state.stuck_names();
-    stuck.iter().map(|names| format!("{} on {}", names.pool, names.region)).collect()
-}
-
 #[test]
 fn override_of_site_applies_until_it_ends() {
     let mut bench = cluster();
@@ -64,7 +59,6 @@ fn override_of_site_applies_until_it_ends() {
     bench.done(drain(region("fra")));
     assert_eq!(taken_out(&bench), IN_FRA);
     assert_eq!(bench.state_of("f1"), (EndpointState::Drained, StateSource::SiteOverride));
-    assert_eq!(stuck(&bench), ["local on fra"]);
     bench.pass(60_000);
     assert!(taken_out(&bench).is_empty());
     bench.done(set_override(in_pool("web", "fra"), OverrideKind::ForceDown, None));
@@ -95,7 +89,6 @@ fn weight_0_empties_site_but_keeps_it_as_last_resort() {
     bench.done(weigh("fra", 0));
     assert_eq!(taken_out(&bench), ["f1", "f2", "f3"]);
     assert_eq!(bench.state_of("f2").1, StateSource::SiteWeight);
-    assert_eq!(stuck(&bench), ["local on fra"]);
     bench.done(drain(region("iad")));
     assert_eq!(taken_out(&bench), ["i1", "f3"]);
 }

@@ -207,7 +207,7 @@ impl State {
     }
 
     /// Returns whether an operator has set a region's weight in a pool to 0.
-    pub(crate) fn has_runtime_weight_0(&self, pool: &PoolId, region: &RegionId) -> bool {
+    pub fn has_runtime_weight_0(&self, pool: &PoolId, region: &RegionId) -> bool {
         let own = self.weights.pools.get(&(pool.clone(), region.clone()));
         own.or_else(|| self.weights.regions.get(region)).is_some_and(|runtime| runtime.weight == 0)
     }

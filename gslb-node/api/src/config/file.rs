@@ -1,7 +1,8 @@
 //! Types for uploading and reading the declared configuration.
 
 use crate::{
-    AnswerChanges, PlanReply, ProbeSummary, Removal, RollbackLine, StayingNames, revision,
+    AnswerChanges, PlanReply, ProbeSummary, Removal, RollbackLine, SafetyFinding, StayingNames,
+    revision,
 };
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -53,6 +54,9 @@ pub struct ConfigParams {
     /// cannot approve endpoints for a monitor's secret headers, and is refused if it would do so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub one_zone: bool,
+    /// The only zone that the document contains. The node merges this zone and its names into the configuration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// The parts of a large configuration that the document contains, separated by commas. The document also contains
     /// all regions, monitors, policies and places. Use `GET /v1/config/sums` to find the parts that differ.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -74,7 +78,7 @@ pub struct ConfigSums {
 }
 
 /// The response to `PUT /v1/config`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ConfigApplied {
     /// True if this was a dry run, so nothing was changed.
     pub dry_run: bool,
@@ -104,6 +108,9 @@ pub struct ConfigApplied {
     /// Dry runs only: the reason why the change would be refused. A change freeze is reported only in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
+    /// Dry runs only: all findings for which the change would be refused now, including a change freeze.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<SafetyFinding>,
     /// The automatic rollback of this change. Absent unless `rollback_after` was set and the configuration changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<RollbackLine>,

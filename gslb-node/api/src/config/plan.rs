@@ -1,6 +1,6 @@
 //! The preview of a change, with a forecast of the queries per second by region.
 
-use crate::{AnswerChanges, LossChange, StayingNames};
+use crate::{AnswerChanges, LossChange, SafetyFinding, StayingNames};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,9 @@ pub struct PlanReply {
     /// The reason why the change would be refused, such as a region's capacity or the quorum. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
+    /// All findings for which the change would be refused now, including a change freeze.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<SafetyFinding>,
     /// The number of observers that reported their queries within the last hour, but not within the last ten minutes.
     #[serde(default)]
     pub missing_observers: usize,

@@ -1,14 +1,27 @@
 //! Names whose clients stay on a region that is taken out of service, because no other region can serve them.
 
 use gslb_model::{PoolId, RegionId};
-use gslb_state::safety::{StillGet, StuckNames};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Maximum number of names listed for each pool.
-const LISTED_NAMES_MAX: usize = 100;
 /// Maximum number of names, and of pools, mentioned in one sentence.
 const SENTENCE_ITEMS_MAX: usize = 3;
+
+/// The answer that clients receive when no other region can serve them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StillGet {
+    /// The addresses of the region that was taken out.
+    Region,
+    /// The IPv4 addresses of the region that was taken out. IPv6 clients move to another region.
+    RegionV4,
+    /// The IPv6 addresses of the region that was taken out. IPv4 clients move to another region.
+    RegionV6,
+    /// No records (NODATA), as configured in the policy.
+    Nodata,
+    /// SERVFAIL, as configured in the policy.
+    Servfail,
+}
 
 /// The names in one pool that no other region can serve while their region is out of service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,17 +42,6 @@ pub struct StayingNames {
 }
 
 impl StayingNames {
-    pub fn new(stuck: &StuckNames<'_>) -> Self {
-        Self {
-            region: stuck.region.clone(),
-            pool: stuck.pool.clone(),
-            get: stuck.get,
-            names: stuck.names.iter().take(LISTED_NAMES_MAX).map(ToString::to_string).collect(),
-            more: stuck.names.len().saturating_sub(LISTED_NAMES_MAX),
-            fenced: stuck.fenced.iter().map(ToString::to_string).collect(),
-        }
-    }
-
     /// Returns whether answers for these names still point to the region that is out of service.
     pub fn are_answered(&self) -> bool {
         !matches!(self.get, StillGet::Nodata | StillGet::Servfail)

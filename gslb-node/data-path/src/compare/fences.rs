@@ -1,8 +1,8 @@
 //! Finds the clients that a `fence` filter keeps away from every region that is up.
 
-use crate::compile::AnswerSource;
-use crate::compile::shortage::cut_off_rules;
-use gslb_model::{AllDown, RegionId};
+use crate::compile::AllDownAnswer;
+use crate::outlook::Outlook;
+use gslb_model::RegionId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The effect of a policy's `fence` filter on a pool that has regions that are not up.
@@ -15,20 +15,18 @@ pub(super) struct Fenced {
 }
 
 impl Fenced {
-    pub(super) fn new(source: &AnswerSource) -> Self {
-        let view = &source.view;
+    pub(super) fn new(outlook: &Outlook) -> Self {
+        let view = &outlook.source.view;
         // If the whole pool is down, the fence makes no difference.
         if !view.is_up() {
             return Self::default();
         }
         let down = view.regions.iter().zip(&view.status).filter(|(_, status)| !status.up);
         let down: BTreeSet<RegionId> = down.map(|(region, _)| region.id.clone()).collect();
-        let policy = source
-            .policy
-            .as_deref()
-            .filter(|policy| !down.is_empty() && !matches!(policy.all_down, AllDown::Fallback(_)));
-        let rules = policy.into_iter().flat_map(|policy| cut_off_rules(view, policy));
-        let cut_off = rules.map(|(places, regions)| (places.to_string(), regions)).collect();
+        let rules = if down.is_empty() { Vec::new() } else { outlook.cut_off() };
+        let unserved =
+            rules.into_iter().filter(|(.., it)| it.all_down != Some(AllDownAnswer::Fallback));
+        let cut_off = unserved.map(|(places, regions, _)| (places.to_string(), regions)).collect();
         Self { down, cut_off }
     }
 

@@ -2,15 +2,13 @@
 
 use super::data::{Data, Values};
 use super::fences::Fenced;
-use crate::compile::pool_view::{Kind, PoolView};
-use crate::compile::{AnswerSource, Outcome};
-use crate::steer::Basis;
+use crate::compile::pool_view::Kind;
+use crate::compile::{AllDownAnswer, Group};
+use crate::outlook::{Outlook, SampleClient};
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
-use gslb_model::{
-    AllDown, DnsName, EndpointId, Fallback, Filter, PolicyId, PoolId, RegionId, SteeredName, Target,
-};
-use gslb_state::{EndpointState, State};
+use gslb_model::{AllDown, DnsName, Fallback, Filter, PolicyId, PoolId, SteeredName, Target};
+use gslb_state::State;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -56,16 +54,16 @@ impl SteeredCache {
         if let Some(answers) = known.get(&key) {
             return Some(Rc::clone(answers));
         }
-        let source = AnswerSource::for_name(state, name)?;
-        let answers = Rc::new(SteeredAnswers::new(state, &source, is_resolved));
+        let outlook = Outlook::eligible(state, Group::new(name, is_resolved))?;
+        let answers = Rc::new(SteeredAnswers::new(state, &outlook, is_resolved));
         known.insert(key, Rc::clone(&answers));
         Some(answers)
     }
 }
 
 impl SteeredAnswers {
-    fn new(state: &State, source: &AnswerSource, is_resolved: bool) -> Self {
-        let mut answers = Self::default();
+    fn new(state: &State, outlook: &Outlook, is_resolved: bool) -> Self {
+        let (source, mut answers) = (&outlook.source, Self::default());
         for endpoint in source.view.pool.endpoints.iter().filter(|_| is_resolved) {
             let Target::Alias(host) = &endpoint.target else { continue };
             match state.addresses_of(host) {
@@ -77,7 +75,7 @@ impl SteeredAnswers {
         for (record_type, kind) in kinds {
             let own = values(source.view.pool.endpoints.iter().map(|e| &e.target), kind);
             if !(own.is_empty() || (kind == Kind::Alias && is_resolved)) {
-                answers.by_type.insert(record_type, Rc::new(data(source, kind, own)));
+                answers.by_type.insert(record_type, Rc::new(data(outlook, kind, own)));
             }
         }
         answers
@@ -85,7 +83,8 @@ impl SteeredAnswers {
 }
 
 /// Returns the data for one kind of endpoint. `all` has the records of all such endpoints of the pool.
-fn data(source: &AnswerSource, kind: Kind, mut all: Values) -> Data {
+fn data(outlook: &Outlook, kind: Kind, mut all: Values) -> Data {
+    let (source, own) = (&outlook.source, all.clone());
     let policy = source.policy.as_deref();
     let fixed = |addresses: &[IpAddr]| {
         let targets: Vec<Target> = addresses.iter().copied().map(Target::Address).collect();
@@ -97,48 +96,24 @@ fn data(source: &AnswerSource, kind: Kind, mut all: Values) -> Data {
     if let Some(fallback) = &source.fallback {
         all.extend(values(fallback.pool.endpoints.iter().map(|e| &e.target), kind));
     }
-    let (mut served, mut outage) = match source.outcome().0 {
-        Outcome::Regions(decider) => (by_region(decider.view, kind), None),
-        Outcome::Addresses(addresses) => ([(None, fixed(addresses))].into(), None),
-        Outcome::Nodata => (BTreeMap::new(), Some(AnswerEffect::Empty)),
-        Outcome::Servfail => (BTreeMap::new(), Some(AnswerEffect::Servfail)),
-    };
-    served.retain(|_, values| !values.is_empty());
-    // During an outage, keep the pool's own records, so that a change to them is still found.
-    if served.is_empty() {
-        served = by_region(&source.view, kind);
-        outage.get_or_insert(AnswerEffect::Empty);
-    }
-    let is_split = policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_subnet));
-    Data { served, all, outage, is_split, fenced: Fenced::new(source) }
-}
-
-/// Returns the records of the regions that a policy can choose now. These are the regions in the best health, and among
-/// them those with a weight above 0.
-fn by_region(view: &PoolView, kind: Kind) -> BTreeMap<Option<RegionId>, Values> {
-    let states = view.pool.endpoints.iter().zip(&view.states);
-    let up: BTreeSet<(&EndpointId, &Target)> = states
-        .filter(|(_, state)| **state == EndpointState::Up)
-        .map(|(e, _)| (&e.id, &e.target))
-        .collect();
-    let mut ranked = Vec::new();
-    for (index, (region, status)) in view.regions.iter().zip(&view.status).enumerate() {
-        let basis = match (status.up, status.servable) {
-            (true, _) => Basis::Up,
-            (false, true) => Basis::AllSick,
-            (false, false) => Basis::AllOut,
-        };
-        let endpoints = view.served_endpoints(index, basis, kind);
-        let is_family_down =
-            status.up && !endpoints.iter().any(|e| up.contains(&(&e.id, &e.target)));
-        let records = values(endpoints.iter().map(|e| &e.target), kind);
-        if !records.is_empty() {
-            ranked.push(((basis, is_family_down, status.weight == 0), &region.id, records));
+    let (mut served, mut is_servfail) = (BTreeMap::<_, Values>::new(), false);
+    for client in SampleClient::by_fence(outlook) {
+        let answer = outlook.answer(&outlook.ranks(&client), kind);
+        is_servfail |= answer.all_down == Some(AllDownAnswer::Servfail);
+        for (at, target) in answer.targets().enumerate() {
+            let region = answer.endpoints.get(at).map(|(endpoint, _)| endpoint.region.clone());
+            served.entry(region).or_default().extend(values([&target].into_iter(), kind));
         }
     }
-    let best = ranked.iter().map(|(rank, ..)| *rank).min();
-    let chosen = ranked.into_iter().filter(|(rank, ..)| Some(*rank) == best);
-    chosen.map(|(_, region, records)| (Some(region.clone()), records)).collect()
+    let outage = served.is_empty().then_some(if is_servfail {
+        AnswerEffect::Servfail
+    } else {
+        AnswerEffect::Empty
+    });
+    // During an outage, keep the pool's own records, so that a change to them is still found.
+    served.extend(outage.as_ref().map(|_| (None, own)));
+    let is_split = policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_subnet));
+    Data { served, all, outage, is_split, fenced: Fenced::new(outlook) }
 }
 
 /// Returns the RDATA of the targets of one kind.

@@ -232,15 +232,6 @@ fn drill_reduces_region_share_under_any_policy() {
     assert!((fixture.share_of("near.g.example", "10.2.0.1", "iad") - 1.0).abs() < 1e-9);
 }
 
-#[test]
-fn region_shares_reflect_decisions() {
-    let mut fixture = Fixture::new(&two_regions());
-    let before = fixture.compile().shares();
-    assert_eq!(before.values().sum::<u16>(), 1_000, "{before:?}");
-    fixture.start_drill(0);
-    assert_eq!(fixture.compile().shares(), [("fra".into(), 0), ("iad".into(), 1_000)].into());
-}
-
 impl Fixture {
     /// Returns the region shares of A queries and of AAAA queries, and the percentage of draws that pick the same
     /// region for both types.

@@ -40,14 +40,14 @@ mod zone;
 
 pub use decision::{client_hash, sticky};
 pub use dnssec::signing;
-pub use pool::{pool_view, shortage, subtract};
+pub use pool::{pool_view, subtract};
 pub use zone::built_names;
 
 pub use bodies::BodyId;
 pub use compiler::{CompileError, Compiler};
 pub use decision::all_down_answer::AllDownAnswer;
 pub use decision::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
-pub(crate) use decision::answer_source::names_with_groups;
+pub use decision::answer_source::names_with_groups;
 pub use decision::answer_source::{AnswerSource, Decider, Group, Outcome, names_by_group};
 pub use decision::table::{Answers, Drawn, Table, TableBuilder, WeightedAnswer};
 pub use dnssec::signed_names::{SigningBacklog, SigningLimit};

@@ -1,10 +1,10 @@
 //! Demand grouped into cells, each holding the queries with the same pool, policy and client class.
 
-use super::decider::Deciders;
 use super::projector::Projector;
-use super::shift::Shift;
+use super::shift::{Shift, Shifts};
 use super::tally::Tally;
 use crate::compile::{Group, names_by_group};
+use crate::outlook::Outlooks;
 use crate::steer::{MapKey, MapKeys, Ranks};
 use gslb_model::{PolicyId, PoolId, RegionId};
 use gslb_state::{Revision, State};
@@ -123,9 +123,9 @@ impl Cells {
 
     /// Returns the load that this demand puts on each region in `state`.
     pub fn loads(&self, state: &State) -> Loads {
-        let (mut loads, mut deciders) = (Loads::new(), Deciders::new(state));
+        let (mut loads, mut outlooks) = (Loads::new(), Outlooks::new(state));
         self.classes()
-            .for_each(|(group, cells)| add_loads(&mut deciders, group, cells, &mut loads));
+            .for_each(|(group, cells)| add_loads(&mut outlooks, group, cells, &mut loads));
         loads
     }
 
@@ -138,7 +138,7 @@ impl Cells {
         let mut pools: Vec<(&PoolId, f64)> = queries.into_iter().collect();
         pools.sort_by(|a, b| b.1.total_cmp(&a.1));
         pools.truncate(pools_max);
-        let mut deciders = Deciders::new(state);
+        let mut outlooks = Outlooks::new(state);
         let pool_loads = |(pool, _): (&PoolId, f64)| {
             let mut loads = Loads::new();
             let own = self
@@ -146,38 +146,49 @@ impl Cells {
                 .range((pool.clone(), None, false)..)
                 .take_while(|(key, _)| key.0 == *pool);
             for (key, cells) in own {
-                add_loads(&mut deciders, group_of(key), cells, &mut loads);
+                add_loads(&mut outlooks, group_of(key), cells, &mut loads);
             }
             (pool.clone(), loads)
         };
         pools.into_iter().map(pool_loads).collect()
     }
 
-    /// Returns how the demand moves between regions when `now` changes to `after`. Both states must have the same
-    /// configuration.
-    pub fn shift(&self, now: &State, after: &State) -> Shift {
-        let mut shift = Shift::default();
-        let (mut now, mut after) = (Deciders::new(now), Deciders::new(after));
+    /// Returns how the demand moves between regions when `now` changes to `after`: all of it, and only that of the names
+    /// with clients that move. Both states must have the same configuration.
+    pub fn shift(&self, now: &State, after: &State) -> Shifts {
+        let (mut shifts, names) = (Shifts::default(), names_by_group(&now.config));
+        let (mut now, mut after) = (Outlooks::new(now), Outlooks::new(after));
         for (group, cells) in self.classes() {
-            let (Some(before), Some(later)) = (now.get(group), after.get(group)) else {
-                continue;
+            let (Some(before), Some(later)) = (now.get(group), after.get(group)) else { continue };
+            let count = |shift: &mut Shift| -> f64 {
+                let shares = cells
+                    .iter()
+                    .map(|(ranks, rate)| (rate, before.shares(ranks), later.shares(ranks)));
+                shares.map(|(rate, old, new)| shift.count(*rate, Some(&old), Some(&new))).sum()
             };
-            let is_same = before.has_same_inputs(later);
-            for (ranks, rate) in cells {
-                let old_shares = before.shares(ranks);
-                let new_shares = if is_same { old_shares.clone() } else { later.shares(ranks) };
-                shift.count(*rate, Some(&old_shares), Some(&new_shares));
+            if count(&mut shifts.all) > 0.0 {
+                count(&mut shifts.touched);
+                shifts
+                    .names
+                    .extend(names.get(&group).into_iter().flatten().map(|it| it.name.clone()));
             }
         }
-        shift
+        shifts
+    }
+
+    /// Returns the cells of the names for which `measured` has no queries.
+    pub fn missing_in(&self, measured: &Self) -> Self {
+        let mut rest = self.clone();
+        rest.groups.retain(|key, _| !measured.groups.contains_key(key));
+        rest
     }
 }
 
 /// Adds the region loads that result from the cells of one pool and policy.
-fn add_loads(deciders: &mut Deciders<'_>, group: Group<'_>, cells: &[Cell], loads: &mut Loads) {
-    let Some(decider) = deciders.get(group) else { return };
+fn add_loads(outlooks: &mut Outlooks<'_>, group: Group<'_>, cells: &[Cell], loads: &mut Loads) {
+    let Some(outlook) = outlooks.get(group) else { return };
     for (ranks, rate) in cells {
-        for (region, share) in decider.shares(ranks).iter() {
+        for (region, share) in outlook.shares(ranks).iter() {
             *loads.entry(region.clone()).or_default() += share * rate;
         }
     }

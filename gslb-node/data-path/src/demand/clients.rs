@@ -2,9 +2,8 @@
 //! address.
 
 use super::cells::Cells;
-use super::decider::{AnswerContent, Deciders, share_of};
-use super::moved::baseline_state;
 use crate::compile::{Group, names_by_group};
+use crate::outlook::{Answer, AnswerQuality, Outlooks, baseline_state, share_of};
 use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,8 +55,8 @@ impl ClientAnswers {
         let (baseline, all) = (baseline_state(state), cells.queries());
         let refused = fraction_in_zones(state, servfail);
         let mut found = Self::default();
-        let (mut deciders, mut baseline_deciders) =
-            (Deciders::new(state), Deciders::new(&baseline));
+        let (mut outlooks, mut baseline_outlooks) =
+            (Outlooks::new(state), Outlooks::new(&baseline));
         for (group, classes) in cells.classes() {
             let Some(pool) = state.config.pools.get(group.pool) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();
@@ -72,14 +71,16 @@ impl ClientAnswers {
                     part * (1.0 - refused);
                 continue;
             }
-            let (Some(now), Some(before)) = (deciders.get(group), baseline_deciders.get(group))
+            let (Some(now), Some(before)) = (outlooks.get(group), baseline_outlooks.get(group))
             else {
                 continue;
             };
             for (ranks, queries) in classes {
                 found.shares.unanswered += queries / all * refused;
                 let part = queries / all * (1.0 - refused);
-                found.count(&now.answer_content(ranks), checks, part);
+                // A dual-stack client queries all address families.
+                let answers = now.answers(ranks);
+                answers.iter().for_each(|it| found.count(it, checks, part / answers.len() as f64));
                 let (now, before) = (now.shares(ranks), before.shares(ranks));
                 let lost =
                     before.iter().map(|(region, share)| (share - share_of(&now, region)).max(0.0));
@@ -89,26 +90,17 @@ impl ClientAnswers {
         (all > 0.0).then_some(found)
     }
 
-    fn count(&mut self, content: &AnswerContent<'_>, checks: &Checks, part: f64) {
-        let shares = &mut self.shares;
-        match content {
-            AnswerContent::Nothing => shares.unanswered += part,
-            AnswerContent::Addresses => shares.fallback += part,
-            AnswerContent::Endpoints { pool, endpoints: of, is_fallback } => {
-                for (endpoint, share) in of {
-                    let part = part * share;
-                    let result = checks.result(pool, endpoint);
-                    if result == CheckResult::Failing {
-                        self.failing.insert(endpoint.id.clone());
-                    }
-                    match result {
-                        CheckResult::Failing => shares.failing += part,
-                        _ if *is_fallback => shares.fallback += part,
-                        CheckResult::Passing => shares.healthy += part,
-                        CheckResult::NoResult | CheckResult::Unchecked => shares.unchecked += part,
-                    }
-                }
-            }
+    fn count(&mut self, answer: &Answer<'_>, checks: &Checks, part: f64) {
+        for (at, (quality, share)) in answer.qualities(checks).into_iter().enumerate() {
+            *match quality {
+                AnswerQuality::Healthy => &mut self.shares.healthy,
+                AnswerQuality::Unchecked => &mut self.shares.unchecked,
+                AnswerQuality::Fallback => &mut self.shares.fallback,
+                AnswerQuality::Failing => &mut self.shares.failing,
+                AnswerQuality::Nodata | AnswerQuality::Servfail => &mut self.shares.unanswered,
+            } += part * share;
+            let failing = answer.endpoints.get(at).filter(|_| quality == AnswerQuality::Failing);
+            self.failing.extend(failing.map(|(endpoint, _)| endpoint.id.clone()));
         }
     }
 }

@@ -1,9 +1,8 @@
 //! Computes the flows of queries from client countries to regions.
 
-use super::decider::share_of;
-use super::moved::baseline_state;
 use super::projector::Projector;
 use super::tally::Tally;
+use crate::outlook::{baseline_state, share_of};
 use gslb_api::TrafficFlow;
 use gslb_model::RegionId;
 use gslb_state::State;

@@ -124,7 +124,7 @@ mod tests {
             let drained = with_override(&now, "iad", OverrideKind::Drain);
             let result = forecast(&Tally::decode(&sent).unwrap(), &now, &drained);
             assert_eq!((load(&result, "fra"), load(&result, "iad")), ((30.0, 40.0), (10.0, 0.0)));
-            assert!(crate::demand::moved(&drained)[0].names.contains(&&name), "{regions}");
+            assert!(crate::outlook::moved(&drained)[0].names.contains(&&name), "{regions}");
         }
     }
 

@@ -1,9 +1,9 @@
 //! Predicts which clients a different GeoIP database would move to other regions.
 
-use super::decider::share_of;
 use super::projector::Projector;
 use super::sample::Sample;
 use super::shift::Shift;
+use crate::outlook::share_of;
 use geo::{Country, PlaceTable, Prefix};
 use gslb_api::{CountryMove, Forecast, PlaceDiff, RegionMove};
 use gslb_state::State;

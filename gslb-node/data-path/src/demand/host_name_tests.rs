@@ -3,7 +3,7 @@
 use super::cells::Cells;
 use super::clients::ClientAnswers;
 use super::spread::{overloaded, spread};
-use crate::compile::shortage::all_down_names;
+use crate::outlook::shortage::all_down_names;
 use crate::tests::{self, set_health, with_override};
 use gslb_state::{Checks, OverrideKind, State};
 use gslb_test_traffic::TrafficFile;
@@ -52,7 +52,7 @@ fn idle_region_beside_a_host_name_sheds_no_load() {
 fn drain_of_a_host_name_moves_its_traffic() {
     let now = with_host(&traffic_file(), &BOTH_FAMILIES);
     let (cells, after) = (Cells::uniform(&now), with_override(&now, "fra", OverrideKind::Drain));
-    assert!((cells.shift(&now, &after).moved - 2.0).abs() < 1e-6);
+    assert!((cells.shift(&now, &after).all.moved - 2.0).abs() < 1e-6);
     assert_eq!(overloaded((&cells, &now), (&cells, &after)).len(), 1);
 }
 

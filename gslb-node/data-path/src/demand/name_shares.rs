@@ -1,8 +1,8 @@
 //! Computes how the queries for each steered name are divided among the regions.
 
-use super::decider::Shares;
 use super::projector::Projector;
 use super::tally::Tally;
+use crate::outlook::Shares;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, HashMap};

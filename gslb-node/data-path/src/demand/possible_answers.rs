@@ -1,13 +1,12 @@
 //! Lists the answers that the clients of each steered name can get in one state.
 
 use super::cells::Cells;
-use super::decider::{AnswerContent, Decider, Deciders};
 use super::name_shares::{RegionShares, ShareSum};
-use crate::compile::shortage::{cut_off_rules, fenced_answer};
-use crate::compile::{AllDownAnswer, AnswerSource, Group, Outcome, names_by_group};
+use crate::compile::{Group, names_by_group};
+use crate::outlook::{Answer, AnswerQuality, Outlooks};
 use crate::steer::Ranks;
 use gslb_model::{RegionId, SteeredName, Target};
-use gslb_state::{CheckResult, Checks, State};
+use gslb_state::{Checks, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The answers of steered names that are all answered alike.
@@ -25,18 +24,6 @@ pub struct PossibleAnswers<'s> {
     pub worst: AnswerQuality,
 }
 
-/// The kinds of answers, from best to worst.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum AnswerQuality {
-    #[default]
-    Healthy,
-    Fallback,
-    /// The answer has an endpoint that fails its health checks.
-    Failing,
-    Nodata,
-    Servfail,
-}
-
 /// Returns the answers of all steered names, for the clients in `uniform` and `measured`. Both must have been computed
 /// for the configuration of `state`.
 pub fn possible_answers<'s>(
@@ -47,74 +34,43 @@ pub fn possible_answers<'s>(
 ) -> Vec<PossibleAnswers<'s>> {
     let [uniform, measured] =
         [uniform, measured].map(|cells| cells.classes().collect::<BTreeMap<Group<'_>, _>>());
-    let (mut deciders, mut all) = (Deciders::new(state), Vec::new());
+    let (mut outlooks, mut all) = (Outlooks::new(state), Vec::new());
     for (group, names) in names_by_group(&state.config) {
-        let Some(source) = AnswerSource::for_group(state, group) else { continue };
-        let Some(decider) = deciders.for_source(source.clone()) else { continue };
+        let Some(outlook) = outlooks.get(group) else { continue };
         let mut answers = PossibleAnswers { names, ..PossibleAnswers::default() };
         let [assumed, seen] = [&uniform, &measured].map(|cells| {
             let classes = cells.get(&group).copied().unwrap_or_default().iter();
-            let add = |(ranks, _): &(Ranks, f64)| answers.add(&source, decider, ranks, checks);
+            let add = |(ranks, _): &(Ranks, f64)| answers.add(&outlook.answers(ranks), checks);
             classes.map(add).collect::<BTreeSet<AnswerQuality>>()
         });
         let mut sum = ShareSum::default();
         for (ranks, rate) in uniform.get(&group).copied().unwrap_or_default() {
-            sum.add(&decider.shares(ranks), *rate);
+            sum.add(&outlook.shares(ranks), *rate);
         }
         answers.uniform_shares = sum.shares();
         let failing = assumed.get(&AnswerQuality::Failing);
         let relevant = [assumed.first(), failing, seen.last()].into_iter().flatten();
-        answers.worst = relevant.copied().chain(fence_outage(&source)).max().unwrap_or_default();
+        let outages = outlook.cut_off().into_iter().filter(|(_, regions, _)| !regions.is_empty());
+        let outages = outages.flat_map(|(.., answer)| answer.qualities(checks)).map(|(it, _)| it);
+        answers.worst = relevant.copied().chain(outages).max().unwrap_or_default();
         all.push(answers);
     }
     all
 }
 
-/// Returns the quality of the substitute answer for clients whose fence has regions, but none that is up.
-fn fence_outage(source: &AnswerSource) -> Option<AnswerQuality> {
-    let policy = source.policy.as_deref()?;
-    if cut_off_rules(&source.view, policy).iter().all(|(_, regions)| regions.is_empty()) {
-        return None;
-    }
-    match fenced_answer(&source.view, policy) {
-        AllDownAnswer::All | AllDownAnswer::LastGood => None,
-        AllDownAnswer::Fallback => Some(AnswerQuality::Fallback),
-        AllDownAnswer::Nodata => Some(AnswerQuality::Nodata),
-        AllDownAnswer::Servfail => Some(AnswerQuality::Servfail),
-    }
-}
-
 impl PossibleAnswers<'_> {
-    /// Adds the answers for one client class, and returns their quality.
-    fn add(
-        &mut self,
-        source: &AnswerSource,
-        decider: &mut Decider,
-        ranks: &Ranks,
-        checks: &Checks,
-    ) -> AnswerQuality {
-        let AnswerContent::Endpoints { pool, endpoints, is_fallback } =
-            decider.answer_content(ranks)
-        else {
-            return match source.outcome_for(ranks).0 {
-                Outcome::Addresses(addresses) => {
-                    self.targets.extend(addresses.iter().copied().map(Target::Address));
-                    AnswerQuality::Fallback
-                }
-                Outcome::Servfail => AnswerQuality::Servfail,
-                Outcome::Nodata | Outcome::Regions(_) => AnswerQuality::Nodata,
-            };
-        };
-        let mut quality =
-            if is_fallback { AnswerQuality::Fallback } else { AnswerQuality::Healthy };
-        for (endpoint, _) in endpoints.into_iter().filter(|(_, share)| *share > 0.0) {
-            self.regions.insert(endpoint.region.clone());
-            self.targets.insert(endpoint.target.clone());
-            if checks.result(pool, endpoint) == CheckResult::Failing {
-                quality = AnswerQuality::Failing;
-            }
+    /// Adds the answers for one client class, and returns their worst quality.
+    fn add(&mut self, answers: &[Answer<'_>], checks: &Checks) -> AnswerQuality {
+        for answer in answers {
+            self.regions.extend(answer.endpoints.iter().map(|(it, _)| it.region.clone()));
+            self.targets.extend(answer.targets());
         }
-        quality
+        answers
+            .iter()
+            .flat_map(|it| it.qualities(checks))
+            .map(|(it, _)| it)
+            .max()
+            .unwrap_or_default()
     }
 }
 

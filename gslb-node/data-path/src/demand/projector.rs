@@ -1,7 +1,7 @@
 //! Predicts the regions that a query is steered to in one state.
 
-use super::decider::{Decider, Shares};
 use crate::compile::{Group, Steered, names_with_groups};
+use crate::outlook::{Outlook, Shares};
 use crate::steer::Ranks;
 use gslb_model::{Client, DnsName, SteeredName};
 use gslb_state::State;
@@ -11,7 +11,7 @@ use std::collections::HashMap;
 pub struct Projector<'s> {
     state: &'s State,
     names: HashMap<u64, (&'s SteeredName, Group<'s>)>,
-    deciders: HashMap<Group<'s>, Decider>,
+    outlooks: HashMap<Group<'s>, Outlook>,
 }
 
 impl<'s> Projector<'s> {
@@ -19,7 +19,7 @@ impl<'s> Projector<'s> {
         let names = names_with_groups(&state.config);
         let names =
             names.map(|(name, group)| (Steered::key_of(name.name.wire()), (name, group))).collect();
-        Self { state, names, deciders: HashMap::new() }
+        Self { state, names, outlooks: HashMap::new() }
     }
 
     pub(super) fn name(&self, key: u64) -> Option<&'s DnsName> {
@@ -28,23 +28,23 @@ impl<'s> Projector<'s> {
 
     /// Returns the region shares in the answers to a client, or `None` if the name is not steered.
     pub fn shares<'c>(&mut self, name: u64, client: impl Into<Client<'c>>) -> Option<Shares> {
-        let (_, decider) = self.decider(name)?;
-        let ranks = decider.ranks(client);
-        Some(decider.shares(&ranks))
+        let (_, outlook) = self.outlook(name)?;
+        let ranks = outlook.ranks(client);
+        Some(outlook.shares(&ranks))
     }
 
     /// Returns the pool, policy and region ranks that determine the answers to a client, or `None` if the
     /// name is not steered.
     pub(super) fn ranks(&mut self, name: u64, client: Client<'_>) -> Option<(Group<'s>, Ranks)> {
-        let (group, decider) = self.decider(name)?;
-        Some((group, decider.ranks(client)))
+        let (group, outlook) = self.outlook(name)?;
+        Some((group, outlook.ranks(client)))
     }
 
-    fn decider(&mut self, name: u64) -> Option<(Group<'s>, &mut Decider)> {
+    fn outlook(&mut self, name: u64) -> Option<(Group<'s>, &Outlook)> {
         let (_, key) = *self.names.get(&name)?;
-        if !self.deciders.contains_key(&key) {
-            self.deciders.insert(key, Decider::new(self.state, key)?);
+        if !self.outlooks.contains_key(&key) {
+            self.outlooks.insert(key, Outlook::for_group(self.state, key)?);
         }
-        self.deciders.get_mut(&key).map(|decider| (key, decider))
+        self.outlooks.get(&key).map(|outlook| (key, outlook))
     }
 }

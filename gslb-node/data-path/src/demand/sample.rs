@@ -1,15 +1,17 @@
 //! The sampled queries of the last minutes, each with the number of queries that it represents.
 
 use super::sampled_query::SampledQuery;
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 
 /// Maximum number of sampled queries that are kept. With this many, the error of a share is below half a percentage
 /// point.
 pub const SAMPLE_MAX: usize = 65_536;
 /// Maximum age of a sampled query, in seconds.
 pub const WINDOW_S: u64 = 600;
-/// Length of the period that determines the current query rate, in seconds.
-pub(super) const CURRENT_S: u64 = 60;
+/// Length of the period that determines the load, in seconds.
+const CURRENT_S: u64 = 60;
+/// Minimum number of samples for the load. A quiet node extends the period until it has as many.
+const CURRENT_SAMPLES_MIN: usize = 100;
 
 #[derive(Clone, Debug, Default)]
 pub struct Sample {
@@ -17,6 +19,10 @@ pub struct Sample {
     /// Start of the period that the sample covers completely, in seconds of the caller's clock.
     since_s: Option<u64>,
     until_s: u64,
+    /// The first and the last second of the latest period in which answers had `ttl_min`.
+    short_ttl: Option<(u64, u64)>,
+    /// The share of the resolvers that do not query more often under a shorter TTL.
+    unhurried: f64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +30,8 @@ struct Entry {
     at_s: u64,
     sampled: SampledQuery,
     queries: f32,
+    /// The share of its name's TTL that the answer lacked.
+    shortened: f32,
 }
 
 impl Sample {
@@ -33,8 +41,12 @@ impl Sample {
     /// low rates.
     pub fn add(&mut self, now_s: u64, queries: u64, samples: &[SampledQuery]) {
         let each = if samples.is_empty() { 0.0 } else { queries as f32 / samples.len() as f32 };
-        let entry =
-            |sampled: &SampledQuery| Entry { at_s: now_s, sampled: *sampled, queries: each };
+        let entry = |sampled: &SampledQuery| Entry {
+            at_s: now_s,
+            sampled: *sampled,
+            queries: each,
+            shortened: 0.0,
+        };
         self.entries.extend(samples.iter().map(entry));
         self.until_s = now_s;
         let since = *self.since_s.get_or_insert(now_s.saturating_sub(1));
@@ -62,15 +74,55 @@ impl Sample {
         self.entries.iter().map(move |entry| (entry.sampled, f64::from(entry.queries) / seconds))
     }
 
-    /// Returns the queries per second of the last [`CURRENT_S`] seconds, minus the average of the whole sample.
-    pub(super) fn rise(&self) -> f64 {
-        if self.covers_s() <= CURRENT_S {
-            return 0.0;
+    /// Records the TTLs of the samples that were added last. `shortened` has the share of its TTL that each name lacks.
+    ///
+    /// Busy resolvers query three times as often at a third of the TTL, and quiet resolvers do not. To find the mix, this
+    /// assumes that the clients stay the same in the first two minutes of a short TTL.
+    pub fn note_short_ttls(&mut self, shortened: &HashMap<u64, f32>) {
+        if shortened.is_empty() {
+            return;
         }
-        let current =
-            self.entries.iter().rev().take_while(|entry| entry.at_s + CURRENT_S > self.until_s);
-        let queries: f64 = current.map(|entry| f64::from(entry.queries)).sum();
-        queries / CURRENT_S as f64 - self.represented_queries() as f64 / self.covers_s() as f64
+        let now_s = self.until_s;
+        for entry in self.entries.iter_mut().rev().take_while(|entry| entry.at_s == now_s) {
+            entry.shortened = shortened.get(&entry.sampled.name).copied().unwrap_or(0.0);
+        }
+        let running = self.short_ttl.filter(|(_, last_s)| now_s <= last_s + CURRENT_S);
+        let first_s = running.map_or(now_s.saturating_sub(1), |(first_s, _)| first_s);
+        self.short_ttl = Some((first_s, now_s));
+        let rate = |from_s: u64, to_s: u64, weight: fn(&Entry) -> f32| {
+            let from_s = from_s.max(to_s.saturating_sub(CURRENT_S));
+            let entries = self
+                .after(from_s)
+                .filter(|it| it.at_s <= to_s && shortened.contains_key(&it.sampled.name));
+            let sum: f64 = entries.map(|entry| f64::from(entry.queries * weight(entry))).sum();
+            sum / to_s.saturating_sub(from_s).max(1) as f64
+        };
+        if now_s <= first_s + 2 * CURRENT_S {
+            let rise =
+                rate(first_s, now_s, |_| 1.0) - rate(self.since_s.unwrap_or(0), first_s, |_| 1.0);
+            let possible = rate(first_s, now_s, |entry| entry.shortened).max(f64::MIN_POSITIVE);
+            self.unhurried = (1.0 - rise / possible).clamp(0.0, 1.0);
+        }
+    }
+
+    /// Returns the load: the queries of the last minute, without those that only a short TTL has caused.
+    pub(super) fn load(&self) -> Self {
+        let oldest = self
+            .entries
+            .iter()
+            .nth_back(CURRENT_SAMPLES_MIN)
+            .map_or(0, |it| it.at_s.saturating_sub(1));
+        let from_s = oldest.min(self.until_s.saturating_sub(CURRENT_S));
+        let usual = |entry: &Entry| {
+            let extra = entry.shortened * (1.0 - self.unhurried as f32);
+            Entry { queries: entry.queries * (1.0 - extra), ..*entry }
+        };
+        let since_s = self.since_s.map(|since_s| since_s.max(from_s));
+        Self { entries: self.after(from_s).map(usual).collect(), since_s, ..*self }
+    }
+
+    fn after(&self, from_s: u64) -> impl Iterator<Item = &Entry> {
+        self.entries.range(self.entries.partition_point(|entry| entry.at_s <= from_s)..)
     }
 
     /// Returns the total number of queries that the sample represents.
@@ -134,5 +186,46 @@ mod tests {
         assert!(sample.len() <= SAMPLE_MAX && sample.len() > SAMPLE_MAX - 1_000);
         assert_eq!(sample.covers_s(), 65);
         assert!((rate(&sample, 1) - 5_000.0).abs() < 1.0, "{}", rate(&sample, 1));
+    }
+
+    /// Returns the load after some periods, each with its seconds, queries per second and lacking share of the TTL.
+    fn load_after(periods: &[(u64, u64, f32)]) -> f64 {
+        let client = crate::demand::ClientPrefix(1);
+        let (mut sample, mut now_s) = (Sample::default(), 0);
+        for &(seconds, queries, shortened) in periods {
+            for _ in 0..seconds {
+                now_s += 1;
+                sample.add(
+                    now_s,
+                    queries,
+                    &vec![SampledQuery { name: 1, client, qtype: 1 }; queries.min(10) as usize],
+                );
+                sample.note_short_ttls(&HashMap::from_iter(
+                    (shortened > 0.0).then_some((1, shortened)),
+                ));
+            }
+        }
+        sample.load().rates().map(|(_, rate)| rate).sum::<f64>().round()
+    }
+
+    #[test]
+    fn load_follows_a_surge_within_a_minute() {
+        assert_eq!(load_after(&[(600, 100, 0.0), (60, 900, 0.0)]), 900.0);
+        assert_eq!(load_after(&[(600, 900, 0.0), (60, 100, 0.0)]), 100.0);
+    }
+
+    #[test]
+    fn short_ttl_is_neither_more_nor_less_load() {
+        // None, some or all of the resolvers query more often at a quarter of the TTL.
+        for queries in [100, 250, 400] {
+            for seconds in [10, 60, 900] {
+                assert_eq!(load_after(&[(90, 100, 0.0), (seconds, queries, 0.75)]), 100.0);
+            }
+            assert_eq!(
+                load_after(&[(90, 100, 0.0), (200, queries, 0.75), (60, 2 * queries, 0.75)]),
+                200.0
+            );
+            assert_eq!(load_after(&[(90, 100, 0.0), (200, queries, 0.75), (30, 100, 0.0)]), 100.0);
+        }
     }
 }

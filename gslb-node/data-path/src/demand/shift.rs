@@ -1,8 +1,8 @@
 //! Compares the distribution of queries over regions before and after a change.
 
-use super::decider::{Shares, share_of};
+use crate::outlook::{Shares, share_of};
 use gslb_api::RegionLoad;
-use gslb_model::RegionId;
+use gslb_model::{DnsName, RegionId};
 use std::collections::BTreeMap;
 
 /// The effect of a change on the measured queries.
@@ -14,6 +14,15 @@ pub struct Shift {
     pub regions: BTreeMap<RegionId, RegionLoad>,
     /// Queries per second that move to another region.
     pub moved: f64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Shifts {
+    pub all: Shift,
+    /// The effect on the queries for `names`.
+    pub touched: Shift,
+    /// The names with clients that move.
+    pub names: Vec<DnsName>,
 }
 
 impl Shift {

@@ -3,7 +3,7 @@
 use super::networks::RuleNetworks;
 use super::query_rates::{QueryRates, QuestionRate, UNKNOWN_TYPE};
 use super::question_counts::QuestionCounts;
-use super::sample::{CURRENT_S, Sample};
+use super::sample::Sample;
 use geo::{Place, PlaceTable, Prefix};
 use gslb_model::Client;
 use gslb_state::State;
@@ -25,10 +25,6 @@ pub struct Tally {
     /// can decode the other fields and ignore it.
     #[serde(skip)]
     questions: Vec<QuestionRate>,
-    /// The current queries per second minus the sum of `lines`. It is encoded after all lists, and older versions send
-    /// none.
-    #[serde(skip)]
-    rise: f64,
 }
 
 /// Maximum number of names that are not steered in the list for older versions.
@@ -61,6 +57,7 @@ impl Tally {
 
     fn sum(sample: &Sample, geoip: &PlaceTable, mut networks: RuleNetworks<'_>) -> Self {
         type Key<'p> = (u64, &'p Place, Option<Prefix>);
+        let sample = sample.load();
         let mut sums: HashMap<Key<'_>, f64> = HashMap::new();
         for (sampled, rate) in sample.rates() {
             let (place, _) = geoip.place_of(sampled.client.address());
@@ -78,7 +75,6 @@ impl Tally {
             seen: sample.represented_queries(),
             lines: sums.into_iter().map(line).collect(),
             questions: Vec::new(),
-            rise: sample.rise(),
         }
         .with_untyped(&[])
     }
@@ -123,8 +119,7 @@ impl Tally {
     /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
         let networks: Vec<Option<Prefix>> = self.lines.iter().map(|line| line.network).collect();
-        postcard::to_stdvec(&(self, self.statics(), &self.questions, networks, self.rise))
-            .unwrap_or_default()
+        postcard::to_stdvec(&(self, self.statics(), &self.questions, networks)).unwrap_or_default()
     }
 
     /// Decodes the output of [`Self::encode`], from this version or an older one.
@@ -134,10 +129,7 @@ impl Tally {
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (questions, rest): (Vec<QuestionRate>, _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let (networks, rest): (Vec<Option<Prefix>>, _) =
-            postcard::take_from_bytes(rest).unwrap_or_default();
-        tally.rise =
-            postcard::from_bytes(rest).ok().filter(|rise: &f64| rise.is_finite()).unwrap_or(0.0);
+        let networks: Vec<Option<Prefix>> = postcard::from_bytes(rest).unwrap_or_default();
         tally.lines.iter_mut().zip(networks).for_each(|(line, network)| line.network = network);
         Some(Self { questions, ..tally }.with_untyped(&statics))
     }
@@ -172,7 +164,7 @@ impl Tally {
         self.covers_s = self.covers_s.max(other.covers_s);
         self.samples += other.samples;
         self.seen += other.seen;
-        self.rise += other.rise;
+
         // Drop invalid rates from the other node, so that sums stay finite.
         let is_rate = |line: &Line| line.queries.is_finite() && line.queries >= 0.0;
         self.lines.extend(other.lines.into_iter().filter(is_rate));
@@ -180,15 +172,9 @@ impl Tally {
         self.questions.extend(other.questions.into_iter().filter(is_valid));
     }
 
-    /// Scales the rates by name and location up to the total of the last minute, if the demand has risen.
-    pub fn at_current_rate(mut self) -> Self {
-        let average: f64 = self.lines.iter().map(|line| line.queries).sum();
-        if self.rise > 0.0 && average > 0.0 {
-            let factor = 1.0 + self.rise / average;
-            self.lines.iter_mut().for_each(|line| line.queries *= factor);
-            (self.covers_s, self.rise) = (CURRENT_S, 0.0);
-        }
-        self
+    /// Multiplies the load by `factor`. The names stay in use.
+    pub fn scale(&mut self, factor: f64) {
+        self.lines.iter_mut().for_each(|line| line.queries *= factor);
     }
 
     /// Returns the queries per second for each name key.
@@ -234,24 +220,6 @@ mod tests {
             fits(name, client.place.country.unwrap().as_str()).then_some(rate)
         };
         tally.lines().filter_map(matching_rate).sum()
-    }
-
-    #[test]
-    fn current_rate_follows_a_rise_but_not_a_shift_between_nodes() {
-        let node = |last_minute: u64| {
-            let mut sample = Sample::default();
-            for second in 1..=600 {
-                let queries = if second > 540 { last_minute } else { 50 };
-                sample.add(second, queries, &[sampled_a_query(1, "10.1.0.1")]);
-            }
-            Tally::decode(&Tally::new(&sample, &PlaceTable::empty()).encode()).unwrap()
-        };
-        for (rates, expected) in [([150, 50], 200.0), ([100, 0], 100.0), ([0, 0], 90.0)] {
-            let mut all = Tally::default();
-            rates.into_iter().for_each(|rate| all.add(node(rate)));
-            let total: f64 = all.at_current_rate().lines().map(|(_, _, rate)| rate).sum();
-            assert_eq!(total.round(), expected, "{rates:?}");
-        }
     }
 
     #[test]
@@ -320,5 +288,23 @@ mod tests {
             );
         }
         assert_eq!(whole.clone().thinned(3_001), whole);
+    }
+
+    #[test]
+    fn load_follows_a_rise_but_not_a_shift_between_nodes() {
+        let node = |last_minute: usize| {
+            let mut sample = Sample::default();
+            for second in 1..=600 {
+                let queries = if second > 540 { last_minute } else { 50 };
+                sample.add(second, queries as u64, &vec![sampled_a_query(1, "10.1.0.1"); queries]);
+            }
+            Tally::decode(&Tally::new(&sample, &PlaceTable::empty()).encode()).unwrap()
+        };
+        for (rates, expected) in [([150, 50], 200.0), ([100, 0], 100.0)] {
+            let mut all = Tally::default();
+            rates.into_iter().for_each(|rate| all.add(node(rate)));
+            let total: f64 = all.lines().map(|(_, _, rate)| rate).sum();
+            assert!((total - expected).abs() < 3.0, "{rates:?}: {total}");
+        }
     }
 }

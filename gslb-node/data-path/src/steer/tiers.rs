@@ -112,7 +112,7 @@ impl Tiers {
         self.order.retain(|member| regions.contains(member.region.into()));
     }
 
-    pub(super) fn regions(&self) -> RegionSet {
+    pub(crate) fn regions(&self) -> RegionSet {
         self.order.iter().map(|member| member.region.into()).collect()
     }
 

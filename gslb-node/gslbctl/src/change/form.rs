@@ -207,7 +207,7 @@ fn non_blank(text: &str) -> Option<String> {
 
 /// Quotes a word for a POSIX shell, unless it is safe without quotes.
 pub(crate) fn quoted(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:/=,%".contains(c);
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }

@@ -6,6 +6,7 @@
 //!                                                            +--> usage error, with tips
 //! ```
 
+mod accept;
 mod overview;
 mod synonyms;
 mod tips;
@@ -42,6 +43,7 @@ use crate::traffic::{
 use crate::zone::ZoneCommand;
 use crate::{CtlError, Session};
 use clap::{CommandFactory, FromArgMatches, Parser};
+use gslb_api::Accepted;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -67,6 +69,8 @@ pub struct Cli {
     /// Print every row and column of tables, even if they do not fit the terminal.
     #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
     pub wide: bool,
+    #[arg(skip)]
+    pub accepted: Option<Accepted>,
     /// The command to run.
     #[command(subcommand)]
     pub command: Command,
@@ -150,7 +154,7 @@ commands! {
 
 /// Returns the definition of the command line, including the help overview and the aliases of common verbs.
 pub(crate) fn command() -> clap::Command {
-    let root = Cli::command().mut_subcommands(synonyms::add_aliases);
+    let root = accept::add_to(Cli::command()).mut_subcommands(synonyms::add_aliases);
     let template = overview::template(root.get_styles());
     root.help_template(template)
 }
@@ -160,7 +164,12 @@ fn parse(root: &mut clap::Command, args: &mut Vec<OsString>) -> Result<Cli, clap
     synonyms::replace_command(root, args);
     loop {
         match root.try_get_matches_from_mut(&*args) {
-            Ok(matches) => return Cli::from_arg_matches(&matches),
+            Ok(matches) => {
+                return Ok(Cli {
+                    accepted: accept::read(&matches),
+                    ..Cli::from_arg_matches(&matches)?
+                });
+            }
             Err(error) if synonyms::replace_format(&error, args) => {}
             Err(error) => return Err(tips::add_to(error, root, args)),
         }
@@ -177,7 +186,7 @@ pub fn run(mut args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
         Err(error) => return report_parse_error(&args, &error),
     };
     let output = Output::new(cli.json, cli.wide);
-    let session = Session { context: cli.context, output, args, restore };
+    let session = Session { context: cli.context, output, args, restore, accepted: cli.accepted };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = match runtime {
         // Box the future, so that the commands are not compiled once for each runtime flavor.
@@ -188,7 +197,12 @@ pub fn run(mut args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
         Err(error) => Err(CtlError::File(format!("cannot start the event loop: {error}"))),
     };
     result.map_or_else(
-        |error| {
+        |mut error| {
+            if let CtlError::Refused { body, .. } = &mut error
+                && let Some(command) = accept::command_line(&session.args, &body.findings)
+            {
+                body.message += &format!(":\n  {command}");
+            }
             output.error(&error);
             ExitCode::from(error.exit_code())
         },

@@ -19,10 +19,11 @@ shows the file, the line and the field.
 
 On a terminal, the command prompts for confirmation before a risky change. Scripts confirm the change with an option \
 instead:
-  --confirm-removal N  The file removes zones or names that receive queries, or
-                       it removes more than 10 names and over 30 % of all names.
-  --confirm-losses     The file breaks other answers that receive queries, such
-                       as the AAAA or MX records of a name.
+  --accept removal=N     The file removes zones or names that receive queries,
+                         or more than 10 names and over 30 % of all names.
+  --accept lost-answers  The file breaks other answers that receive queries,
+                         such as the AAAA or MX records of a name.
+A refusal lists all findings, and prints the command that accepts them.
 
 Examples:
   gslbctl apply -f traffic.toml --dry-run         # list the changes
@@ -60,27 +61,28 @@ impl Apply {
     pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
         self.sending.rollback_after = self.rollback_after;
         self.sending.probing = self.probing;
-        let mut expect = self.expect;
+        let expect = self.expect;
         let source = match (&self.file, self.from_revision) {
             (_, Some(revision)) => Source::At(revision),
             (Some(file), None) => {
                 let Some(zone) = &self.zone else {
                     let file = TrafficFile::read(file, None)?;
-                    return self.sending.send(session, &Source::File(file), expect, false).await;
+                    return self.sending.send(session, &Source::File(file), expect).await;
                 };
                 let (current, revision) = fetch_config(&session.client()?).await?;
-                // Require the revision that was just read, so that concurrent changes are not reverted.
-                expect = revision;
+
                 let apex = zone.trim().parse();
                 let apex =
                     apex.map_err(|reason| CtlError::Usage(format!("zone {zone}: {reason}")))?;
-                Source::File(TrafficFile::read(file, Some((&current, &apex)))?)
+                let mut file = TrafficFile::read(file, Some((&current, &apex)))?;
+                file.zone = Some((apex, revision));
+                Source::File(file)
             }
             (None, None) => {
                 return Err(CtlError::Usage("no traffic file given: use -f FILE".to_owned()));
             }
         };
-        self.sending.send(session, &source, expect, self.zone.is_some()).await
+        self.sending.send(session, &source, expect).await
     }
 }
 

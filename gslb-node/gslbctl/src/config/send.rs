@@ -9,7 +9,8 @@ use crate::confirm;
 use crate::unsupported::{explain, new_flag};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams, ErrorCode, Removal};
+use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams, ErrorCode};
+use gslb_state::safety::Risk;
 
 pub(super) enum Source {
     File(TrafficFile),
@@ -59,24 +60,41 @@ impl Source {
     /// confirmed. If `may_prompt` is set, prompts for all other losses.
     async fn confirm(
         &self,
-        client: &Client,
+        client: &mut Client,
         params: &mut ConfigParams,
         may_prompt: bool,
         confirm_removal: usize,
     ) -> Result<()> {
         let trial = ConfigParams { dry_run: true, plan: false, probe: false, ..params.clone() };
         let preview = self.send(client, &trial).await?;
-        let removal = preview.removal.filter(Removal::is_significant);
+        let accepted = client.accepted.get_or_insert_default();
+        let removal =
+            preview.removal.filter(|it| it.is_significant() && it.names != accepted.removed_names);
         let is_confirmed = removal.as_ref().is_some_and(|removal| removal.names == confirm_removal);
-        let asks_for_losses = may_prompt && self.is_guarded() && !params.confirm_losses;
+        let asks_for_losses = may_prompt
+            && self.is_guarded()
+            && !params.confirm_losses
+            && !accepted.risks.contains(&Risk::LostAnswers);
         let losses = preview.answers.as_ref().map(AnswerChanges::losses_in_use);
         let losses = losses.filter(|losses| asks_for_losses && !losses.is_empty());
         params.confirmed |= is_confirmed || may_prompt && removal.is_some();
-        params.confirm_losses |= losses.is_some();
+        // An older node reports no findings, and ignores `--accept`.
+        params.confirm_losses |= losses.is_some() && preview.findings.is_empty();
+        accepted.risks.extend(losses.as_ref().map(|_| Risk::LostAnswers));
+        let mut others = Vec::new();
+        for risk in [Risk::EndsDrain, Risk::SwitchesSite] {
+            if let Some(found) =
+                preview.findings.iter().find(|it| may_prompt && it.code == risk.code())
+            {
+                others.push(found.message.clone());
+                accepted.risks.insert(risk);
+            }
+        }
         let warnings: Vec<String> = describe_reverted(&preview.takes_back)
             .into_iter()
             .chain(removal.filter(|_| !is_confirmed).map(|removal| removal.to_string()))
             .chain(losses.as_ref().map(AnswerChanges::describe_losses))
+            .chain(others)
             .collect();
         let must_prompt = may_prompt && !warnings.is_empty();
         if must_prompt {
@@ -140,9 +158,8 @@ impl SendArgs {
         session: &Session,
         source: &Source,
         expect: Option<String>,
-        one_zone: bool,
     ) -> Result<()> {
-        let (client, output) = (session.client()?, session.output);
+        let (mut client, output) = (session.client()?, session.output);
         let Self { dry_run, plan, yes, confirm_removal, override_safety, reason, wait, .. } = self;
         let dry_run = dry_run || plan;
         let mut params = ConfigParams {
@@ -151,7 +168,6 @@ impl SendArgs {
             plan,
             reason,
             override_safety,
-            one_zone,
             rollback_after: self.rollback_after,
             probe: self.probing.probe && dry_run,
             no_probe: self.probing.no_probe,
@@ -162,7 +178,7 @@ impl SendArgs {
         params.confirm_losses = source.is_guarded() && (self.confirm_losses || params.confirmed);
         let may_prompt = !(dry_run || yes || override_safety) && confirm::is_interactive();
         if may_prompt || confirm_removal > 0 {
-            source.confirm(&client, &mut params, may_prompt, confirm_removal).await?;
+            source.confirm(&mut client, &mut params, may_prompt, confirm_removal).await?;
         }
         let applied = with_progress(&client, output, source.send(&client, &params)).await?;
         if !output.json {

@@ -33,6 +33,8 @@ pub(super) struct TrafficFile {
     tolerated: Vec<Fault>,
     /// Warnings about zone data that was skipped.
     warnings: Vec<Fault>,
+    /// The only zone of the file, and the revision of the rest of `config`.
+    pub(super) zone: Option<(DnsName, Option<String>)>,
 }
 
 impl TrafficFile {
@@ -52,7 +54,13 @@ impl TrafficFile {
             ))),
             Ok(Document { config, strict_errors: doubts, warnings }) => {
                 let exported = exported.filter(|_| zone.is_none());
-                Ok(Self { exported, config: Arc::new(config), tolerated: doubts, warnings })
+                Ok(Self {
+                    exported,
+                    config: Arc::new(config),
+                    tolerated: doubts,
+                    warnings,
+                    zone: None,
+                })
             }
             Err(errors) => Err(CtlError::InvalidConfig(errors.0)),
         }
@@ -64,44 +72,10 @@ impl TrafficFile {
         client: &Client,
         params: &ConfigParams,
     ) -> Result<ConfigApplied> {
-        let params = &ConfigParams { exported: self.exported.clone(), ..params.clone() };
-        let applied = match self.parts_for(client).await {
-            Some(SentParts { text, parts, parts_of }) => {
-                let params = ConfigParams { parts, parts_of: Some(parts_of), ..params.clone() };
-                match client.put_toml("/v1/config", &params, text).await {
-                    // Fall back to the whole file: another configuration was applied meanwhile, or the node is too old
-                    // for partial uploads.
-                    Err(CtlError::Refused { body, .. })
-                        if matches!(body.code, ErrorCode::Conflict | ErrorCode::BadRequest) =>
-                    {
-                        None
-                    }
-                    applied => Some(applied),
-                }
-            }
-            None => None,
-        };
-        let applied = match applied {
-            Some(applied) => applied,
-            None => {
-                let text = write_portable(&self.config);
-                match client.put_toml("/v1/config", params, text.clone()).await {
-                    // Older nodes reject the parameters `exported` and `no_probe`, so retry without them. Those nodes
-                    // never probe first.
-                    Err(CtlError::Refused { body, .. })
-                        if body.code == ErrorCode::BadRequest
-                            && (self.exported.is_some() || params.no_probe) =>
-                    {
-                        let params =
-                            ConfigParams { exported: None, no_probe: false, ..params.clone() };
-                        client.put_toml("/v1/config", &params, text).await
-                    }
-                    applied => applied,
-                }
-            }
-        };
-        let mut applied: ConfigApplied =
-            applied.map_err(|error| with_file_positions(error, &self.tolerated))?;
+        let applied = self
+            .put(client, ConfigParams { exported: self.exported.clone(), ..params.clone() })
+            .await;
+        let mut applied = applied.map_err(|error| with_file_positions(error, &self.tolerated))?;
         // The node's notes repeat the problems that were found locally, but without their positions in the file.
         // Replace those notes with the local diagnostics.
         let local = self.tolerated.iter().chain(&self.warnings);
@@ -117,6 +91,40 @@ impl TrafficFile {
         applied.notes.extend(lines(&self.tolerated));
         applied.notes.extend(lines(&self.warnings));
         Ok(applied)
+    }
+
+    /// Sends the smallest form of the configuration that the node supports. Older nodes reject unknown parameters.
+    async fn put(&self, client: &Client, mut params: ConfigParams) -> Result<ConfigApplied> {
+        let has = |reply: &Result<_>, code| matches!(reply, Err(CtlError::Refused { body, .. }) if body.code == code);
+        if let Some((apex, base)) = &self.zone {
+            let mut own = Config::default();
+            own.zones
+                .extend(self.config.zones.get(apex).map(|zone| (apex.clone(), Arc::clone(zone))));
+            for name in self.config.steered_names_in(apex) {
+                own.names.insert(name.name.clone(), Arc::clone(name));
+            }
+            let one = ConfigParams { zone: Some(apex.to_string()), ..params.clone() };
+            let reply = client.put_toml("/v1/config", &one, write_portable(&own)).await;
+            if !has(&reply, ErrorCode::BadRequest) {
+                return reply;
+            }
+            (params.one_zone, params.expect) = (true, base.clone());
+        }
+        if let Some(SentParts { text, parts, parts_of }) = self.parts_for(client).await {
+            let params = ConfigParams { parts, parts_of: Some(parts_of), ..params.clone() };
+            let reply = client.put_toml("/v1/config", &params, text).await;
+            // A conflict means that the other parts have changed meanwhile.
+            if !(has(&reply, ErrorCode::Conflict) || has(&reply, ErrorCode::BadRequest)) {
+                return reply;
+            }
+        }
+        let reply = client.put_toml("/v1/config", &params, write_portable(&self.config)).await;
+        if !(has(&reply, ErrorCode::BadRequest) && (params.exported.is_some() || params.no_probe)) {
+            return reply;
+        }
+        // A node that rejects `no_probe` never probes first.
+        let params = ConfigParams { exported: None, no_probe: false, ..params };
+        client.put_toml("/v1/config", &params, write_portable(&self.config)).await
     }
 
     /// Returns the parts of a large configuration that differ from the node's configuration. Returns `None` if the

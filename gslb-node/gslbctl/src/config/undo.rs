@@ -52,7 +52,7 @@ impl Undo {
             None if self.sending.is_attended() => confirm_older(&session.client()?).await?,
             given => given,
         };
-        self.sending.send(session, &Source::Undo(revision), self.expect, false).await
+        self.sending.send(session, &Source::Undo(revision), self.expect).await
     }
 }
 

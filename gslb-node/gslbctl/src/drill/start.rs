@@ -23,7 +23,7 @@ The drill aborts, and traffic returns immediately, in these cases:
   - The region is removed from the traffic file.
 
 During the drill, `set-weight`, `force` and `drain` are refused for the region. A second drill is refused if it \
-would send traffic to the same regions. Stop the drill first. An admin can instead use --override-safety, which ends \
+would send traffic to the same regions. Stop the drill first. An admin can instead use --accept running-drill, which ends \
 the drill.
 
 --abort-if takes these conditions, joined with `or`:

@@ -4,6 +4,7 @@ use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, HoldLatencyRequest};
+use gslb_state::safety::Risk;
 
 /// Roll back to the previous latency table, and keep it until `latency resume`.
 #[derive(Debug, Args)]
@@ -37,12 +38,12 @@ impl Rollback {
 The next latency table is built from the reports of the last 2 minutes, or from the next reports if there are none. \
 Stop a faulty reporter at least 2 minutes before you resume, or remove its token.
 
-With --override-safety, the leader accepts the next table even if it exceeds the budget for large changes. This \
+With --accept budget, the leader accepts the next table even if it exceeds the budget for large changes. This \
 option also works without a preceding rollback.
 
 Examples:
   gslbctl latency resume
-  gslbctl latency resume --override-safety --reason \"CHG-7\"")]
+  gslbctl latency resume --accept budget --reason \"CHG-7\"")]
 pub struct Resume {
     /// The reason, for the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
@@ -57,6 +58,7 @@ pub struct Resume {
 impl Resume {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         let Self { reason, override_safety, how } = self;
+        let override_safety = override_safety || session.accepts(Risk::Budget);
         let hold = HoldLatencyRequest { rolled_back: false, reason, override_safety };
         session.change(&ChangeRequest::HoldLatency(hold), &how).await
     }

@@ -2,7 +2,7 @@
 
 use super::load_limits::LoadLimiter;
 use crate::capacity::Capacity;
-use crate::capacity::loads::{Demand, Scenario, overload};
+use crate::capacity::loads::{Demand, overload};
 use crate::capacity::projection::with_region_out;
 use gslb_data_path::demand::{Cells, KeptShares, capacities, spread};
 use gslb_state::drill::{AbortDrill, Drill, Phase};
@@ -54,8 +54,8 @@ async fn abort_overloading_drills(capacity: &Capacity, cells: &Cells, state: &St
         let mut before = state.without_slow_starts();
         Arc::make_mut(&mut before.drills).running.remove(&drill.id);
         let with_drill = with_region_out(&before, drill.id, &drill.region, drill.pool.as_ref());
-        let scenario = |state| Scenario { demand: cells, state };
-        let Some(reason) = overload(scenario(&before), scenario(&with_drill)) else { continue };
+
+        let Some(reason) = overload((cells, &before), (cells, &with_drill)) else { continue };
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
         capacity
             .context

@@ -78,7 +78,7 @@ impl Capacity {
         let demand = self.collect_demand().await;
         LossInputs {
             missing_nodes: demand.missing.len() + demand.missing_observers,
-            tally: demand.tally.at_current_rate(),
+            tally: demand.tally,
             history: self.losses.history.lock().ignore_poison().clone(),
             now_ms: clock::unix_ms(),
         }

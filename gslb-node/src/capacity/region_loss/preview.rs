@@ -1,14 +1,13 @@
 //! Adds a note to the preview of a change that would make the loss of a region worse.
 
 use crate::capacity::Capacity;
-use crate::capacity::projection::state_after;
 use crate::context::text::first_and_more;
 use gslb_api::{LossChange, PlanReply};
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::region_loss::{
     LossInputs, forecast_losses, new_single_region_pools, worsened_case,
 };
-use gslb_state::{Proposal, State};
+use gslb_state::State;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -24,8 +23,8 @@ struct Comparison {
 
 impl Capacity {
     /// Adds the effect of a change on the forecast to `plan`. The caller must hold no turn that a change waits for.
-    pub(crate) async fn preview_region_loss(&self, proposal: Proposal, plan: &mut PlanReply) {
-        match self.compare_forecasts(proposal).await {
+    pub(crate) async fn preview_region_loss(&self, states: [State; 2], plan: &mut PlanReply) {
+        match self.compare_forecasts(states).await {
             Ok(Comparison { worsened, notes }) => {
                 plan.region_loss = worsened;
                 plan.notes.extend(notes);
@@ -36,14 +35,14 @@ impl Capacity {
         }
     }
 
-    async fn compare_forecasts(&self, proposal: Proposal) -> Result<Comparison, &'static str> {
+    async fn compare_forecasts(&self, states: [State; 2]) -> Result<Comparison, &'static str> {
         let latest = self.latest_forecast().map_err(|unavailable| unavailable.cause)?;
-        let state = self.context.cluster.effective_state();
+
         let comparison = async {
             let turn = Arc::clone(&self.losses.preview_turn).lock_owned().await;
             let work = move || {
                 let _turn = turn;
-                compare(&state, &proposal, &latest.inputs)
+                compare(&states, &latest.inputs)
             };
             on_thread(Priority::Low, work).await.ok()
         };
@@ -55,16 +54,11 @@ impl Capacity {
     }
 }
 
-fn compare(state: &State, proposal: &Proposal, inputs: &LossInputs) -> Comparison {
-    let mut state = state.without_freezes();
-    if proposal.must_await_confirmation() {
-        state.pending_rollback = None;
-    }
-    let Ok(changed) = state_after(&state, proposal) else { return Comparison::default() };
-    let [now, after] = [&state, &changed].map(|state| forecast_losses(state, inputs));
+fn compare(states @ [state, _]: &[State; 2], inputs: &LossInputs) -> Comparison {
+    let [now, after] = states.each_ref().map(|state| forecast_losses(state, inputs));
     let worsened = worsened_case(&now, &after);
     let mut notes = Vec::from_iter(worsened.as_ref().map(describe));
-    let pools = new_single_region_pools(&state, &now, &after);
+    let pools = new_single_region_pools(state, &now, &after);
     if !pools.is_empty() {
         let pools = first_and_more(&pools);
         notes.push(format!("after this change, pool {pools} would depend on a single region"));

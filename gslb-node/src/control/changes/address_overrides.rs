@@ -1,10 +1,9 @@
 //! Notes for the caller that drains, forces or clears an address or prefix.
 
-use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId, Target};
+use gslb_model::{EndpointId, RegionId};
 use gslb_state::command::{AddressAction, OverrideAddresses};
 use gslb_state::{
-    AddressMatch, AddressRange, Command, EndpointState, Override, OverrideKind, OverrideTarget,
-    State,
+    AddressMatch, AddressRange, Command, Override, OverrideKind, OverrideTarget, State,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +45,6 @@ pub(crate) fn address_notes(state: &State, command: &Command) -> Vec<String> {
             notes.extend(wider_overrides(state, &covered));
         }
         AddressAction::Set { .. } => {
-            notes.extend(last_of_family(state, change, &covered));
             notes.extend(fixed_fallbacks(state, change));
         }
         AddressAction::Clear => {
@@ -171,36 +169,6 @@ fn rest_of_change(state: &State, cleared: &[EndpointId]) -> Vec<String> {
     });
     let rest = rest.filter(|(id, _)| cleared.binary_search(id).is_err());
     by_override(rest).map(|text| format!("{text} remains")).collect()
-}
-
-/// Returns a note about the pools that keep answering with the range, because only endpoints of the other address
-/// family stay in service. Pools that lose a whole region are reported as names that stay.
-fn last_of_family(
-    state: &State,
-    change: &OverrideAddresses,
-    covered: &[AddressMatch<'_>],
-) -> Option<String> {
-    let ids: BTreeSet<&EndpointId> = covered.iter().map(|found| &found.endpoint.id).collect();
-    let keeps_only_other_family = |pool: &&Pool| {
-        let stays = |endpoint: &&Endpoint| {
-            !ids.contains(&endpoint.id)
-                && state.endpoint_state(pool, endpoint).0 <= EndpointState::Sick
-        };
-        let is_other_family = |endpoint: &Endpoint| matches!(endpoint.target, Target::Address(ip) if !change.range.has_family_of(ip));
-        let mut staying = pool.endpoints.iter().filter(stays).peekable();
-        staying.peek().is_some() && staying.all(is_other_family)
-    };
-    let pools: BTreeMap<&PoolId, &Pool> =
-        covered.iter().map(|found| (&found.pool.id, found.pool)).collect();
-    let pools = pools.into_values().filter(keeps_only_other_family);
-    let pools: Vec<String> = pools.map(|pool| format!("pool {}", pool.id)).collect();
-    let family = if change.range.0.address().is_ipv4() { "IPv4" } else { "IPv6" };
-    (!pools.is_empty()).then(|| {
-        format!(
-            "no other {family} endpoint is in service in {}, so {family} clients stay on these endpoints",
-            OverrideAddresses::list(&pools)
-        )
-    })
 }
 
 /// Returns a note about the policies whose `fallback` has an address within the range.

@@ -8,6 +8,7 @@ use super::address_overrides::{already_cleared_note, endpoint_overrides_in};
 use super::make::{notes, proposal};
 use crate::context::{ApiError, Result};
 use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
+use gslb_consensus::raft::Cluster;
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
 use gslb_state::command::{OverrideAddresses, RemoveNode};
@@ -42,11 +43,22 @@ impl AlreadyRemoved {
     }
 }
 
-/// Returns the details of a `clear` that has nothing to clear in `state`. Needs no quorum, unlike [`already_removed`].
-pub(crate) fn already_cleared(state: &State, proposal: &Proposal) -> Option<AlreadyRemoved> {
-    let notes =
-        [vec![already_ended_note(state, proposal)?], notes(state, &proposal.command)].concat();
-    Some(AlreadyRemoved { proposal: proposal.clone(), revision: state.revision(), notes })
+/// Returns the details of an emergency `clear` that has nothing to clear, and whether it cancels an unconfirmed change.
+pub(crate) fn already_cleared(
+    cluster: &Cluster,
+    proposal: &Proposal,
+) -> Option<(AlreadyRemoved, bool)> {
+    let state = cluster.effective_state();
+    let unseen = "there is no quorum: unreachable nodes may have an override that this node has not seen, and this \
+                  command does not clear it";
+    let mut notes =
+        [vec![already_ended_note(&state, proposal)?], notes(&state, &proposal.command)].concat();
+    notes.push(unseen.to_owned());
+    let cancels = already_ended_note(&cluster.state_with_unconfirmed(), proposal).is_none();
+    Some((
+        AlreadyRemoved { proposal: proposal.clone(), revision: state.revision(), notes },
+        cancels,
+    ))
 }
 
 /// Returns the details of the earlier removal if a request was refused only because its object is already removed.

@@ -7,8 +7,10 @@ use super::Changes;
 use super::site_change::SiteChange;
 use super::staying::staying_after;
 use crate::capacity::loads::DEMAND_TIMEOUT;
-use crate::capacity::projection::state_after;
+use crate::capacity::projection::settled;
+use crate::capacity::uniform::UniformDemand;
 use crate::context::now_ms;
+use crate::control::status::affected_names::format_names;
 use crate::control::status::clients::clients_now;
 use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
@@ -70,7 +72,8 @@ impl Changes {
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
             move || {
-                let after = state_after(&now, &proposal).ok()?;
+                let (after, _) = now.rehearse("", &proposal, now_ms(&now)).ok()?;
+                let [_, after] = settled(&now, &after, &proposal.command);
                 Some((staying_after(&now, &after, region.as_ref()), after))
             }
         };
@@ -88,26 +91,28 @@ impl Changes {
         let keeps_clients = stays.iter().any(StayingNames::are_answered);
         let uniform = Arc::clone(&self.capacity.uniform_demand);
         let work = move || {
-            let assumed = measured.is_none();
-            let cells = measured.unwrap_or_else(|| uniform.cells(&now));
-            let shift = cells.shift(&now, &after);
-            let (failing, failing_note) = failing_after([&now, &after], &cells);
-            if matches!(command, Command::AcceptBrake(_)) {
-                return brake_effect(&shift, assumed, failing);
-            }
-            // The state has the time of the previous change, which may be hours ago. An expiry starts now.
-            let after = State { time_ms: now_ms(&after), ..after };
-            let mut effect = match &region {
-                Some(region) => {
-                    effect(&now, &after, region, &command, &shift, assumed, keeps_clients)
-                }
-                None => overall_effect(&shift, assumed),
+            let cells = measured.clone().unwrap_or_else(|| uniform.cells(&now));
+            let (failing, failing_note) = failing_after([(&cells, &now), (&cells, &after)]);
+            let (assumed, movement) =
+                (measured.is_none(), Movement::new(measured, &uniform, &now, &after));
+            let mut summary = match &region {
+                Some(region) => describe(&now, &after, region, &command, &movement, keeps_clients),
+                None => movement.total(),
             };
-            effect.failing = failing;
-            if let Some(note) = failing_note {
-                effect.summary.push_str(&format!("; then {note}"));
+            if !matches!(command, Command::AcceptBrake(_)) {
+                summary.extend(failing_note.map(|note| format!("; then {note}")));
+            } else if failing >= NEGLIGIBLE_SHARE {
+                summary +=
+                    &format!("; {} of clients still have no healthy endpoint", percent(failing));
             }
-            effect
+            let (moved, shares) = shares_of(&movement.all);
+            Effect {
+                summary,
+                moved,
+                failing,
+                assumed,
+                shares: region.map(|_| shares).unwrap_or_default(),
+            }
         };
         let effect = self.summaries.compute(work).await;
         Summary { is_incomplete: effect.is_none(), effect, stays }
@@ -133,23 +138,17 @@ pub(crate) fn affected_region(state: &State, command: &Command) -> Option<Region
     }
 }
 
-/// Builds the effect of a command and its summary sentence. `keeps_clients` is true if some clients stay on the region
+/// Describes the effect of a command on a region. `keeps_clients` is true if some clients stay on the region
 /// because no other region can take them.
-fn effect(
+fn describe(
     before: &State,
     after: &State,
     region: &RegionId,
     command: &Command,
-    shift: &Shift,
-    assumed: bool,
+    movement: &Movement,
     keeps_clients: bool,
-) -> Effect {
-    let total = shift.queries.max(f64::MIN_POSITIVE);
-    let share =
-        |load: &RegionLoad| RegionShare { before: load.now / total, after: load.after / total };
-    let shares: BTreeMap<RegionId, RegionShare> =
-        shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect();
-    let moved = shift.moved / total;
+) -> String {
+    let (moved, shares) = shares_of(&movement.touched);
     let at_site = SiteChange::between(before, after, region);
     let mut summary = if moved < NEGLIGIBLE_SHARE && at_site.is_some() {
         "no traffic moves between regions".to_owned()
@@ -161,47 +160,88 @@ fn effect(
         let replaces_weight =
             matches!(command, Command::SetWeight(set) if set.current(before).is_some());
         let until = describe_expiry(after, command).unwrap_or_default();
-        let others = describe_other_regions(region, own, &shares, moved);
+        let others = describe_other_regions(region, own, &shares, moved, movement.whole());
         // If some names have no other region, report that the region keeps their clients, even if its measured share is
         // zero. Those names may just have had no recent queries.
         let region_text = match own.after < NEGLIGIBLE_SHARE && keeps_clients {
             true => format!("{region} keeps only clients that no other region can take"),
-            false => describe_region(region, own, replaces_weight),
+            false => describe_region(region, own, replaces_weight, movement.whole()),
         };
-        format!("{region_text}{until}; {others}")
+        movement.qualify(&format!("{region_text}{until}; {others}"))
     };
-    if assumed && moved >= NEGLIGIBLE_SHARE {
-        summary.push_str(" (no queries yet: assumes equal traffic from every country)");
-    }
     summary.extend(at_site.map(|change| format!("; {change}")));
-    Effect { summary, moved, failing: 0.0, assumed, shares }
+    summary
 }
 
-/// Builds the effect of a command that concerns several regions.
-fn overall_effect(shift: &Shift, assumed: bool) -> Effect {
-    let moved = shift.moved / shift.queries.max(f64::MIN_POSITIVE);
-    let summary = match moved < NEGLIGIBLE_SHARE {
-        true => "no traffic moves".to_owned(),
-        false => format!("{} of all traffic moves", percent(moved)),
-    };
-    Effect { summary, moved, failing: 0.0, assumed, shares: BTreeMap::new() }
+/// The traffic that a change moves.
+pub(super) struct Movement {
+    all: Shift,
+    /// The effect on the names with clients that move, or on all names if there are none.
+    touched: Shift,
+    /// Lists the touched names, unless they have all the traffic.
+    names: Option<String>,
+    /// Whether the touched names had no queries.
+    is_assumed: bool,
 }
 
-/// Builds the effect of releasing the mass-failure brake. The release applies the health results that the brake had
-/// held back for a pool.
-fn brake_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
-    let mut effect = Effect { failing, ..overall_effect(shift, assumed) };
-    if failing >= NEGLIGIBLE_SHARE {
-        effect.summary +=
-            &format!("; {} of clients still have no healthy endpoint", percent(failing));
+impl Movement {
+    pub(super) fn new(
+        measured: Option<Arc<Cells>>,
+        uniform: &UniformDemand,
+        now: &State,
+        after: &State,
+    ) -> Self {
+        let seen = measured.as_ref().map(|cells| cells.shift(now, after));
+        let all = seen.as_ref().map(|seen| seen.all.clone());
+        let seen = seen.filter(|seen| !seen.names.is_empty());
+        let is_assumed = seen.is_none();
+        let shifts = seen.unwrap_or_else(|| {
+            uniform.cells(now).missing_in(&measured.unwrap_or_default()).shift(now, after)
+        });
+        let all = all.unwrap_or(shifts.all);
+        let touched = if shifts.names.is_empty() { all.clone() } else { shifts.touched };
+        let names = (touched != all).then(|| format_names(&Vec::from_iter(&shifts.names)));
+        Self { all, touched, names, is_assumed }
     }
-    effect
+
+    /// Describes the movement if it concerns only some names, which the totals of a plan would hide.
+    pub(super) fn note(&self) -> Option<String> {
+        self.names.as_ref().map(|_| self.total())
+    }
+
+    fn total(&self) -> String {
+        match shares_of(&self.touched).0 {
+            ..NEGLIGIBLE_SHARE => "no traffic moves".to_owned(),
+            moved => self.qualify(&format!("{} of {} moves", percent(moved), self.whole())),
+        }
+    }
+
+    fn whole(&self) -> &'static str {
+        if self.names.is_some() { "this traffic" } else { "all traffic" }
+    }
+
+    fn qualify(&self, text: &str) -> String {
+        let names = self.names.as_ref().map(|names| format!("for {names}: ")).unwrap_or_default();
+        let caveat = " (no queries yet: assumes equal traffic from every country)";
+        format!("{names}{text}{}", if self.is_assumed { caveat } else { "" })
+    }
+}
+
+/// Returns the share of the traffic that moves, and the share of each region.
+fn shares_of(shift: &Shift) -> (f64, BTreeMap<RegionId, RegionShare>) {
+    let total = shift.queries.max(f64::MIN_POSITIVE);
+    let share =
+        |load: &RegionLoad| RegionShare { before: load.now / total, after: load.after / total };
+    (
+        shift.moved / total,
+        shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect(),
+    )
 }
 
 /// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
 /// returns a description of their answers.
-pub(crate) fn failing_after(states: [&State; 2], cells: &Cells) -> (f64, Option<String>) {
-    let clients = states.map(|state| {
+pub(crate) fn failing_after(states: [(&Cells, &State); 2]) -> (f64, Option<String>) {
+    let clients = states.map(|(cells, state)| {
         let found = ClientAnswers::new(cells, state, &Checks::from_state(state), &BTreeSet::new());
         clients_now(&found.unwrap_or_default().shares, true)
     });
@@ -237,19 +277,20 @@ fn describe_region(
     region: &RegionId,
     RegionShare { before, after }: RegionShare,
     replaces_weight: bool,
+    whole: &str,
 ) -> String {
     let (old_share, new_share) = (percent(before), percent(after));
     match (before < NEGLIGIBLE_SHARE, after < NEGLIGIBLE_SHARE) {
         (true, true) => format!("{region} gets no traffic, as before"),
         (false, true) => format!("{region} gets no traffic"),
-        (true, false) => format!("{region} gets {new_share} of all traffic"),
+        (true, false) => format!("{region} gets {new_share} of {whole}"),
         _ if (after - before).abs() < NEGLIGIBLE_SHARE => {
-            format!("{region} keeps its {new_share} of all traffic")
+            format!("{region} keeps its {new_share} of {whole}")
         }
         _ if after < before && !replaces_weight => {
             format!("{region} keeps {} of its traffic", percent(after / before))
         }
-        _ => format!("{region} gets {new_share} of all traffic instead of {old_share}"),
+        _ => format!("{region} gets {new_share} of {whole} instead of {old_share}"),
     }
 }
 
@@ -259,6 +300,7 @@ fn describe_other_regions(
     own: RegionShare,
     shares: &BTreeMap<RegionId, RegionShare>,
     moved: f64,
+    whole: &str,
 ) -> String {
     let is_losing = own.after < own.before;
     let gain = |share: &RegionShare| {
@@ -290,7 +332,7 @@ fn describe_other_regions(
     } else {
         String::new()
     };
-    format!("{} of all traffic moves{counterparts}{remaining}", percent(moved))
+    format!("{} of {whole} moves{counterparts}{remaining}", percent(moved))
 }
 
 fn describe_remaining(shares: &BTreeMap<RegionId, RegionShare>) -> String {
@@ -416,8 +458,28 @@ mod tests {
     fn summary_of(before: &State, command: &Command) -> String {
         let after = before.dry_run(command).unwrap();
         let region = affected_region(before, command).unwrap();
-        let shift = UniformDemand::default().cells(before).shift(before, &after);
-        effect(before, &after, &region, command, &shift, false, false).summary
+        let uniform = UniformDemand::default();
+        let movement = Movement::new(Some(uniform.cells(before)), &uniform, before, &after);
+        describe(before, &after, &region, command, &movement, false)
+    }
+
+    #[test]
+    fn summary_is_about_the_names_that_move() {
+        let mut file = traffic_file();
+        file.pool("small");
+        file.endpoint("a", "fra").address("192.0.2.8");
+        file.endpoint("b", "iad").address("192.0.2.9");
+        file.name("small.shop.example", "small").policy("order");
+        let (before, uniform) = (state_from(&file.finish()), UniformDemand::default());
+        let after = before.dry_run(drain(OverrideTarget::Endpoint("a".parse().unwrap()))).unwrap();
+        for (queried, is_assumed) in [(&before, false), (&state(), true)] {
+            let movement =
+                Movement::new(Some(Arc::new(Cells::uniform(queried))), &uniform, &before, &after);
+            assert!(
+                movement.total().starts_with("for small.shop.example: 100 % of this traffic moves")
+            );
+            assert_eq!((movement.is_assumed, movement.all.moved == 0.0), (is_assumed, is_assumed));
+        }
     }
 
     #[test]
@@ -430,7 +492,7 @@ mod tests {
         let cells = UniformDemand::default().cells(&state());
         let state = state_from(&text);
         let command = drain(OverrideTarget::Region("fra".parse().unwrap()));
-        let after = state_after(&state, &command.clone().into()).unwrap();
+        let after = state.dry_run(&command).unwrap();
         let region = "fra".parse().unwrap();
         let stays = staying_after(&state, &after, Some(&region));
         assert_eq!(
@@ -439,8 +501,8 @@ mod tests {
         );
         // The measured demand has queries only for www.shop.example, none for old.shop.example. The summary must still
         // report that region `fra` keeps some clients.
-        let shift = cells.shift(&state, &after);
-        let summary = effect(&state, &after, &region, &command, &shift, false, true).summary;
+        let movement = Movement::new(Some(cells), &UniformDemand::default(), &state, &after);
+        let summary = describe(&state, &after, &region, &command, &movement, true);
         let expected = "fra keeps only clients that no other region can take until 00:01 UTC; 100 % of all traffic moves, \
                         all to iad; now iad 100 %";
         assert_eq!(summary, expected);

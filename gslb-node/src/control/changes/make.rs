@@ -1,32 +1,29 @@
-//! Handles every change: builds its command, checks the caller's role and the capacity of the regions, and commits the
-//! command. The reply describes the effect and includes notes for the caller.
-//!
-//! ```text
-//! POST /v1/changes --+--> ChangeRequest --> proposal -> role, capacity --> Raft --> reply with the effect
-//! other routes ------+                          |
-//! POST /v1/plan --------------------------------+--> apply to a copy of the state --> preview
-//! ```
+//! Turns a request into a command, and commits it or serves it as an emergency change. The reply describes the effect and
+//! includes notes for the caller.
 
+use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};
-use super::already_removed::already_removed;
+use super::already_removed::{already_cleared, already_removed};
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
 use super::site_notes::site_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
-use super::{Changes, emergency};
 use crate::context::{Body, Operator, Result};
+use crate::control::admission::{Case, propose};
 use crate::control::cluster::access::grant_notes;
 use crate::dnssec::disable::disable_notes;
 use crate::dnssec::key_generation::KeyGenerator;
+use crate::emergency::caveats;
 use crate::emergency::caveats::unreachable_members;
-use crate::emergency::submit::{has_quorum, is_quorum_failure};
+use crate::emergency::submit::{api_error, delivery, has_quorum, is_quorum_failure};
 use crate::geoip::routes::repaired_rollout;
 use crate::takeover::overview::split_note;
-use crate::trial::admission::Purpose;
 use axum::Json;
-use gslb_api::{Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
+use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
+use gslb_consensus::raft::EmergencyRequest;
 use gslb_state::emergency::check_emergency_proposal;
+use gslb_state::safety::Risk;
 use gslb_state::{Command, Proposal, Revision, State};
 use std::sync::Arc;
 
@@ -61,7 +58,34 @@ pub(crate) async fn change(
             }
         }
     }
-    emergency::make(changes, operator, proposal).await.map(Json)
+    emergency_change(changes, operator, proposal).await.map(Json)
+}
+
+/// Stores a change, and passes it to the reachable nodes. Returns its effect and the nodes that serve it.
+async fn emergency_change(
+    changes: &Changes,
+    operator: Operator,
+    proposal: Proposal,
+) -> Result<Applied> {
+    let cluster = &changes.context.cluster;
+    let mut case = Case::new(cluster.effective_state(), proposal, operator);
+    case.is_emergency = true;
+    case.admit(changes).await?;
+    if let Some((cleared, false)) = already_cleared(cluster, &case.proposal) {
+        return Ok(cleared.into_applied());
+    }
+    // A change that cannot be applied may still repeat or cancel an earlier emergency change.
+    if case.after.is_some() {
+        case.refuse_if(|_| true)?;
+    }
+    let (origin, own_verdicts) = (case.operator.origin.clone(), changes.probes.board.verdicts());
+    let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
+    let receipt = cluster.submit_emergency(request).await.map_err(api_error)?;
+    let before = receipt.plan.before;
+    let summary = changes.summary_on(Arc::clone(&before), case.proposal.clone()).await;
+    let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
+    applied.notes.extend(caveats::notes(&changes.context));
+    Ok(Applied { emergency: Some(delivery(receipt.plan.change.id, receipt.nodes)), ..applied })
 }
 
 async fn ordinary_change(
@@ -97,21 +121,30 @@ async fn commit_change(
         // rest on a stale state.
         changes.context.read(Consistency::Linearizable).await?;
     }
-    let before = changes.context.cluster.state();
-    let Steps { prerequisite, proposal } = steps(changes, request)?;
+    let before = changes.context.cluster.effective_state();
+    let Steps { prerequisite, proposal } = steps(changes, request, operator.accepted.as_ref())?;
     if let Some(command) = prerequisite {
         before.dry_run(&command)?.dry_run(&proposal)?;
         propose(changes, command, operator.for_additional_change()).await?;
     }
-    let (revision, id) = propose(changes, proposal.clone(), operator).await?;
-    let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
-    notes.extend(split_note(&changes.context));
-    let endpoints = covered_endpoints(&before, &proposal.command);
-    let Summary { effect, stays, is_incomplete } =
-        changes.summary(before, proposal, revision).await;
-    notes.extend(StayingNames::describe(&stays));
+    let mut case = Case::new(Arc::clone(&before), proposal, operator);
+    let (revision, id) = case.commit(changes).await?;
+    case.report.notes.extend(split_note(&changes.context));
+    let summary = changes.summary(before, case.proposal.clone(), revision).await;
+    Ok(Json(Applied { id, ..reply(case, revision, summary) }))
+}
+
+fn reply(
+    case: Case,
+    revision: Revision,
+    Summary { effect, stays, is_incomplete }: Summary,
+) -> Applied {
+    let Case { before, command, proposal, report, .. } = case;
+    let mut notes =
+        [notes(&before, &command), report.notes, StayingNames::describe(&stays)].concat();
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
-    Ok(Json(Applied { id, effect, notes, stays, endpoints, ..Applied::new(revision, change) }))
+    let endpoints = covered_endpoints(&before, &command);
+    Applied { effect, notes, stays, endpoints, ..Applied::new(revision, proposal.summary()) }
 }
 
 /// The commands that carry out a request.
@@ -121,12 +154,18 @@ pub(crate) struct Steps {
     pub(crate) proposal: Proposal,
 }
 
-pub(crate) fn steps(changes: &Changes, request: &ChangeRequest) -> Result<Steps> {
+pub(crate) fn steps(
+    changes: &Changes,
+    request: &ChangeRequest,
+    accepted: Option<&Accepted>,
+) -> Result<Steps> {
     let (state, parents) = (changes.context.cluster.state(), changes.dnssec.parents());
     let context =
         RequestContext { state: &state, parents: &parents, keys: &KeyGenerator(&changes.context) };
     let mut proposal = request.proposal(&context)?;
-    if request.overrides_budget() == Some(true) {
+    if request.overrides_budget() == Some(true)
+        || accepted.is_some_and(|it| it.risks.contains(&Risk::Budget))
+    {
         proposal = proposal.overriding_budget()?;
     }
     if request.is_emergency() {
@@ -136,7 +175,7 @@ pub(crate) fn steps(changes: &Changes, request: &ChangeRequest) -> Result<Steps>
 }
 
 pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Proposal> {
-    Ok(steps(changes, request)?.proposal)
+    Ok(steps(changes, request, None)?.proposal)
 }
 
 pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
@@ -150,20 +189,4 @@ pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
         grant_notes,
     ];
     notes.into_iter().flat_map(|notes| notes(state, command)).collect()
-}
-
-/// Commits a command, and returns its revision and the ID that it assigned, if any.
-///
-/// The caller's role is checked here as well as when the command is applied, so that forbidden commands stay out of the
-/// Raft log.
-pub(crate) async fn propose(
-    changes: &Changes,
-    proposal: impl Into<Proposal>,
-    Operator { principal, origin }: Operator,
-) -> Result<(Revision, Option<u64>)> {
-    let proposal = proposal.into();
-    changes.context.cluster.state().authorize(&principal.name, &principal.grant, &proposal)?;
-    changes.capacity.refuse_overload(&proposal).await?;
-    changes.admission.try_command(&proposal, Purpose::Commit).await?;
-    changes.context.commit(proposal, origin).await
 }

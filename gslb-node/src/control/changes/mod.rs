@@ -2,17 +2,15 @@
 //! Raft. The reply describes its effect. A plan runs the same checks on a copy of the state, and returns a preview.
 //!
 //! ```text
-//! routes, drill -> make: role, capacity, trial -> Raft -> summaries: effect, staying, notes -> reply
-//!                   `-> emergency: without a quorum, to the reachable nodes instead of Raft
-//! plan ----------> the same checks on a copy of the state -> preview
+//! routes, drill -> make -> admission -> Raft -> summaries: effect, staying, notes -> reply
+//!                          `-> without a quorum, to the reachable nodes instead of Raft
+//! plan ----------> admission -> preview
 //! ```
 
 mod address_overrides;
 mod already_removed;
-pub(crate) mod answers;
 pub(crate) mod drill;
 pub(crate) mod effect;
-mod emergency;
 pub(crate) mod make;
 pub(crate) mod plan;
 mod prior_state;
@@ -35,7 +33,7 @@ use crate::geoip::Geoip;
 use crate::health::Probes;
 use crate::hosts::HostNames;
 use crate::probe_first::ProbeFirst;
-use crate::trial::admission::Admission;
+use crate::trial::runner::TrialRunner;
 use gslb_model::document::parts::PartChecksums;
 use std::sync::{Arc, Mutex};
 use tokio::sync::OwnedMutexGuard;
@@ -43,7 +41,7 @@ use tokio::sync::OwnedMutexGuard;
 /// The components of the node that are needed to make a change, and the limits on concurrent changes.
 pub(crate) struct Changes {
     pub(super) context: Arc<Context>,
-    pub(super) admission: Arc<Admission>,
+    pub(super) trial_runner: Arc<TrialRunner>,
     pub(super) audit: Arc<AuditTrail>,
     pub(super) capacity: Arc<Capacity>,
     pub(super) dns: Arc<Dns>,
@@ -67,7 +65,7 @@ impl Changes {
     pub(super) fn new(features: &Features) -> Self {
         Self {
             context: Arc::clone(&features.context),
-            admission: Arc::clone(&features.admission),
+            trial_runner: Arc::clone(&features.trial_runner),
             audit: Arc::clone(&features.audit),
             capacity: Arc::clone(&features.capacity),
             dns: Arc::clone(&features.dns),

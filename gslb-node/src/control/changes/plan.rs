@@ -1,161 +1,156 @@
 //! Previews a change by running the real steering code on the measured query demand.
 
 use super::address_overrides::covered_endpoints;
-use super::already_removed::already_removed;
-use super::effect::{affected_region, failing_after};
+use super::already_removed::{already_cleared, already_removed};
+use super::effect::{Movement, affected_region, failing_after};
 use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
-use super::{Changes, emergency, make};
+use super::{Changes, make};
 use crate::anycast::arrivals::clients_of_site;
+use crate::capacity::demand::ClusterDemand;
 use crate::capacity::loads::moves_clients;
-use crate::capacity::projection::state_after;
 use crate::context::budget::run_low_priority;
-use crate::context::consistency::has_lost_quorum;
-use crate::context::error::EMERGENCY_HINT;
-use crate::context::{Body, Context, Principal, Result, now_ms};
-use crate::emergency::submit::has_quorum;
-use crate::trial::admission::Purpose;
-use axum::{Extension, Json};
+use crate::context::{Body, Operator, Result, now_ms};
+use crate::control::admission::Case;
+use crate::emergency::caveats;
+use crate::emergency::submit::{api_error, has_quorum};
+use axum::Json;
 use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
+use gslb_consensus::raft::EmergencyRequest;
 use gslb_data_path::compare::compare_all_answers;
 use gslb_data_path::demand::{self, Cells, capacities};
-use gslb_state::{Command, Proposal, State};
+use gslb_state::{Command, Proposal};
 use std::sync::Arc;
+
+const EMERGENCY_NOTE: &str =
+    "there is no quorum: the reachable nodes would serve this as an emergency change";
+const CANCELS_NOTE: &str = "there is no quorum: this would cancel an unconfirmed change, and the answers would stay the same";
 
 /// `POST /v1/plan`: previews the effect of a change on the current traffic, without making the change.
 pub(crate) async fn plan(
     changes: Arc<Changes>,
-    Extension(principal): Extension<Principal>,
+    operator: Operator,
     Body(request): Body<ChangeRequest>,
 ) -> Result<Json<PlanReply>> {
-    let turn = changes.context.queues.turn(principal.key()).await;
-    if request.is_emergency() && !has_quorum(&changes.context).await {
-        let proposal = make::proposal(&changes, &request)?;
-        return emergency::preview(&changes, &principal, proposal).await.map(Json);
+    let context = &changes.context;
+    if !request.is_emergency() || has_quorum(context).await {
+        return Ok(Json(match preview(&changes, operator, &request, false).await {
+            Err(refusal) => already_removed(&changes, &request, refusal).await?.into_plan(),
+            Ok(plan) => plan,
+        }));
     }
-    let removed = match preview(&changes, &principal, &request, turn).await {
-        Err(refusal) => already_removed(&changes, &request, refusal).await?,
-        done => return done,
+    let proposal = make::proposal(&changes, &request)?;
+    let mut plan = match already_cleared(&context.cluster, &proposal) {
+        None => preview(&changes, operator, &request, true).await?,
+        Some((cleared, false)) => cleared.into_plan(),
+        Some((cleared, true)) => PlanReply {
+            change: proposal.summary(),
+            notes: vec![CANCELS_NOTE.to_owned()],
+            ..cleared.into_plan()
+        },
     };
-    Ok(Json(removed.into_plan()))
-}
-
-/// Previews a change. Ends the caller's `turn` before the region loss forecast, which must delay no change.
-async fn preview(
-    changes: &Changes,
-    principal: &Principal,
-    request: &ChangeRequest,
-    turn: impl Send,
-) -> Result<Json<PlanReply>> {
-    let steps = make::steps(changes, request)?;
-    let command = &steps.proposal.command;
-    if !has_forecast(command) {
-        let state = changes.context.cluster.state();
-        let clients = match command {
-            Command::SetSiteRoute(set) if set.kind.is_some() => {
-                clients_of_site(&changes.capacity, &state, &set.site).await
-            }
-            _ => None,
-        };
-        let mut notes = make::notes(&state, command);
-        notes.extend(clients);
-        notes.extend(freeze_warnings(&state, now_ms(&state)));
-        let plan = preview_settings(&state.without_freezes(), &principal.name, &steps)?;
-        let over_budget =
-            changes.admission.try_command(&steps.proposal, Purpose::Preview).await.err();
-        let over_budget = over_budget.map(|error| error.message().to_owned());
-        let Context { cluster, heartbeats, .. } = &*changes.context;
-        let refused = quorum_refusal(&changes.context)
-            .or_else(|| cluster.majority_refusal(command, |id| !heartbeats.is_silent(id)))
-            .or(over_budget);
-        notes.extend(refused.iter().map(|reason| format!("this would be refused: {reason}")));
-        return Ok(Json(PlanReply { notes, refused, ..plan }));
-    }
-    let mut plan = forecast(changes, steps.proposal.clone()).await?;
-    drop(turn);
-    changes.capacity.preview_region_loss(steps.proposal, &mut plan).await;
+    plan.notes.extend(caveats::notes(context));
     Ok(Json(plan))
 }
 
-/// Returns whether a command can move clients immediately, so that a traffic forecast is useful.
-fn has_forecast(command: &Command) -> bool {
-    moves_clients(command) || matches!(command, Command::StopDrill(_) | Command::AcceptBrake(_))
-}
-
-/// Applies a command to a copy of this node's state, and forecasts where the current queries would be routed.
-pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<PlanReply> {
-    forecast_with(changes, proposal, quorum_refusal(&changes.context)).await
-}
-
-/// Like [`forecast`], but reports `quorum_refusal` instead of checking for a quorum.
-pub(super) async fn forecast_with(
+async fn preview(
     changes: &Changes,
-    proposal: Proposal,
-    quorum_refusal: Option<String>,
+    operator: Operator,
+    request: &ChangeRequest,
+    is_emergency: bool,
 ) -> Result<PlanReply> {
-    // Forecast the final result of the change, not its first step. Regions in slow start count with their full share.
-    let (now, demand_report) = (
-        changes.context.cluster.effective_state().without_slow_starts(),
-        changes.capacity.collect_demand().await,
-    );
-    let overload = changes.capacity.refuse_overload(&proposal).await.err();
-    let refused = quorum_refusal.or(overload.map(|error| error.message().to_owned()));
-    let mut notes = make::notes(&now, &proposal.command);
-    notes.extend(freeze_warnings(&now, now_ms(&now)));
-    let mut now = now.without_freezes();
-    if proposal.must_await_confirmation() {
-        now.pending_rollback = None;
+    let cluster = &changes.context.cluster;
+    let turn = changes.context.queues.turn(operator.principal.key()).await;
+    let make::Steps { prerequisite, proposal } =
+        make::steps(changes, request, operator.accepted.as_ref())?;
+    let now = cluster.effective_state();
+    let prepared = prerequisite.map(|command| now.dry_run(command)).transpose()?;
+    let mut case =
+        Case::new(prepared.map_or_else(|| Arc::clone(&now), Arc::new), proposal, operator);
+    (case.params.plan, case.is_emergency) = (true, is_emergency);
+    case.admit(changes).await?;
+    let (mut plan, command) = (verdict(&case)?, &case.command);
+    if is_emergency {
+        // Check the limits of emergency changes. Every role may preview a change, so use the rights of the node.
+        let (origin, own_verdicts) = (Operator::leader().origin, changes.probes.board.verdicts());
+        let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
+        case.refuse_if(|finding| finding.is_replicated)?;
+        cluster.plan_emergency(&request).map_err(api_error)?;
+        case.report.notes.push(EMERGENCY_NOTE.to_owned());
     }
-    let work = move || {
-        now.check_something_moves(&proposal)?;
-        let after = state_after(&now, &proposal)?;
-        let stays = staying_after(&now, &after, affected_region(&now, &proposal.command).as_ref());
-        notes.extend(StayingNames::describe(&stays));
-        let measured = Cells::new(&demand_report.tally, &now);
-        let cells = if measured.queries() > 0.0 { measured } else { Cells::uniform(&now) };
-        let (_, failing) = failing_after([&now, &after], &cells);
-        notes.extend(failing.map(|failing| format!("after this change, {failing}")));
-        let forecast = demand::forecast(&demand_report.tally, &now, &after);
-        // Clients can get other addresses without changing their region.
-        let answers = (forecast.moved.is_empty() && Arc::ptr_eq(&now.config, &after.config))
-            .then(|| compare_all_answers(&now, &after).with_demand(&demand_report.tally, &now));
-        Ok(PlanReply {
-            change: proposal.summary(),
-            revision: now.revision(),
-            forecast,
-            answers: answers.filter(|answers| !answers.is_empty()),
-            settings: None,
-            capacities: capacities(&after),
-            nodes: demand_report.nodes,
-            missing: demand_report.missing,
-            observers: demand_report.observers,
-            notes,
-            stays,
-            endpoints: covered_endpoints(&now, &proposal.command),
-            refused,
-            region_loss: None,
-            missing_observers: demand_report.missing_observers,
-        })
-    };
-    // The forecast is slow with many queried names and client locations, so run it on a low-priority thread.
-    run_low_priority("cannot preview the change: see the node's log", work).await?
+    if moves_clients(command) || matches!(command, Command::StopDrill(_) | Command::AcceptBrake(_))
+    {
+        plan = forecast(changes, &case, turn).await?;
+    } else if let Some(after) = &case.after {
+        if let Command::SetSiteRoute(set) = command
+            && set.kind.is_some()
+        {
+            plan.notes.extend(clients_of_site(&changes.capacity, &now, &set.site).await);
+        }
+        plan.notes
+            .extend(plan.refused.iter().map(|reason| format!("this would be refused: {reason}")));
+        let (now, after) = command.before_and_after(&now, after);
+        plan.settings = Some(Settings { now, after });
+    }
+    plan.notes.extend(case.report.notes);
+    Ok(PlanReply { revision: now.revision(), ..plan })
 }
 
-pub(crate) fn quorum_refusal(context: &Context) -> Option<String> {
-    let lacks_quorum = !context.cluster.is_observer() && has_lost_quorum(&context.cluster.status());
-    lacks_quorum.then(|| format!("there is no quorum: see gslbctl status\n{EMERGENCY_HINT}"))
-}
-
-/// Previews a change that moves no traffic, by showing the affected settings before and after it.
-fn preview_settings(now: &State, actor: &str, steps: &make::Steps) -> Result<PlanReply> {
-    let make::Steps { prerequisite, proposal } = steps;
-    let prepared = prerequisite.as_ref().map(|command| now.dry_run(command)).transpose()?;
-    let after = prepared.as_ref().unwrap_or(now).dry_run_as(actor, proposal)?;
-    let (old, new) = proposal.command.before_and_after(now, &after);
+/// Returns a plan with the results of the checks.
+fn verdict(case: &Case) -> Result<PlanReply> {
+    case.refuse_if(|finding| finding.fails_plan())?;
+    let Case { before, command, .. } = case;
     Ok(PlanReply {
-        change: proposal.summary(),
-        revision: now.revision(),
-        settings: Some(Settings { now: old, after: new }),
+        change: Proposal { command: command.clone(), ..case.proposal.clone() }.summary(),
+        revision: before.revision(),
+        notes: [make::notes(before, command), freeze_warnings(before, now_ms(before))].concat(),
+        endpoints: covered_endpoints(before, command),
+        refused: case.refused(),
+        findings: case.findings(),
         ..PlanReply::default()
     })
+}
+
+/// Forecasts where the current queries would go after a checked change. Ends the caller's `turn` before the region loss
+/// forecast, which must delay no change.
+pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) -> Result<PlanReply> {
+    let mut plan = verdict(case)?;
+    let Some(states) = case.settled() else { return Ok(plan) };
+    let ClusterDemand { tally, nodes, missing, observers, missing_observers, .. } =
+        changes.capacity.collect_demand().await;
+    let ([now, after], region) = (states.clone(), affected_region(&case.before, &case.command));
+    let uniform = Arc::clone(&changes.capacity.uniform_demand);
+    let work = move || {
+        plan.stays = staying_after(&now, &after, region.as_ref());
+        plan.notes.extend(StayingNames::describe(&plan.stays));
+        let has_same_config = Arc::ptr_eq(&now.config, &after.config);
+        let measured = Arc::new(Cells::new(&tally, &now));
+        let is_measured = measured.queries() > 0.0;
+        let cells = if is_measured { measured } else { uniform.cells(&now) };
+        let later = match (has_same_config, is_measured) {
+            (true, _) => &*cells,
+            (false, true) => &Cells::new(&tally, &after),
+            (false, false) => &Cells::uniform(&after),
+        };
+        let (_, failing) = failing_after([(&cells, &now), (later, &after)]);
+        plan.notes.extend(failing.map(|failing| format!("after this change, {failing}")));
+        plan.forecast = demand::forecast(&tally, &now, &after);
+        if has_same_config {
+            plan.notes
+                .extend(Movement::new(is_measured.then_some(cells), &uniform, &now, &after).note());
+        }
+        // Clients can get other addresses without changing their region.
+        if has_same_config && plan.forecast.moved.is_empty() {
+            let answers = compare_all_answers(&now, &after).with_demand(&tally, &now);
+            plan.answers = Some(answers).filter(|answers| !answers.is_empty());
+        }
+        plan.capacities = capacities(&after);
+        plan
+    };
+    let mut plan = run_low_priority("cannot preview the change: see the node's log", work).await?;
+    drop(turn);
+    if !case.is_emergency {
+        changes.capacity.preview_region_loss(states, &mut plan).await;
+    }
+    Ok(PlanReply { nodes, missing, observers, missing_observers, ..plan })
 }

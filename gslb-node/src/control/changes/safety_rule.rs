@@ -33,7 +33,7 @@ pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let warnings = active.map(|(name, entry)| {
         format_timestamps(&format!(
             "change freeze: {}, rule {name} (by {}: {}). Health checks still take effect; admins can \
-             use --override-safety",
+             use --accept freeze",
             entry.rule, entry.owner, entry.reason
         ))
     });

@@ -2,12 +2,11 @@
 //! `status` list these names.
 
 use gslb_api::StayingNames;
+use gslb_data_path::outlook::stuck_names;
 use gslb_model::RegionId;
-use gslb_state::{Command, State, safety::StuckNames};
-
-pub(crate) fn staying(state: &State) -> Vec<StayingNames> {
-    state.stuck_names().iter().map(StayingNames::new).collect()
-}
+use gslb_state::State;
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 /// Returns the names that become stuck through a change, and all names that are stuck on `region`. A name is stuck if
 /// it stays on an out-of-service region because no other region can take its clients.
@@ -16,29 +15,11 @@ pub(crate) fn staying_after(
     after: &State,
     region: Option<&RegionId>,
 ) -> Vec<StayingNames> {
-    let after = after.stuck_names();
-    if after.is_empty() {
-        return Vec::new();
-    }
-    let before = before.stuck_names();
-    let key = |stuck: &StuckNames<'_>| {
-        let fenced: Vec<_> = stuck.fenced.iter().copied().cloned().collect();
-        (stuck.region.clone(), stuck.pool.clone(), stuck.get, fenced)
-    };
-    let is_new = |stuck: &StuckNames<'_>| !before.iter().any(|known| key(known) == key(stuck));
-    let reported = after.iter().filter(|stuck| region == Some(stuck.region) || is_new(stuck));
-    reported.map(StayingNames::new).collect()
-}
-
-/// Returns the names that a new configuration would leave on an out-of-service region, because no other region could
-/// take their clients.
-pub(crate) fn staying_after_config(before: &State, put: &Command) -> Vec<StayingNames> {
-    // Skip the dry run, which is slow for a large configuration, if nothing is out of service. No name can then stay on
-    // an out-of-service region.
-    if !before.takes_something_out() {
-        return Vec::new();
-    }
-    before.dry_run(put).map_or_else(|_| Vec::new(), |after| staying_after(before, &after, None))
+    let key = |it: &StayingNames| (it.region.clone(), it.pool.clone(), it.get, it.fenced.clone());
+    let known = LazyCell::new(|| BTreeSet::from_iter(stuck_names(before).iter().map(key)));
+    let mut stuck = stuck_names(after);
+    stuck.retain(|it| region == Some(&it.region) || !known.contains(&key(it)));
+    stuck
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 /// How long a reply waits for a summary.
-const TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of summaries that are computed at once. A late summary cannot be cancelled, so this limits the
 /// threads that late summaries occupy.

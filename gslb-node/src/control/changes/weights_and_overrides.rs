@@ -3,11 +3,12 @@
 use super::address_overrides::endpoint_overrides_in;
 use crate::context::now_ms;
 use crate::context::text::format_span;
+use gslb_data_path::compile::AllDownAnswer;
+use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::document::units::format_ms;
-use gslb_model::{AllDown, Endpoint, Pool, SteeredName};
+use gslb_model::{Endpoint, Pool};
 use gslb_state::command::{AfterExpiry, SetWeight};
 use gslb_state::{Command, EndpointState, OverrideKind, OverrideTarget, State};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Returns notes for a caller that sets a weight. The notes name the runtime weight that is replaced, and anything that
@@ -43,7 +44,8 @@ fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
     let reason_text = record.map(|entry| entry.reason.as_str()).filter(|reason| !reason.is_empty());
     let reason_suffix = reason_text.map_or_else(String::new, |reason| format!(": {reason}"));
     let (weight, actor) = (previous.weight, &previous.actor);
-    let is_suspended = set.returning_weight(state).is_some_and(|next| next.runtime == *previous);
+    let is_suspended =
+        set.returning_weight(state).is_some_and(|next| next.runtime.changed == previous.changed);
     let verb = if is_suspended { "suspends" } else { "ends" };
     Some(format!(
         "this {verb} the runtime weight {weight} set by {actor} {since} ago{reason_suffix}"
@@ -182,20 +184,18 @@ fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String>
 fn consequence_of_clear(state: &State, target: &OverrideTarget) -> String {
     let mut after = state.clone();
     Arc::make_mut(&mut after.overrides).remove(target);
-    let config = &after.config;
-    let has_only_failed = |pool: &Pool| {
-        let state_of = |endpoint: &Endpoint| after.endpoint_state(pool, endpoint).0;
-        let mut targeted = pool.endpoints.iter().filter(|e| is_targeted(target, pool, e));
-        targeted.any(|endpoint| state_of(endpoint) == EndpointState::Sick)
-            && pool.endpoints.iter().all(|endpoint| state_of(endpoint) != EndpointState::Up)
+    let is_sick = |pool: &Pool, it: &Endpoint| {
+        is_targeted(target, pool, it) && after.endpoint_state(pool, it).0 == EndpointState::Sick
     };
-    let failed_pools: BTreeSet<_> =
-        config.pools.values().filter(|pool| has_only_failed(pool)).map(|pool| &pool.id).collect();
-    let serves_all = |name: &SteeredName| {
-        let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
-        policy.is_none_or(|policy| matches!(policy.all_down, AllDown::All))
-    };
-    match config.names.values().find(|name| failed_pools.contains(&name.pool) && serves_all(name)) {
+    let served = all_down_names(&after).into_iter().find(|down| {
+        let pool = after
+            .config
+            .pools
+            .get(down.pool)
+            .filter(|_| down.all_down_answer == AllDownAnswer::All);
+        pool.is_some_and(|pool| pool.endpoints.iter().any(|it| is_sick(pool, it)))
+    });
+    match served.as_ref().and_then(|down| down.names.first()) {
         Some(name) => format!(
             "failed endpoints are served for {}, because no endpoint of pool {} is up (all_down = \"all\")",
             name.name, name.pool

@@ -4,8 +4,8 @@ use crate::backups::archive::OLD_CLIENTS;
 use crate::context::budget::run_low_priority;
 use crate::context::reports::{Reports, known_nodes, refresh_reports};
 use crate::context::{ApiError, Body, Operator, Result};
+use crate::control::admission::propose;
 use crate::control::changes::Changes;
-use crate::control::changes::make::propose;
 use crate::members::upgrade::is_older;
 use axum::Json;
 use gslb_api::{

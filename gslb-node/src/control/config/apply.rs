@@ -1,20 +1,18 @@
 //! API handlers that receive a traffic file, or the changed parts of one.
 
 use super::notes::existing_problem_notes;
-use super::replace::{Replacement, replace};
-use super::revision::parse_expect;
+use super::replace::{Source, replace};
 use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Operator, Params, Result, Text};
 use crate::control::changes::Changes;
 use crate::geoip::rule_check::unknown_location_notes;
 use axum::Json;
 use gslb_api::{ConfigApplied, ConfigParams, ConfigSums};
-use gslb_model::Faults;
 use gslb_model::document::parts::Part;
 use gslb_model::document::{self, Document};
 use gslb_model::error::lines;
-use gslb_state::command::PutConfig;
-use gslb_state::{Command, State};
+use gslb_model::{Config, DnsName, Faults};
+use gslb_state::State;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,19 +25,30 @@ pub(crate) async fn apply(
     Params(params): Params<ConfigParams>,
     Text(text): Text,
 ) -> Result<Json<ConfigApplied>> {
-    let no_files = |name: &str| {
-        Err(format!("the node cannot read {name}: use gslbctl apply, which sends the file along"))
-    };
     if changes.context.cluster.state().pending_rollback.is_some() {
         // This node may not have applied the confirmation yet. Without a quorum, the change fails later anyway.
         let _ = changes.context.cluster.linearizable().await;
     }
-    let turn = changes.turn(&operator.principal).await;
-    let (before, geoip_table) = (changes.context.cluster.state(), changes.geoip.table());
+    replace(&changes, operator, Source::File(Arc::new(text)), &params).await
+}
+
+/// Returns the configuration that a request puts in place of that in `before`, and the warnings about it.
+pub(super) async fn read(
+    changes: &Changes,
+    operator: &Operator,
+    before: &Arc<State>,
+    text: &Arc<String>,
+    params: &ConfigParams,
+) -> Result<(Arc<Config>, Vec<String>)> {
+    let no_files = |name: &str| {
+        Err(format!("the node cannot read {name}: use gslbctl apply, which sends the file along"))
+    };
+    let zone = params.zone.as_deref().map(str::parse::<DnsName>).transpose();
+    let zone = zone.map_err(|error| ApiError::bad_request(format!("`zone`: {error}")))?;
     // While secret monitor headers are withheld from some endpoints, a caller with rights to the whole configuration
     // must apply the whole file. Any apply by such a caller approves sending the headers to all endpoints, so refuse an
     // apply of a single zone.
-    if params.one_zone
+    if (params.one_zone || zone.is_some())
         && operator.principal.grant.covers_whole_config()
         && !before.secrets_withheld.is_empty()
     {
@@ -48,12 +57,16 @@ pub(crate) async fn apply(
              traffic file first",
         ));
     }
-    let sent = sent_parts(&params, &before)?;
-    let (current, only_parts) = (Arc::clone(&before), sent.clone());
+    let sent = sent_parts(params, before)?;
+    let (current, text, geoip_table) =
+        (Arc::clone(before), Arc::clone(text), changes.geoip.table());
     let parse = move || -> Result<_, Faults> {
-        let parsed = match &only_parts {
-            None => document::read_new(&text, None, &no_files),
-            Some(parts) => document::read_parts(&text, &current.config, parts),
+        let parsed = match (&zone, &sent) {
+            (Some(apex), _) => {
+                document::read_one_zone(&text, None, &no_files, &current.config, apex)
+            }
+            (None, None) => document::read_new(&text, None, &no_files),
+            (None, Some(parts)) => document::read_parts(&text, &current.config, parts),
         };
         let Document { mut config, strict_errors: diagnostics, warnings } = parsed?;
         document::reveal(&mut config, &current.config)?;
@@ -66,21 +79,12 @@ pub(crate) async fn apply(
         Ok((Arc::new(config), notes))
     };
     let parsed = changes.context.within_memory("reading this file", parse).await?;
-    let (config, notes) = parsed.map_err(|errors| {
+    parsed.map_err(|errors| {
         ApiError::invalid(
             format!("the configuration has {} error(s); nothing was changed", errors.0.len()),
             errors,
         )
-    })?;
-    // For a partial upload, require that the configuration has not changed since the client compared its file with it.
-    // The parts that the client did not send are taken from that configuration.
-    let base_index = sent.map(|_| before.config_index);
-    let expect = parse_expect(params.expect.as_deref(), &before)?.or(base_index);
-    let (reason, overrules) = (params.reason.clone(), params.override_safety);
-    let command =
-        Command::PutConfig(PutConfig { expect, reason, overrules, ..PutConfig::new(config) });
-    let replacement = Replacement { before, proposal: command.into(), notes };
-    replace(&changes, operator, replacement, &params, Some(turn)).await
+    })
 }
 
 /// Returns the configuration parts that the request contains, or `None` if it contains the whole document.

@@ -1,22 +1,22 @@
 //! API handlers that list, compare and undo recent changes.
 
 use super::diff::diff;
-use super::replace::{Replacement, replace};
-use super::revision::{parse_expect, parse_revision};
+use super::replace::{Source, replace};
+use super::revision::parse_revision;
 use crate::context::budget::run_low_priority;
 use crate::context::text::format_span;
 use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
 use crate::control::changes::Changes;
 use crate::rollback::bare_undo_refusal;
-use crate::trial::admission::rollback_warning;
+use crate::trial::runner::rollback_warning;
 use axum::extract::Path;
 use axum::{Extension, Json};
 use gslb_api::{
     AppliedLine, ChangeLine, ConfigApplied, ConfigParams, HistoryDiff, HistoryDiffParams,
     HistoryReply, ReadParams,
 };
-use gslb_state::history::{AppliedConfig, Inverse, Revert, RevertTarget};
-use gslb_state::{Command, RefusalCode, Revision, State};
+use gslb_state::history::{AppliedConfig, Inverse, RevertTarget};
+use gslb_state::{RefusalCode, Revision, State};
 use std::sync::Arc;
 
 /// `GET /v1/history`: lists the changes that can be undone.
@@ -97,7 +97,7 @@ pub(crate) async fn undo(
     } else {
         revision(&target, &state)?
     };
-    revert(&changes, operator, state, RevertTarget::Undo(to), params).await
+    replace(&changes, operator, Source::Revert(RevertTarget::Undo(to)), &params).await
 }
 
 /// `POST /v1/history/{revision}/restore`: rolls back to the whole configuration of a revision. Parameters and reply are
@@ -110,29 +110,12 @@ pub(crate) async fn restore(
 ) -> Result<Json<ConfigApplied>> {
     let state = latest_state(&changes.context).await?;
     let to = RevertTarget::At(revision(&target, &state)?);
-    revert(&changes, operator, state, to, params).await
+    replace(&changes, operator, Source::Revert(to), &params).await
 }
 
-async fn revert(
-    changes: &Changes,
-    operator: Operator,
-    state: Arc<State>,
-    to: RevertTarget,
-    params: ConfigParams,
-) -> Result<Json<ConfigApplied>> {
-    let expect = parse_expect(params.expect.as_deref(), &state)?;
-    let (reason, overrules) = (params.reason.clone(), params.override_safety);
-    let command = Command::Revert(Revert { to, expect, reason, overrules });
-    let mut notes = undo_notes(&state, to);
-    notes.extend(rollback_warning(&state, to));
-    // Requests that process a whole configuration wait in a queue. Skip that queue when undoing a drain or a weight, so
-    // that the undo never waits while a large traffic file is being parsed.
-    let turn = match state.undoes_one_change(&command) {
-        true => None,
-        false => Some(changes.turn(&operator.principal).await),
-    };
-    let replacement = Replacement { before: state, proposal: command.into(), notes };
-    replace(changes, operator, replacement, &params, turn).await
+/// Returns the notes on an undo or a restore.
+pub(super) fn notes(state: &State, to: RevertTarget) -> Vec<String> {
+    undo_notes(state, to).into_iter().chain(rollback_warning(state, to)).collect()
 }
 
 fn undo_notes(state: &State, to: RevertTarget) -> Vec<String> {

@@ -2,7 +2,7 @@
 //! is compared with the current configuration, and then previewed or proposed to the cluster.
 //!
 //! ```text
-//! traffic file -> apply ---> replace -> diff, guard, dynamic_records, taken_back -> preview, or a proposal
+//! traffic file -> apply ---> replace -> admission -> preview or commit -> diff, notes, taken_back
 //! history: undo, restore ----^
 //! ```
 
@@ -10,11 +10,10 @@ pub(crate) mod apply;
 mod diff;
 mod dynamic_records;
 pub(crate) mod export;
-pub(crate) mod guard;
 pub(crate) mod history;
-mod host_names;
 mod notes;
 mod old_meaning;
-pub(crate) mod replace;
+mod replace;
 pub(crate) mod revision;
+mod rollback;
 mod taken_back;

@@ -4,7 +4,7 @@
 //! requests overlap and are reordered, several connections share an ID, and a script may restart its numbering. A
 //! request is therefore a repeat only if the caller and the whole request, including the body, are the same.
 
-use crate::context::caller::ChangeId;
+use crate::context::caller::{ChangeId, accept_header};
 use crate::context::error::{ApiError, Result};
 use crate::context::extract::body_bytes;
 use crate::context::{Context, Principal};
@@ -64,7 +64,8 @@ fn content_id(sent: ChangeId, parts: &Parts, body: &[u8]) -> ChangeId {
         .map(|principal| (principal.caller.proof, principal.name.as_str()));
     // Use only the path and query, because an HTTP/2 URI also contains the address of the node.
     let target = parts.uri.path_and_query();
-    let content = format!("{sent:?} {caller:?} {} {target:?} {}", parts.method, hex(&sha256(body)));
+    let content = format!("{sent:?} {caller:?} {} {target:?} {}", parts.method, hex(&sha256(body)))
+        + &accept_header(parts).unwrap_or_default();
     let [client @ .., _, _, _, _, _, _, _, _, _, _, _, _, _, _, _, _] = sha256(content.as_bytes());
     ChangeId { client: u128::from_be_bytes(client), seq: 1 }
 }

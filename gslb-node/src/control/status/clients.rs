@@ -17,7 +17,9 @@ use crate::features::Features;
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
-use gslb_data_path::demand::{Cells, ClientAnswers, ClientShares, QueryRates, Tally};
+use gslb_data_path::demand::{
+    Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
+};
 use gslb_model::{DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
 use gslb_state::{Checks, State};
@@ -39,6 +41,8 @@ pub(crate) struct CurrentAnswers {
     pub(crate) failing: BTreeSet<EndpointId>,
     /// The recent query rates of the cluster. Empty if collecting the demand timed out.
     pub(crate) rates: QueryRates,
+    /// The load of the regions. `None` if no region declares a capacity, or if no queries were sampled.
+    pub(crate) loads: Option<Loads>,
 }
 
 #[cfg(test)]
@@ -117,7 +121,9 @@ impl Inputs {
         let clients = shares.map(|shares| clients_now(&shares, measured.is_some()));
         let rates = self.tally.as_deref().map(Tally::query_rates).unwrap_or_default();
         let failing = uniform.unwrap_or_default().failing;
-        CurrentAnswers { state, checks, clients, failing, rates }
+        let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
+        let loads = cells.map(|cells| cells.loads(&state));
+        CurrentAnswers { state, checks, clients, failing, rates, loads }
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::clients::Clients;
 use super::traffic_metrics;
-use crate::control::config::guard;
+use crate::control::admission::alarm;
 use crate::features::Features;
 use crate::telemetry::{Exposition, Source, by};
 use crate::{capacity, certificates, dns, drills, emergency, health, members, rollback, takeover};
@@ -99,7 +99,7 @@ impl FeatureMetrics {
         let forgotten = state.overrides.values().filter(|set| set.is_forgotten(now_ms)).count();
         let help = "Overrides without an expiry time that are older than 72 h";
         out.gauge("overrides_forgotten", help, forgotten as f64)?;
-        guard::alarm::write_metrics(&state, now_ms, out)?;
+        alarm::write_metrics(&state, now_ms, out)?;
         capacity::metrics::write_capacities(&state, out)?;
         capacity::metrics::write_balancers(&self.features.capacity, &state, out)?;
         capacity::region_loss::report::write_metrics(&self.features.capacity, out)?;

@@ -3,9 +3,8 @@
 use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
 use gslb_api::{AnswerState, AnswerStatus, NameLine, PoolLine};
-use gslb_data_path::demand::{
-    AnswerQuality, Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers,
-};
+use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
+use gslb_data_path::outlook::AnswerQuality;
 use gslb_data_path::wire::code::rcode;
 use gslb_model::{DnsName, Pool, PoolId, RegionId, Target};
 use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource};
@@ -186,7 +185,7 @@ impl PoolSum {
             (state, Some(format!("clients get {answer}{cause}")))
         };
         let (state, problem) = match group.worst {
-            AnswerQuality::Healthy => self.base.clone(),
+            AnswerQuality::Healthy | AnswerQuality::Unchecked => self.base.clone(),
             AnswerQuality::Fallback => problem(AnswerState::Fallback, "the fallback"),
             AnswerQuality::Failing => problem(AnswerState::Failing, "failing endpoints"),
             AnswerQuality::Nodata => problem(AnswerState::Nodata, "no address"),

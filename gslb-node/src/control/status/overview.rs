@@ -8,7 +8,6 @@ use super::summary::SummaryInputs;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
-use crate::control::changes::staying::staying;
 use crate::control::warnings::ClusterView;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
@@ -24,6 +23,7 @@ use gslb_api::{
     StatusReply, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
+use gslb_data_path::outlook::stuck_names;
 use gslb_state::{Revision, WeightKey};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub(crate) async fn status(
     let answers = clients.current_answers(effective).await;
     let balancers = features.capacity.balancer_loads(&answers.state).await;
     let (state, regions) = (&*answers.state, regions(&answers, &nodes, &balancers));
-    let (now_ms, stays) = (now_ms(state), staying(state));
+    let (now_ms, stays) = (now_ms(state), stuck_names(state));
     let suspects = Suspects::find(&clients.recent_changes, &answers.state, now_ms).await;
     let emergency = emergency::lines::noteworthy(&features.context);
     let view = ClusterView {

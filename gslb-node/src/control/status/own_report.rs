@@ -75,7 +75,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         signing: features.dnssec.keys.report(),
         zones_without_key: features.dnssec.zones_without_key(&state),
         budget: Some(own_budget(&features.context.budget)),
-        refused_changes: features.admission.refused_changes(),
+        refused_changes: features.trial_runner.refused_changes(),
         settings: Some(features.context.settings.clone()),
     }
 }

@@ -48,6 +48,10 @@ pub(crate) fn regions(
         let own = state.overrides.get(&target);
         let override_kind = own.map(|set| set.kind).or(override_kind.flatten());
         let answers = sum_for(&rates, &region.id);
+        let load = current
+            .loads
+            .as_ref()
+            .map_or(answers, |all| all.get(&region.id).copied().unwrap_or(0.0));
         let is_sound = pools.iter().all(|pool| pool.sound >= usize::from(pool.min_healthy));
         RegionStatus {
             id: region.id.to_string(),
@@ -71,7 +75,7 @@ pub(crate) fn regions(
             capacity: region.capacity,
             used_percent: region
                 .answers_max()
-                .map(|max_rate| round_to_tenth(100.0 * answers / max_rate)),
+                .map(|max_rate| round_to_tenth(100.0 * load / max_rate)),
             kept_per_mille: state.load_shedding.get(&region.id).copied(),
             balancers: balancers.get(&region.id).copied(),
             limit_percent: region.limits.as_ref().and_then(|limits| {

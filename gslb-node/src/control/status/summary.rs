@@ -16,8 +16,8 @@ use gslb_api::{
     ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, RollbackLine, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
-use gslb_data_path::compile::shortage::{all_down_names, fenced_clients};
-use gslb_data_path::demand::{Moved, moved};
+use gslb_data_path::outlook::shortage::{all_down_names, fenced_clients};
+use gslb_data_path::outlook::{Moved, moved};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::{OverrideKind, OverrideTarget, StateSource};
 use std::collections::BTreeSet;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::telemetry::{Exposition, Labels};
-use gslb_data_path::compile::shortage::{all_down_names, short_tiers};
+use gslb_data_path::outlook::shortage::{all_down_names, short_tiers};
 
 pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let mut down: BTreeMap<Labels, f64> = BTreeMap::new();

@@ -138,7 +138,7 @@ async fn connection_near_idle_timeout_is_not_reused() {
 async fn status(context: &Context, screen: Option<(usize, usize)>) -> String {
     let (output, page) = Output::on_page(screen);
     let context = Some(context.path().to_owned());
-    let session = Session { context, output, args: Vec::new(), restore: None };
+    let session = Session { context, output, args: Vec::new(), restore: None, accepted: None };
     let cli = gslbctl::cli::Cli::try_parse_from(["gslbctl", "status"]).unwrap();
     cli.command.run(&session).await.unwrap();
     page.take()

@@ -1,5 +1,6 @@
 //! Tests of the API routes on a real single-node cluster.
 
+mod admission;
 mod callers;
 mod config_parts;
 mod documented;
@@ -10,6 +11,7 @@ mod temporary_weights;
 pub(crate) mod test_node;
 mod token_guessing;
 mod undo;
+mod verdicts;
 
 use gslb_consensus::raft::Origin;
 use gslb_identity::Peer;

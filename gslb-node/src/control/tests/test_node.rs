@@ -22,7 +22,8 @@ use crate::trial::Trials;
 use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
-use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Role, Timers, WallClock};
+use gslb_api::ACCEPT_HEADER;
+use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Origin, Role, Timers, WallClock};
 use gslb_consensus::trail::Trail;
 use gslb_data_path::compile::Steered;
 use gslb_data_path::demand::{ClientPrefix, Sample, SampledQuery};
@@ -32,7 +33,7 @@ use gslb_model::document;
 use gslb_serve::ServeConfig;
 use gslb_slowdown::scaled;
 use gslb_state::command::SetWeight;
-use gslb_state::{Command, Generation, Revision, State};
+use gslb_state::{Command, Generation, Report, Revision, State};
 use gslb_test_traffic::TrafficFile;
 use serde_json::Value;
 use std::net::TcpListener;
@@ -179,6 +180,35 @@ impl TestNode {
         let reply = serde_json::from_str(&text).unwrap_or(Value::String(text));
         documented::assert_matches_schema(method, path, status, &reply);
         (status.as_u16(), reply)
+    }
+
+    /// Sends a request as an admin who accepts the findings in `codes`.
+    pub(crate) async fn accepting(
+        &self,
+        codes: &str,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> (u16, Value) {
+        self.request_as(
+            Some(Peer::Admin("ann".into())),
+            &[(ACCEPT_HEADER, codes)],
+            method,
+            path,
+            body,
+        )
+        .await
+    }
+
+    /// Commits probe results in which only these endpoints fail.
+    pub(crate) async fn report_down(&self, down: &[&str]) {
+        let state = self.cluster.state();
+        let ids = state.config.endpoints().map(|(_, endpoint)| &endpoint.id);
+        let changes =
+            ids.map(|id| (id.clone(), !down.contains(&id.as_str()), "test".into())).collect();
+        let report = Report { node: 1, incarnation: 1, seq: state.index, changes };
+        let reply = self.cluster.propose(Command::ReportHealth(report), Origin::new("n1")).await;
+        assert!(matches!(reply, Ok(gslb_state::Reply::Done { .. })), "{reply:?}");
     }
 
     pub(crate) async fn apply(&self) {

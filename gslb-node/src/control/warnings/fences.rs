@@ -3,7 +3,7 @@
 use crate::context::text::first_and_more;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::compile::AllDownAnswer;
-use gslb_data_path::compile::shortage::{FencedClients, fenced_clients};
+use gslb_data_path::outlook::shortage::{FencedClients, fenced_clients};
 use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
 use std::collections::HashMap;

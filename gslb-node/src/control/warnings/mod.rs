@@ -10,10 +10,10 @@ mod pools;
 pub(crate) mod suspects;
 
 use super::changes::safety_rule;
-use super::config::guard;
 use super::status::own_report::feed_line;
 use super::status::regions;
 use crate::context::consistency::has_lost_quorum;
+use crate::control::admission::alarm;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::health::site_warnings;
@@ -90,7 +90,7 @@ impl ClusterView<'_> {
                 WarningCode::Emergency,
                 emergency::caveats::warnings(&features.context, self.emergency),
             ),
-            (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
+            (WarningCode::UnconfirmedLoss, alarm::warnings(state, now_ms)),
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
             (WarningCode::UplinkDown, site_warnings::uplink_warnings(state, nodes)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
@@ -190,7 +190,7 @@ impl ClusterView<'_> {
             (WarningCode::PlacesRefused, geoip::warnings::refused_warnings(nodes)),
             (WarningCode::PlacesDiffer, geoip::warnings::differing_warnings(self.serving)),
             (WarningCode::LateBuild, serving::warnings::late_warnings(state, self.members, now_ms)),
-            (WarningCode::OverBudget, trial::admission::refusal_warnings(nodes)),
+            (WarningCode::OverBudget, trial::runner::refusal_warnings(nodes)),
             (WarningCode::Observer, members::observers::warnings(self.observers, at)),
             (WarningCode::Secondary, zones::warnings::secondary_warnings(&features.zones, state)),
             (WarningCode::Xdp, dns::xdp::warnings(nodes)),

@@ -3,7 +3,7 @@
 use crate::context::text::format_span;
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
-use gslb_data_path::compile::shortage::{ShortTier, all_down_names, short_tiers};
+use gslb_data_path::outlook::shortage::{ShortTier, all_down_names, short_tiers};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName, Target};
 use gslb_state::{EndpointState, State};

@@ -1,7 +1,7 @@
 //! Names the recent changes after which answers got worse, each with the command that reverts it.
 
 use crate::context::text::{attribution, first_and_more, format_span};
-use gslb_data_path::compile::shortage::all_down_names;
+use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::PoolId;
 use gslb_state::State;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};

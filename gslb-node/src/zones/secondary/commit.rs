@@ -115,7 +115,7 @@ impl<'a> Committer<'a> {
     }
 
     async fn propose(&self, apex: &DnsName, prepared: Prepared) -> Result<(), String> {
-        let (cluster, refusals) = (&self.zones.context.cluster, &self.zones.admission.refusals);
+        let (cluster, refusals) = (&self.zones.context.cluster, &self.zones.trial_runner.refusals);
         let Prepared { mut chunks, command } = prepared;
         if !chunks.is_empty() {
             let (state, now_ms) = (cluster.state(), cluster.voters_ms());

@@ -6,7 +6,7 @@ use super::refresh::{Refreshed, refresh};
 use super::survey::{Hints, Survey};
 use crate::capacity::Capacity;
 use crate::probe::TlsSettings;
-use crate::trial::admission::Subject;
+use crate::trial::runner::Subject;
 use crate::zones::Zones;
 use crate::zones::schedule::Schedule;
 use futures::StreamExt;
@@ -254,7 +254,7 @@ async fn refresh_and_commit(
     // Do not fetch a zone that was recently refused as too large, because it would be refused again. A NOTIFY or an
     // operator's request still triggers the fetch.
     let is_too_large =
-        !is_urgent && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
+        !is_urgent && zones.trial_runner.refusals.is_recent(&Subject::Transfer(apex.clone()));
     let Refreshed { zone, mut failure, has_answered, unanswered } =
         match known.failure.clone().filter(|_| is_too_large) {
             Some(reason) => Refreshed::failed(reason, true),

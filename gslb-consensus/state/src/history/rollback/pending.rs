@@ -2,7 +2,6 @@
 
 use super::confirm::Rights;
 use crate::audit::cluster_action;
-use crate::command::PutConfig;
 use crate::command::change::or_none;
 use crate::{Command, Proposal, Reply, Revision, State};
 use gslb_model::EndpointId;
@@ -86,15 +85,9 @@ impl State {
         }
     }
 
-    /// Updates the pending rollback after `put` was applied. `before` is the state before that command.
-    pub(crate) fn update_rollback(
-        &mut self,
-        before: &Self,
-        put: &PutConfig,
-        rollback: Option<Rollback>,
-        actor: &str,
-    ) {
-        match rollback {
+    /// Updates the pending rollback after a configuration was applied. `before` is the state before that command.
+    pub(crate) fn update_rollback(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
+        match proposal.details.rollback {
             Some(Rollback::Now(_)) => self.finish_rollback(),
             _ if Arc::ptr_eq(&before.config, &self.config) => {}
             Some(Rollback::After(ms)) => {
@@ -103,7 +96,7 @@ impl State {
                     actor: actor.to_owned(),
                     since_ms: self.time_ms,
                     deadline_ms: self.time_ms.saturating_add(ms),
-                    rights: Rights::new(&before.config, &self.config, put.overrules),
+                    rights: Rights::new(&before.config, &self.config, proposal.needs_admin()),
                     secrets_withheld: Arc::clone(&before.secrets_withheld),
                 }));
             }

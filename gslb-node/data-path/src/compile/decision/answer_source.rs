@@ -58,9 +58,7 @@ impl<'s> Group<'s> {
 }
 
 /// Returns all steered names, each with its group.
-pub(crate) fn names_with_groups(
-    config: &Config,
-) -> impl Iterator<Item = (&SteeredName, Group<'_>)> {
+pub fn names_with_groups(config: &Config) -> impl Iterator<Item = (&SteeredName, Group<'_>)> {
     let resolved: HashSet<_> = config.resolved_names().into_iter().map(|name| &name.name).collect();
     config.names.values().map(move |name| {
         let name: &SteeredName = name;

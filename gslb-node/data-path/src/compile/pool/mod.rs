@@ -11,7 +11,5 @@ pub(super) mod declared_names;
 mod name_index;
 mod partial_weight;
 pub mod pool_view;
-mod shares;
-pub mod shortage;
 pub(super) mod steered_records;
 pub mod subtract;

@@ -244,7 +244,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    fn matches(self, target: &Target) -> bool {
+    pub(crate) fn matches(self, target: &Target) -> bool {
         match target {
             Target::Address(address) => {
                 address.is_ipv4() == (self == Self::V4) && self != Self::Alias

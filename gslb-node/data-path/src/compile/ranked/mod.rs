@@ -172,23 +172,6 @@ impl Ranked {
         ))
     }
 
-    /// Calls `each` with the counter index and share of every region for a client, assuming equal numbers of A and AAAA
-    /// queries.
-    pub(super) fn shares(&self, client: gslb_model::Client<'_>, mut each: impl FnMut(u16, f64)) {
-        let mut ranks = RankBuffer::default();
-        self.ranker.classifier.rank(client, &mut ranks);
-        if self.fenced_off(&ranks).is_some() {
-            return;
-        }
-        let is_family_independent = self.serving.iter().all(Option::is_none);
-        let kinds = if is_family_independent { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
-        for kind in kinds {
-            for (entry, share) in self.answers.iter().zip(&self.decide(&ranks, *kind).shares()) {
-                each(entry.index, share / kinds.len() as f64);
-            }
-        }
-    }
-
     fn decide(&self, ranks: &RankBuffer, kind: Kind) -> Decision<'_> {
         self.steering(kind).decide(ranks)
     }

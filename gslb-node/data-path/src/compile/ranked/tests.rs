@@ -5,6 +5,7 @@ use crate::compile::decision::table::{Answers, Drawn};
 use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{Compiler, Published, Steered};
+use crate::steer::RankBuffer;
 use crate::tests::{set_health, state, with_override};
 use crate::wire::code::rtype;
 use geo::{PlaceTable, Prefix};
@@ -305,16 +306,31 @@ fn ranked_shares_and_records_follow_drain() {
     compiler.table_limits.tables = 0;
     let state = state(&crate::tests::two_regions());
     let client = "10.1.2.3".parse().unwrap();
-    for (state, has_fra) in
-        [(with_override(&state, "fra", OverrideKind::Drain), false), (state, true)]
-    {
+    for state in [with_override(&state, "fra", OverrideKind::Drain), state] {
         let ranked = compiler.compile(&state, &geoip).unwrap();
         let own = Compiler::new(1).compile(&state, &geoip).unwrap();
         assert_eq!(
             ranked.steered_records(&state.config, client),
             own.steered_records(&state.config, client)
         );
-        let shares = ranked.shares();
-        assert_eq!((shares["fra"] > 0, shares["fra"] + shares["iad"]), (has_fra, 1_000));
+    }
+}
+
+impl super::Ranked {
+    /// Calls `each` with the counter index and share of every region for a client, assuming equal numbers of A and AAAA
+    /// queries.
+    fn shares(&self, client: gslb_model::Client<'_>, mut each: impl FnMut(u16, f64)) {
+        let mut ranks = RankBuffer::default();
+        self.ranker.classifier.rank(client, &mut ranks);
+        if self.fenced_off(&ranks).is_some() {
+            return;
+        }
+        let is_family_independent = self.serving.iter().all(Option::is_none);
+        let kinds = if is_family_independent { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
+        for kind in kinds {
+            for (entry, share) in self.answers.iter().zip(&self.decide(&ranks, *kind).shares()) {
+                each(entry.index, share / kinds.len() as f64);
+            }
+        }
     }
 }

@@ -134,8 +134,7 @@ impl Inputs {
         is_like_config
             && transfers.all(|zone| hides(zone.old) == hides(zone.new))
             && self.resolved == other.resolved
-            && (self.rules == other.rules
-                || !(self.dynamic.has_inner_underscores() || other.dynamic.has_inner_underscores()))
+            && (self.rules == other.rules || (self.dynamic.is_empty() && other.dynamic.is_empty()))
             && (Arc::ptr_eq(&self.keys, &other.keys) || self.keys == other.keys)
     }
 

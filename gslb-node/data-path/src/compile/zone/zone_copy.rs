@@ -38,7 +38,7 @@ impl ZoneCopy {
         // `zone` already includes its dynamic records, so pass an empty set.
         let (config, dynamic) = Default::default();
         let served =
-            ServedZone { config: &config, zone, dynamic: &dynamic, rules: RecordRules::Relaxed };
+            ServedZone { config: &config, zone, dynamic: &dynamic, rules: RecordRules::OwnNames };
         let mut inputs =
             ZoneInputs::new(served, Some(serial), key.map_or(Signing::Unsigned, Signing::Signed));
         inputs.dnames_hide_names = dnames_hide_names;

@@ -2,11 +2,9 @@
 
 use super::survivors::Survivors;
 use crate::compile::pool_view::PoolView;
-use crate::compile::shortage::cut_off_rules;
 use crate::compile::{AnswerSource, Group, names_by_group};
 use crate::demand::Cells;
-use crate::demand::decider::{Decider, Deciders, Shares};
-use crate::demand::moved::baseline_state;
+use crate::outlook::{Outlook, Outlooks, Shares, baseline_state};
 use crate::steer::Ranks;
 use gslb_api::{AddressFamily, SingleRegionPool, UnservedName};
 use gslb_model::{Endpoint, RegionId, SteeredName, Target};
@@ -58,7 +56,7 @@ struct Class<'c> {
 struct Service<'s> {
     group: Group<'s>,
     names: Vec<&'s SteeredName>,
-    source: AnswerSource,
+    outlook: &'s Outlook,
     classes: Vec<Class<'s>>,
 }
 
@@ -72,7 +70,7 @@ impl<'s> Cases<'s> {
         };
         let after: Vec<State> = cases.regions.iter().map(|id| without_region(state, id)).collect();
         let (baseline, demand) = (baseline_state(state), BTreeMap::from_iter(cells.classes()));
-        let (mut current, mut usual) = (Deciders::new(state), Deciders::new(&baseline));
+        let (mut current, mut usual) = (Outlooks::new(state), Outlooks::new(&baseline));
         // Start with the busiest names, because a case lists only its first unserved names.
         let mut groups = Vec::from_iter(names_by_group(&state.config));
         groups.sort_by_cached_key(|(group, _)| {
@@ -80,20 +78,19 @@ impl<'s> Cases<'s> {
             Reverse((rates.sum::<f64>() * 1_000.0) as u64)
         });
         for (group, names) in groups {
-            let Some(source) = AnswerSource::for_group(state, group) else { continue };
+            let Some(outlook) = current.get(group) else { continue };
             let mut classes = Vec::new();
             if let Some(cells) = demand.get(&group)
-                && let Some(current) = current.for_source(source.clone())
                 && let Some(usual) = usual.get(group)
             {
                 classes.extend(cells.iter().map(|(ranks, rate)| Class {
                     ranks,
                     rate: *rate,
                     home: home_of(ranks, &usual.shares(ranks)).and_then(|id| cases.index(id)),
-                    shares: cases.indexed(&current.shares(ranks)),
+                    shares: cases.indexed(&outlook.shares(ranks)),
                 }));
             }
-            cases.add(&Service { group, names, source, classes }, &after);
+            cases.add(&Service { group, names, outlook, classes }, &after);
         }
         cases.single_region_pools.sort_by(|a, b| a.pool.cmp(&b.pool));
         cases.single_region_pools.dedup();
@@ -102,7 +99,7 @@ impl<'s> Cases<'s> {
 
     /// Adds a service to the case of each of its regions. `after` has the state after the loss of each region.
     fn add(&mut self, service: &Service<'_>, after: &[State]) {
-        let Service { source, classes, .. } = service;
+        let (source, classes) = (&service.outlook.source, &service.classes);
         for class in classes {
             add_load(&mut self.loads, class.home, &class.shares, class.rate);
         }
@@ -157,14 +154,15 @@ impl<'s> Cases<'s> {
         after: &State,
         family: Option<AddressFamily>,
     ) {
-        let Some(source) = AnswerSource::for_group(after, service.group) else { return };
+        let Some(outlook) = Outlook::for_group(after, service.group) else { return };
+        let source = &outlook.source;
         let mut case = self.by_region.remove(&lost).unwrap_or_default();
-        let is_served = has_healthy_endpoint(&source);
+        let is_served = has_healthy_endpoint(source);
         if only_region(source.view.pool.endpoints.iter()).is_none()
-            && has_healthy_endpoint(&service.source)
+            && has_healthy_endpoint(&service.outlook.source)
         {
-            let mut fenced = cut_off_clients(&source);
-            let already = cut_off_clients(&service.source);
+            let mut fenced = cut_off_clients(&outlook);
+            let already = cut_off_clients(service.outlook);
             fenced.retain(|clients| !already.contains(clients));
             if !(is_served && fenced.is_empty()) {
                 let fenced_clients = is_served.then(|| fenced.join(", "));
@@ -179,9 +177,9 @@ impl<'s> Cases<'s> {
                 );
             }
         }
-        let mut decider = Decider::for_source(after, source);
+
         for class in &service.classes {
-            let shares = if is_served { decider.shares(class.ranks) } else { Shares::default() };
+            let shares = if is_served { outlook.shares(class.ranks) } else { Shares::default() };
             case.move_class(class, &self.indexed(&shares));
         }
         self.by_region.insert(lost, case);
@@ -270,7 +268,6 @@ fn has_healthy_endpoint(source: &AnswerSource) -> bool {
 }
 
 /// Returns the locations of the clients whose fence has no region up.
-fn cut_off_clients(source: &AnswerSource) -> Vec<String> {
-    let rules = source.policy.iter().flat_map(|policy| cut_off_rules(&source.view, policy));
-    rules.map(|(places, _)| places.to_string()).collect()
+fn cut_off_clients(outlook: &Outlook) -> Vec<String> {
+    outlook.cut_off().iter().map(|(places, ..)| places.to_string()).collect()
 }

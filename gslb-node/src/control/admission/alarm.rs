@@ -1,6 +1,5 @@
 //! Reports the applies that broke answers in use without confirmation, until the answers are back or the time is up.
 
-use super::and_more;
 use crate::context::text::format_span;
 use crate::telemetry::{Exposition, by};
 use gslb_data_path::compare::still_lost;
@@ -46,9 +45,10 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<String> {
         let UnconfirmedLoss { revision, at_ms, actor, .. } = loss;
         let ago = format_span(now_ms.saturating_sub(*at_ms) / 1_000);
         format!(
-            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}. To go back: \
+            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}{}. To go back: \
              gslbctl undo {revision}",
-            and_more(&worst.description, count)
+            worst.description,
+            if count > 1 { format!(", and {} more", count - 1) } else { String::new() }
         )
     };
     alarms(state, now_ms).map(describe).collect()

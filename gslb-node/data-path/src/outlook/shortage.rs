@@ -1,14 +1,13 @@
 //! Finds capacity shortages: pools with no region up, fences with no region up, and failover tiers with too few endpoints up.
 
-use super::pool_view::PoolView;
-use crate::compile::decision::all_down_answer::AllDownAnswer;
-use crate::compile::decision::answer_source::{AnswerSource, Decider, Group, names_by_group};
-use crate::steer::Basis;
+use super::{Answer, Outlook, SampleClient};
+use crate::compile::pool_view::PoolView;
+use crate::compile::{AllDownAnswer, AnswerSource, Decider, Group, names_by_group};
 use crate::steer::blend::WHOLE;
 use geo::Selector;
-use gslb_model::{Filter, Policy, PolicyId, PoolId, RegionId, SteeredName};
+use gslb_model::{Policy, PolicyId, PoolId, RegionId, SteeredName};
 use gslb_state::State;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The names that share a pool and policy, while no region of that pool is up.
 #[derive(Clone, Debug)]
@@ -28,7 +27,7 @@ pub struct FencedClients<'s> {
     pub policy: &'s Policy,
     /// The affected names. Never empty.
     pub names: Vec<&'s SteeredName>,
-    pub places: &'s Selector,
+    pub places: Selector,
     /// The regions of the pool that the clients may get. Never empty.
     pub regions: Vec<RegionId>,
     pub answer: AllDownAnswer,
@@ -51,15 +50,8 @@ pub struct ShortTier<'s> {
 /// Returns the names whose pool has no region up. Skips a pool whose only region was taken out by an operator but is
 /// healthy and still served.
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
-    let mut are_up: BTreeMap<(&PoolId, bool), bool> = BTreeMap::new();
     let groups = names_by_group(&state.config).into_iter();
-    let down = groups.filter_map(|(group, names)| {
-        let Group { pool, policy, is_resolved } = group;
-        let declared = state.config.pools.get(pool)?;
-        let is_up = || PoolView::with_resolution(state, declared, is_resolved).is_up();
-        if *are_up.entry((pool, is_resolved)).or_insert_with(is_up) {
-            return None;
-        }
+    let down = groups.filter_map(|(group @ Group { pool, policy, .. }, names)| {
         let answer_source = AnswerSource::for_group(state, group)?;
         let all_down_answer = answer_source.outcome().1?;
         if all_down_answer == AllDownAnswer::All
@@ -73,24 +65,24 @@ pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     down.collect()
 }
 
-/// Returns the `fence` rules that allow no region that is up, each with the regions of the pool that it allows. Returns
-/// no rules if the whole pool is down, because a fence then makes no difference.
-pub(crate) fn cut_off_rules<'p>(
-    view: &PoolView,
-    policy: &'p Policy,
-) -> Vec<(&'p Selector, Vec<RegionId>)> {
-    let mut found = Vec::new();
-    for filter in policy.filters.iter().filter(|_| view.is_up()) {
-        let Filter::Fence(fence) = filter else { continue };
-        for rule in &fence.rules {
-            let regions = view.regions.iter().zip(&view.status);
-            let allowed = regions.filter(|(region, _)| rule.regions.contains(&region.id));
-            if allowed.clone().all(|(_, status)| !status.up) {
-                found.push((&rule.places, allowed.map(|(region, _)| region.id.clone()).collect()));
-            }
+impl Outlook {
+    /// Returns the locations whose fence has no region up, each with the regions that the fence allows and with the
+    /// answer. Returns nothing if the whole pool is down, because a fence then makes no difference.
+    pub(crate) fn cut_off(&self) -> Vec<(&Selector, Vec<RegionId>, Answer<'_>)> {
+        let mut found = Vec::new();
+        for client in
+            SampleClient::by_fence(self).iter().skip(1).filter(|_| self.source.view.is_up())
+        {
+            let ranks = self.ranks(client);
+            let Some(answer) = self.answers(&ranks).pop().filter(|it| it.all_down.is_some()) else {
+                continue;
+            };
+            let regions =
+                Vec::from_iter(self.allowed(&ranks).into_iter().map(|(id, _)| id.clone()));
+            found.extend(client.fenced.iter().map(|at| (*at, regions.clone(), answer.clone())));
         }
+        found
     }
-    found
 }
 
 /// Returns the clients whose fence has no region up. Skips rules that name no region of a pool, because these rules
@@ -100,36 +92,24 @@ pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
     if !config.policies.values().any(|policy| policy.has_fence()) {
         return found;
     }
-    for (Group { pool, policy, is_resolved }, names) in names_by_group(config) {
+    for (group @ Group { pool, policy, .. }, names) in names_by_group(config) {
         let policy = policy.and_then(|id| config.policies.get(id)).filter(|one| one.has_fence());
-        let (Some(policy), Some(declared)) = (policy, config.pools.get(pool)) else { continue };
-        let view = PoolView::with_resolution(state, declared, is_resolved);
-        let rules = cut_off_rules(&view, policy).into_iter();
-        for (places, regions) in rules.filter(|(_, regions)| !regions.is_empty()) {
-            let answer = fenced_answer(&view, policy);
+        let Some(policy) = policy else { continue };
+        let Some(outlook) = Outlook::eligible(state, group) else { continue };
+        for (places, regions, answer) in outlook.cut_off() {
+            let Some(answer) = answer.all_down.filter(|_| !regions.is_empty()) else { continue };
             // Report a rule once, even if only some names of the pool resolve its aliases.
             let mut of_pool = found.iter_mut().rev().take_while(|it| it.pool == pool);
-            if let Some(same) = of_pool.find(|it| std::ptr::eq(it.places, places)) {
+            if let Some(same) = of_pool.find(|it| it.places == *places && it.policy.id == policy.id)
+            {
                 same.names.extend(&names);
                 continue;
             }
-            found.push(FencedClients {
-                pool,
-                policy,
-                names: names.clone(),
-                places,
-                regions,
-                answer,
-            });
+            let (names, places) = (names.clone(), places.clone());
+            found.push(FencedClients { pool, policy, names, places, regions, answer });
         }
     }
     found
-}
-
-/// Returns the answer for clients whose fence has regions, but none that is up.
-pub(crate) fn fenced_answer(view: &PoolView, policy: &Policy) -> AllDownAnswer {
-    let instead = Decider::new(view, Some(policy)).fenced_off_at(Some(Basis::AllSick));
-    instead.map_or(AllDownAnswer::All, |(_, answer)| answer)
 }
 
 /// Returns the failover tiers that have some endpoints up, but too few.
@@ -169,7 +149,8 @@ pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compile::pool::pool_view::Kind;
+    use crate::compile::pool_view::Kind;
+    use crate::steer::Basis;
     use crate::tests::{set_health, state, with_override};
     use gslb_state::OverrideKind;
     use gslb_test_traffic::TrafficFile;

@@ -16,7 +16,8 @@ use gslb_model::DnsName;
 use gslb_model::latency;
 use gslb_state::dnssec::ChangeAlgorithm;
 use gslb_state::history::{AppliedConfig, Revert, RevertTarget};
-use gslb_state::{Command, Proposal, Reply, State};
+use gslb_state::safety::Risk;
+use gslb_state::{Command, Proposal, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,7 +35,7 @@ const REPORTED_MAX: usize = 5;
 
 const FAILED: &str = "the trial of the change failed, and nothing was changed: see the node's log";
 const FORCE_LATENCY: &str =
-    "; an admin can force it with gslbctl latency resume --override-safety and --reason";
+    "; an admin can force it with gslbctl latency resume --accept budget and --reason";
 
 pub(crate) struct LargeChange {
     pub(crate) subject: Subject,
@@ -82,22 +83,22 @@ impl LargeChange {
     /// Returns the change that an apply or undo makes, or `None` if the configuration stays the same.
     pub(crate) fn from_config_change(
         before: &State,
+        next: State,
         proposal: &Proposal,
         purpose: Purpose,
-    ) -> Result<Option<Self>, Reply> {
-        let next = before.dry_run(proposal)?;
+    ) -> Option<Self> {
         let is_rollback = match &proposal.command {
             Command::Revert(Revert { to: RevertTarget::At(_), .. }) => true,
             Command::Revert(undo) => replacing_apply(before, undo.to).is_some(),
             _ => false,
         };
-        Ok((!Arc::ptr_eq(&before.config, &next.config)).then(|| Self {
+        (!Arc::ptr_eq(&before.config, &next.config)).then(|| Self {
             subject: Subject::Configuration,
             before: before.clone(),
             next,
             purpose,
-            is_exempt: is_rollback || proposal.overrides_safety(),
-        }))
+            is_exempt: is_rollback || proposal.accepts(Risk::Budget),
+        })
     }
 }
 
@@ -213,15 +214,15 @@ fn signed_zone(command: &Command) -> Option<&DnsName> {
 }
 
 /// Runs trial builds of the changes that this node proposes or previews.
-pub(crate) struct Admission {
+pub(crate) struct TrialRunner {
     context: Arc<Context>,
     geoip: Arc<Geoip>,
     pub(crate) trials: Arc<Trials>,
     pub(crate) refusals: Refusals,
 }
 
-impl Admission {
-    /// Creates the admission control, and makes `trials` use the cluster's budget from now on.
+impl TrialRunner {
+    /// Creates the runner, and makes `trials` use the cluster's budget from now on.
     pub(crate) fn new(context: Arc<Context>, geoip: Arc<Geoip>, trials: Arc<Trials>) -> Self {
         trials.context.get_or_init(|| Arc::clone(&context));
         Self { context, geoip, trials, refusals: Refusals::default() }
@@ -255,22 +256,13 @@ impl Admission {
             }
             _ => return Ok(()),
         };
-        let (before, is_exempt) = (State::clone(&before), proposal.overrides_safety());
+        let (before, is_exempt) = (State::clone(&before), proposal.accepts(Risk::Budget));
         self.try_change(LargeChange { subject: subject.clone(), before, next, purpose, is_exempt })
             .await?;
         if purpose == Purpose::Commit {
             self.refusals.lock().remove(&subject);
         }
         Ok(())
-    }
-
-    /// Runs a trial build for the preview of an `apply` or an undo.
-    pub(crate) async fn preview_config(&self, before: &State, proposal: &Proposal) -> Result<()> {
-        let (before, proposal) = (before.without_freezes(), proposal.clone());
-        let change = move || LargeChange::from_config_change(&before, &proposal, Purpose::Preview);
-        // Ignore refusals by the state machine, which the preview reports itself.
-        let Ok(Some(change)) = run_low_priority(FAILED, change).await? else { return Ok(()) };
-        self.try_change(change).await
     }
 
     /// Runs a trial build of a scheduled key change, and returns whether the change may be proposed.
@@ -302,7 +294,7 @@ impl Admission {
         self.refusals.record(Subject::Latency, result)
     }
 
-    async fn try_change(&self, change: LargeChange) -> Result<()> {
+    pub(crate) async fn try_change(&self, change: LargeChange) -> Result<()> {
         // Run previews one at a time, because users of every role may request them. Real changes do not wait for
         // previews.
         let turn = match change.purpose {

@@ -1,13 +1,10 @@
-//! The part of a configuration change that concerns automatic rollbacks: the deadline, the conflict with an unconfirmed
-//! change, and the deadline in the reply.
+//! The part of a configuration change that concerns automatic rollbacks: the deadline in the request and in the reply.
 
-use super::Candidate;
-use crate::context::{ApiError, Context, Operator, Result};
+use crate::context::{ApiError, Context, Result};
 use gslb_api::{ConfigApplied, ConfigParams, RollbackLine};
-use gslb_model::document::units::{format_ms, parse_ms};
+use gslb_model::document::units::parse_ms;
 use gslb_state::history::{Revert, RevertTarget, Rollback};
 use gslb_state::{Command, Feature, Proposal, RefusalCode, State};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -39,45 +36,6 @@ pub(super) fn requested(
     }
     let invalid = |reason| ApiError::bad_request(format!("`rollback_after`: {reason}"));
     Ok(Some(Rollback::After(parse_ms(text).map_err(invalid)?)))
-}
-
-/// Adjusts the state that a rollback is compared with, so that the reply does not report runtime weights as ended.
-pub(super) fn keep_weights(candidate: &mut Candidate) {
-    if candidate.proposal.is_rollback() {
-        Arc::make_mut(&mut candidate.before).keep_weights_under(&candidate.put.config);
-    }
-}
-
-/// Refuses a change that conflicts with an unconfirmed change, before slower checks run.
-pub(super) fn check(candidate: &Candidate, Operator { origin, .. }: &Operator) -> Result<()> {
-    let Candidate { before, proposal, .. } = candidate;
-    // A repeated request may have made the unconfirmed change itself, and gets the reply to its first attempt.
-    if before.sessions.cached_reply(origin.client, origin.seq).is_some() {
-        return Ok(());
-    }
-    Ok(before.check_rollback(proposal)?)
-}
-
-/// Lets a preview assume that the unconfirmed change is confirmed first. Returns the refusal that a commit would get.
-pub(super) fn assume_confirmed(candidate: &mut Candidate) -> Option<String> {
-    let refusal = ApiError::from(candidate.before.check_rollback(&candidate.proposal).err()?);
-    Arc::make_mut(&mut candidate.before).pending_rollback = None;
-    Some(refusal.body.message)
-}
-
-/// Adds the refusal from [`assume_confirmed`], or a note on the requested deadline, to a preview.
-pub(super) fn preview(proposal: &Proposal, refusal: Option<String>, reply: &mut ConfigApplied) {
-    match (refusal, proposal.details.rollback) {
-        (Some(reason), _) if reply.refused.as_ref() != Some(&reason) => {
-            reply.notes.push(format!("this would be refused: {reason}"));
-            reply.refused = Some(reason);
-        }
-        (None, Some(Rollback::After(ms))) if !reply.changes.is_empty() => {
-            let within = format_ms(ms);
-            reply.notes.push(format!("this would be rolled back unless confirmed within {within}"));
-        }
-        _ => {}
-    }
 }
 
 /// Adds the state of the automatic rollback to the reply of a committed change. `earlier` is the rollback that was

@@ -1,0 +1,26 @@
+//! Predicts what a client gets. Guards, previews, summaries, forecasts and `status` all read this prediction.
+//!
+//! ```text
+//! state --[the steering code that answers queries]--> Outlook of a pool and policy
+//! measured or sample client --> ranks -----------------'--> Answer per address family: endpoints, shares, health
+//! ```
+//!
+//! The other files derive reports from these answers: clients that have `moved` or are `stuck`, a `shortage` of regions,
+//! and the `lost_settings` of a new configuration.
+
+mod answer;
+mod lost_settings;
+mod moved;
+mod prediction;
+mod sample_clients;
+pub mod shortage;
+mod stuck;
+
+pub use answer::{Answer, AnswerQuality};
+pub use lost_settings::{LostSettings, lost_settings};
+pub(crate) use moved::baseline_state;
+pub use moved::{Moved, moved};
+pub use prediction::{Outlook, Shares};
+pub(crate) use prediction::{Outlooks, share_of};
+pub use sample_clients::SampleClient;
+pub use stuck::stuck_names;

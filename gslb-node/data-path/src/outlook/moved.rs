@@ -1,0 +1,92 @@
+//! Finds clients that are steered to a different region than they would be if everything were up.
+
+use super::{Outlook, SampleClient, share_of};
+use crate::compile::names_by_group;
+use gslb_model::{DnsName, Pool, RegionId};
+use gslb_state::{RegionInPool, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Smallest change in a region's share of a client's answers that counts as a move.
+const SHARE_CHANGE_MIN: f64 = 0.01;
+
+/// The clients of one region that are being steered to other regions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Moved<'s> {
+    pub region: &'s RegionId,
+    /// The affected names. Never empty.
+    pub names: Vec<&'s DnsName>,
+    /// The regions that the clients get instead, largest share first.
+    pub instead: Vec<RegionId>,
+}
+
+/// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
+pub(crate) fn baseline_state(state: &State) -> State {
+    State {
+        server_shares: Arc::clone(&state.server_shares),
+        disputed: Arc::clone(&state.disputed),
+        ..state.clone().with_traffic(State::default().traffic())
+    }
+}
+
+/// Returns the clients that are steered away from their normal region, grouped by that region. The normal region is the
+/// one that a client gets when everything is up and in service.
+///
+/// A region with a runtime weight of 0 counts as out of service. Any other runtime weight leaves the region in service.
+pub fn moved(state: &State) -> Vec<Moved<'_>> {
+    let baseline = baseline_state(state);
+    let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();
+    for (group, names) in names_by_group(&state.config) {
+        let Some(pool) = state.config.pools.get(group.pool) else { continue };
+        let short = reduced_regions(state, pool);
+        if short.is_empty() {
+            continue;
+        }
+        let outlooks = [&baseline, state].map(|state| Outlook::for_group(state, group));
+        let [Some(baseline), Some(now)] = outlooks else { continue };
+        for (region, declared) in
+            short.into_iter().filter_map(|id| state.config.regions.get_key_value(id))
+        {
+            let loss = |client: &SampleClient<'_>| {
+                let ranks = now.ranks(client);
+                let (before, after) = (baseline.shares(&ranks), now.shares(&ranks));
+                (share_of(&before, region) - share_of(&after, region) > SHARE_CHANGE_MIN)
+                    .then_some((before, after))
+            };
+            let lists = SampleClient::of_region(&now, declared);
+            let lost = Vec::from_iter(lists.iter().filter_map(|list| list.iter().find_map(loss)));
+            if lost.is_empty() {
+                continue;
+            }
+            let (affected_names, instead) = found.entry(region).or_default();
+            affected_names.extend(names.iter().map(|name| &name.name));
+            for (before, after) in lost {
+                for (other, part) in after.iter() {
+                    let more = part - share_of(&before, other);
+                    if more > SHARE_CHANGE_MIN {
+                        *instead.entry(other.clone()).or_default() += more * names.len() as f64;
+                    }
+                }
+            }
+        }
+    }
+    let moved = found.into_iter().map(|(region, (names, instead))| {
+        let mut instead: Vec<(RegionId, f64)> = instead.into_iter().collect();
+        instead.sort_by(|a, b| b.1.total_cmp(&a.1));
+        Moved { region, names, instead: instead.into_iter().map(|(region, _)| region).collect() }
+    });
+    moved.collect()
+}
+
+/// Returns the regions of a pool that are out of service or keep only part of their traffic.
+fn reduced_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
+    let declared = |region: &RegionId| {
+        let own = || state.config.regions.get(region).map_or(0, |region| region.weight);
+        pool.weights.get(region).copied().unwrap_or_else(own)
+    };
+    let is_short = |(region, summary): &(&RegionId, RegionInPool)| {
+        !summary.has_full_traffic() || (summary.weight == 0 && declared(region) > 0)
+    };
+    let regions = state.regions_in(pool).into_iter();
+    regions.filter(is_short).map(|(region, _)| region).collect()
+}

@@ -1,0 +1,110 @@
+//! Clients that stand for the rules of a policy, whether or not they have sent queries.
+
+use super::Outlook;
+use geo::{Place, Prefix, Selector};
+use gslb_model::{Client, Filter, Region, RegionId};
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// Maximum number of rules of one filter for which a region gets a sample client.
+const RULES_MAX: usize = 8;
+
+#[derive(Clone, Debug, Default)]
+pub struct SampleClient<'p> {
+    place: Place,
+    network: Option<Prefix>,
+    /// The locations of the `fence` rules that this client stands for.
+    pub fenced: Vec<&'p Selector>,
+}
+
+impl<'c> From<&'c SampleClient<'_>> for Client<'c> {
+    fn from(sample: &'c SampleClient<'_>) -> Self {
+        Self { network: sample.network, ..Self::from(&sample.place) }
+    }
+}
+
+impl<'p> SampleClient<'p> {
+    /// Returns a client of unknown location, and then one client for each set of regions that a fence allows.
+    pub fn by_fence(outlook: &'p Outlook) -> Vec<Self> {
+        let mut all = BTreeMap::new();
+        for (at, filter) in filters(outlook).enumerate() {
+            let Filter::Fence(fence) = filter else { continue };
+            for rule in &fence.rules {
+                let new = || Self::default().inside(&rule.places);
+                all.entry((at, &rule.regions)).or_insert_with(new).fenced.push(&rule.places);
+            }
+        }
+        [Self::default()].into_iter().chain(all.into_values()).collect()
+    }
+
+    /// Returns clients that may prefer a region, in one list for each filter and fence. The most typical client of a list
+    /// is first.
+    pub(super) fn of_region(outlook: &'p Outlook, region: &Region) -> Vec<Vec<Self>> {
+        let (id, mut here) = (&region.id, Self::default());
+        here.place.location = region.location;
+        let (mut located, mut lists) = (Vec::new(), Vec::new());
+        for filter in filters(outlook) {
+            if let Filter::Geo(geo) = filter {
+                located.extend(geo.rules.iter().filter(|rule| rule.regions.contains(id)));
+            } else if let Filter::Asn(asn) = filter {
+                let rules =
+                    asn.rules.iter().filter(|rule| rule.regions.contains(id)).take(RULES_MAX);
+                let places =
+                    rules.map(|it| Place { asn: it.asn.first().copied(), ..Place::default() });
+                lists.push(places.map(|place| Self { place, ..Self::default() }).collect());
+            }
+            let networks = sample_networks(filter, id).into_iter().map(Some);
+            lists.push(networks.map(|network| Self { network, ..Self::default() }).collect());
+        }
+        located.sort_by_key(|rule| rule.places.narrowness());
+        let located = located.iter().take(RULES_MAX).map(|rule| here.clone().inside(&rule.places));
+        lists.push(located.chain([here.clone()]).collect());
+        for mut client in Self::by_fence(outlook).into_iter().skip(1) {
+            client.place.location = region.location;
+            lists.push(vec![client]);
+        }
+        lists
+    }
+
+    fn inside(mut self, selector: &Selector) -> Self {
+        static COUNTRIES: LazyLock<Vec<Place>> = LazyLock::new(geo::country::all);
+        let at = &mut self.place;
+        match selector.clone() {
+            Selector::Anywhere => {}
+            Selector::Continent(continent) => at.continent = Some(continent),
+            Selector::Country(country) => at.country = Some(country),
+            Selector::Subdivision(country, part) => {
+                (at.country, at.subdivision) = (Some(country), Some(part))
+            }
+            Selector::City(country, city) => {
+                (at.country, at.city) = (Some(country), Some(city.into()))
+            }
+        }
+        let known = COUNTRIES.iter().find(|known| known.country == at.country);
+        at.continent = at.continent.or(known.and_then(|known| known.continent));
+        self
+    }
+}
+
+fn filters(outlook: &Outlook) -> impl Iterator<Item = &Filter> {
+    outlook.source.policy.iter().flat_map(|policy| &policy.filters)
+}
+
+/// Returns a prefix of each rule of a `subnet` filter that names a region. Rules that prefer the region come first.
+fn sample_networks(filter: &Filter, region: &RegionId) -> Vec<Prefix> {
+    match filter {
+        Filter::Subnet(subnet) => {
+            let naming = subnet.regions.iter().filter(|(_, regions)| regions.contains(region));
+            naming.map(|(prefix, _)| *prefix).take(RULES_MAX).collect()
+        }
+        Filter::SubnetOrder(subnet) => {
+            let naming = subnet.rules().filter_map(|(order, prefixes)| {
+                Some((order.iter().position(|tied| tied.contains(region))?, *prefixes.first()?))
+            });
+            let mut naming: Vec<(usize, Prefix)> = naming.collect();
+            naming.sort_unstable();
+            naming.into_iter().map(|(_, prefix)| prefix).take(RULES_MAX).collect()
+        }
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,163 @@
+//! Finds the names whose clients stay on a region that was taken out, because no other region can serve them.
+
+use super::{Answer, Outlook, SampleClient};
+use crate::compile::pool_view::Kind;
+use crate::compile::{AllDownAnswer, names_by_group};
+use crate::steer::Ranks;
+use gslb_api::{StayingNames, StillGet};
+use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
+use gslb_state::{EndpointState, State, StateSource};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Maximum number of names listed for each pool.
+const LISTED_NAMES_MAX: usize = 100;
+
+pub fn stuck_names(state: &State) -> Vec<StayingNames> {
+    let has_zero = state.weights.iter().any(|(_, set)| set.weight == 0);
+    if state.overrides.is_empty() && state.drills.running.is_empty() && !has_zero {
+        return Vec::new();
+    }
+    // Judge a drill by its full effect, also during its ramps.
+    let mut state = state.clone();
+    Arc::make_mut(&mut state.drills).running.values_mut().for_each(|drill| drill.keep = 0);
+    let mut found: BTreeMap<_, Vec<&SteeredName>> = BTreeMap::new();
+    for (group, names) in names_by_group(&state.config) {
+        let Some(outlook) = Outlook::eligible(&state, group) else { continue };
+        let mut fences: BTreeMap<_, Vec<String>> = BTreeMap::new();
+        for client in SampleClient::by_fence(&outlook) {
+            for key in stuck_regions(&state, &outlook, &outlook.ranks(&client)) {
+                // An entry without locations already covers all clients.
+                if !fences.get(&key).is_some_and(Vec::is_empty) {
+                    fences
+                        .entry(key)
+                        .or_default()
+                        .extend(client.fenced.iter().map(ToString::to_string));
+                }
+            }
+        }
+        for ((region, get), fenced) in fences {
+            found
+                .entry((fenced, region.clone(), group.pool.clone(), get))
+                .or_default()
+                .extend(&names);
+        }
+    }
+    let line = |((fenced, region, pool, get), names): (_, Vec<&SteeredName>)| {
+        let more = names.len().saturating_sub(LISTED_NAMES_MAX);
+        let names = names.iter().take(LISTED_NAMES_MAX).map(|it| it.name.to_string()).collect();
+        StayingNames { region, pool, get, names, more, fenced }
+    };
+    found.into_iter().map(line).collect()
+}
+
+fn stuck_regions<'o>(
+    state: &State,
+    outlook: &'o Outlook,
+    ranks: &Ranks,
+) -> BTreeMap<&'o RegionId, StillGet> {
+    let (answers, mut found) = (outlook.answers(ranks), BTreeMap::new());
+    for Answer { kind, pool, endpoints, all_down, .. } in &answers {
+        let get = match (all_down, kind) {
+            (Some(AllDownAnswer::Fallback), _) => continue,
+            (Some(AllDownAnswer::Nodata), _) => StillGet::Nodata,
+            (Some(AllDownAnswer::Servfail), _) => StillGet::Servfail,
+            (_, Kind::V4) if answers.len() > 1 => StillGet::RegionV4,
+            (_, Kind::V6) if answers.len() > 1 => StillGet::RegionV6,
+            _ => StillGet::Region,
+        };
+        let mut causes = Vec::from_iter(endpoints.iter().map(|(endpoint, _)| *endpoint));
+        if causes.is_empty() {
+            let allowed = BTreeMap::from_iter(outlook.allowed(ranks));
+            let is_planned = allowed.values().all(|status| !status.servable);
+            causes.extend(
+                pool.endpoints.iter().filter(|it| is_planned && allowed.contains_key(&it.region)),
+            );
+        }
+        for region in causes.into_iter().filter_map(|endpoint| taken_out(state, pool, endpoint)) {
+            if *found.entry(region).or_insert(get) != get {
+                found.insert(region, StillGet::Region);
+            }
+        }
+    }
+    found
+}
+
+/// Returns the site or region that an operator or a drill has taken out together with this endpoint.
+fn taken_out<'e>(state: &State, pool: &Pool, endpoint: &'e Endpoint) -> Option<&'e RegionId> {
+    let (effective, source) = state.endpoint_state(pool, endpoint);
+    let is_out = |region: &&RegionId| {
+        state.drills.running.values().any(|drill| drill.applies_to(&pool.id, region))
+            || (effective == EndpointState::Up && state.has_runtime_weight_0(&pool.id, region))
+    };
+    let is_by_region = matches!(source, StateSource::RegionOverride | StateSource::PoolOverride);
+    let overridden = if is_by_region { &endpoint.region } else { endpoint.physical_region() };
+    endpoint.regions().find(is_out).or((effective > EndpointState::Sick).then_some(overridden))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{state, with_override};
+    use gslb_state::{Drill, Generation, OverrideKind, RuntimeWeight};
+    use gslb_test_traffic::TrafficFile;
+
+    fn pools() -> State {
+        let mut file = TrafficFile::default();
+        file.zone("g.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.example.\n");
+        for region in ["fra", "iad", "rack"] {
+            file.region(region);
+        }
+        file.policy("all");
+        file.policy("nodata").string("all_down", "nodata");
+        file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.9"]);
+        for (pool, policy, endpoints) in [
+            ("web", "all", "fra4 fra6 iad4 iad6"),
+            ("v4", "all", "fra4 fra6 iad4"),
+            ("lone", "all", "fra4 fra6"),
+            ("local", "all", "rack4"),
+            ("nodata", "nodata", "fra4"),
+            ("sorry", "sorry", "fra4"),
+        ] {
+            file.name(format!("{pool}.g.example"), pool).policy(policy);
+            file.pool(pool);
+            for (id, n) in endpoints.split(' ').zip(1..) {
+                let (region, family) = id.split_at(id.len() - 1);
+                let network = if family == "4" { "192.0.2." } else { "2001:db8::" };
+                let table =
+                    file.endpoint(format!("{pool}-{id}"), region).address(format!("{network}{n}"));
+                if region == "rack" {
+                    table.string("site", "fra");
+                }
+            }
+        }
+        State { generation: Generation::NEWEST, ..state(&file.finish()) }
+    }
+
+    #[test]
+    fn names_are_stuck_without_another_region() {
+        let (before, fra) = (pools(), "fra".parse::<RegionId>().unwrap());
+        let (mut weighted, mut drilled) = (before.clone(), before.clone());
+        Arc::make_mut(&mut weighted.weights)
+            .put((None, fra.clone()), Some(RuntimeWeight::default()));
+        Arc::make_mut(&mut drilled.drills)
+            .running
+            .insert(1, Drill::minimal(1, fra.clone(), None, 500));
+        let out = "local Region, lone Region, nodata Nodata, v4 RegionV6";
+        let still_up = "local Region, lone Region, nodata Region, sorry Region, v4 RegionV6";
+        for (state, expected) in [
+            (with_override(&before, "fra", OverrideKind::Drain), out),
+            (with_override(&before, "fra", OverrideKind::ForceDown), out),
+            (with_override(&before, "v4-fra6", OverrideKind::Drain), "v4 RegionV6"),
+            (with_override(&before, "fra", OverrideKind::ForceUp), ""),
+            (with_override(&before, "iad", OverrideKind::Drain), ""),
+            (weighted, still_up),
+            (drilled, still_up),
+        ] {
+            let stuck = stuck_names(&state);
+            assert!(stuck.iter().all(|it| it.region == fra));
+            let lines = Vec::from_iter(stuck.iter().map(|it| format!("{} {:?}", it.pool, it.get)));
+            assert_eq!(lines.join(", "), expected);
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Protects names and answers in use, for the safety rules `max-removal` and `protect-answers`.
+//!
+//! Query rates are not in the replicated state, so the node that receives the request enforces both rules.
+
+use super::removal::removal;
+use super::{Case, alarm};
+use crate::context::text::first_and_more;
+use crate::context::{Result, now_ms};
+use crate::control::changes::Changes;
+use crate::control::status::affected_names::format_names;
+use crate::members::name_servers::NodeHosts;
+use gslb_api::{AnswerChanges, ProbeSummary, Removal, ServingPart};
+use gslb_data_path::compare::{
+    Comparison, Host, compare_all_answers, compare_answers, compare_names,
+};
+use gslb_data_path::demand::QueryRates;
+use gslb_data_path::outlook::{LostSettings, lost_settings};
+use gslb_model::DnsName;
+use gslb_state::command::PutConfig;
+use gslb_state::history::RevertTarget;
+use gslb_state::safety::{LossDetails, Risk, Rule};
+use gslb_state::{Feature, State};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long the preview of a harmless change waits for the query rates of the other nodes.
+const DEMAND_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long after an apply its undo may remove the names that the apply added, in ms.
+const RECENT_APPLY_MS: u64 = 3_600_000;
+
+type Compare = fn(&State, &State) -> Comparison;
+
+/// Finds the names and answers in use that a change would lose. For a preview, also reports all other changed answers.
+pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
+    let (is_config, is_revert) = (case.put().is_some(), case.is_revert());
+    // On a terminal, a dry run precedes every revert. Compare its answers only for a plan, so as not to delay it.
+    if is_revert && (case.params.plan || (case.is_preview() && !is_config)) {
+        case.report.answers = Some(compare(changes, case, compare_all_answers).await?.answers);
+    }
+    let is_waived = case.accepts(Risk::Removal) && case.accepts(Risk::LostAnswers);
+    let how: Compare = match () {
+        () if !(is_config || case.adds_below_wildcard()) => return Ok(()),
+        () if is_revert => compare_names,
+        () if case.is_preview() => compare_all_answers,
+        () if is_waived || case.before.config.zones.is_empty() => |_, _| Comparison::default(),
+        () => compare_answers,
+    };
+    let Impact { comparison, rates, answers, removal } = compare(changes, case, how).await?;
+    case.report.notes.extend(unnamed_nodes_note(&comparison));
+    case.report.removal.clone_from(&removal);
+    let may_remove = case.accepts(Risk::Removal) || is_free_revert(changes, case);
+    if let Some(removal) = removal.filter(|removal| removal.is_significant() && !may_remove) {
+        let example = removal.queried.first().map(|line| line.name.trim_end_matches('.'));
+        let example =
+            example.map(|name| format!(", including {name}, which is in use")).unwrap_or_default();
+        let summary = format!("this removes {} of {} names{example}", removal.names, removal.of);
+        case.flag_by_rule(&Rule::MaxRemoval, Risk::Removal, summary, &removal.to_string());
+    }
+    if is_revert {
+        return Ok(());
+    }
+    let (losses, may_lose) = (answers.losses_in_use(), case.accepts(Risk::LostAnswers));
+    if !(losses.is_empty() || may_lose) {
+        let (summary, details) = (losses.summarize_losses(), losses.describe_losses());
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, summary, &details);
+    }
+    if case.is_preview() {
+        case.report.answers = Some(answers);
+    } else if is_config && case.before.has(Feature::ApplyDetails) {
+        // A cluster without the safety rules commits the losses, so that `status` can raise an alarm.
+        let (before, is_confirmed) = (Arc::clone(&case.before), case.params.confirm_losses);
+        let is_open = move |is_removal| !if is_removal { may_remove } else { may_lose };
+        let record = move || {
+            let unconfirmed = comparison.lost_answers(&before, &rates, is_open);
+            LossDetails { is_confirmed, unconfirmed, repaired: alarm::repaired(&before) }
+        };
+        let losses = case.compute(record).await?;
+        case.report.notes.extend(losses.unconfirmed.listed.first().map(|_| alarm::note()));
+        case.proposal.details.losses = losses;
+    }
+    Ok(())
+}
+
+struct Impact {
+    comparison: Comparison,
+    rates: QueryRates,
+    answers: AnswerChanges,
+    removal: Option<Removal>,
+}
+
+async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact> {
+    let old = Arc::clone(&case.before);
+    let mut new = case.after.clone().unwrap_or_else(|| State::clone(&old));
+    let nodes = NodeHosts::new(&changes.context, &old, changes.dns.addresses());
+    let is_config = case.put().is_some();
+    let work = move || {
+        if is_config {
+            // An endpoint that waits for its first verdict, or fails it, can be served at any time.
+            new = State { health: Arc::clone(&old.health), ..new }
+                .with_health_reconciled(&old.config);
+            // An endpoint that waits for a new host name follows it as soon as it resolves.
+            Arc::make_mut(&mut new.previous_targets)
+                .retain(|id, _| old.previous_targets.contains_key(id));
+        }
+        let mut comparison = how(&old, &new);
+        comparison.check_name_servers(&old, &new, |host| nodes.contains(host));
+        (old, new, comparison)
+    };
+    let (old, new, comparison) = case.compute(work).await?;
+    let demand = changes.capacity.fresh_demand();
+    let demand = match comparison.has_losses() {
+        true => Some(demand.await),
+        false if case.is_preview() && !comparison.is_empty() => {
+            timeout(DEMAND_TIMEOUT, demand).await.ok()
+        }
+        false => None,
+    };
+    let rate = move || {
+        let tally = demand.map(|demand| demand.tally).unwrap_or_default();
+        let (rates, removed) = (tally.query_rates(), comparison.removed_names());
+        let describe =
+            |_| removal(&old.with_secondary_zones(), &new.with_secondary_zones(), removed, &rates);
+        let (answers, removal) =
+            (comparison.with_demand(&tally, &old), removed.first().map(describe));
+        Impact { comparison, rates, answers, removal }
+    };
+    case.compute(rate).await
+}
+
+/// Returns whether a revert may remove names without acceptance.
+fn is_free_revert(changes: &Changes, case: &Case) -> bool {
+    let (Some(PutConfig { past: Some(past), config, .. }), before) = (case.put(), &case.before)
+    else {
+        return false;
+    };
+    let undone =
+        before.applied.iter().find(|applied| *past == RevertTarget::Undo(applied.revision));
+    // One undo too many must not remove the last zone.
+    (undone.is_some_and(|it| now_ms(before) < it.at_ms + RECENT_APPLY_MS) && !config.zones.is_empty())
+|| before.rule(&Rule::MaxRemoval).is_none()
+// The node never served a configuration that crashed it.
+|| changes.context.pending.borrow().failed.contains(&ServingPart::Configuration)
+}
+
+/// Finds the drains and failovers that a configuration would end.
+pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
+    let Some([before, after]) = case.put().and_then(|_| case.settled()) else { return Ok(()) };
+    let LostSettings { returning, switching } =
+        case.compute(move || lost_settings(&before, &after)).await?;
+    let plain = |name: &DnsName| format_names(&[name]);
+    if !returning.is_empty() {
+        let targets = returning.iter().map(|(target, name)| format!("{target} of {}", plain(name)));
+        let problem = format!(
+            "this returns clients to {}: a drain, drill or weight does not follow an endpoint to a new ID, region or pool",
+            first_and_more(&Vec::from_iter(targets))
+        );
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
+    }
+    if !switching.is_empty() {
+        let names =
+            Vec::from_iter(switching.iter().map(|(name, to)| format!("{} to {to}", plain(name))));
+        let problem = format!(
+            "this switches the active site despite manual failback: {}",
+            first_and_more(&names)
+        );
+        let probes = case.report.probes.iter().flat_map(ProbeSummary::result_lines);
+        let details = probes.fold(problem.clone(), |text, line| text + "\n  " + &line);
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, &details);
+    }
+    Ok(())
+}
+
+/// Describes the nodes that NS records no longer name. Returns `None` if there are none.
+fn unnamed_nodes_note(comparison: &Comparison) -> Option<String> {
+    let unnamed = comparison.unnamed_nodes();
+    let hosts: BTreeSet<&Host> = unnamed.values().flatten().collect();
+    let zones = first_and_more(&Vec::from_iter(unnamed.keys()));
+    let hosts = first_and_more(&Vec::from_iter(hosts));
+    (!unnamed.is_empty()).then(|| {
+        format!(
+            "the NS records of zone {zones} name fewer nodes of this cluster: resolvers stop querying {hosts}"
+        )
+    })
+}

@@ -1,0 +1,136 @@
+//! Collects the findings that the caller has not accepted, and words the refusal.
+
+use super::Case;
+use crate::context::{ApiError, Result};
+use gslb_api::{Accepted, SafetyFinding};
+use gslb_state::safety::{Risk, Rule};
+use gslb_state::{Role, SafetyRule};
+use std::collections::BTreeSet;
+
+/// Maximum number of findings with one code. A drain can have the same finding for thousands of pools.
+const PER_CODE_MAX: usize = 5;
+
+pub(crate) struct Finding {
+    pub(super) error: ApiError,
+    /// `None` if the finding cannot be accepted.
+    risk: Option<Risk>,
+    /// Whether `State::apply` refuses the change for this finding.
+    pub(crate) is_replicated: bool,
+}
+
+impl Finding {
+    /// Returns whether a plan fails with this finding, instead of listing it. A freeze ends, so previews look past it.
+    pub(crate) fn fails_plan(&self) -> bool {
+        self.is_replicated && self.risk != Some(Risk::Freeze)
+    }
+}
+
+impl Case {
+    /// Returns whether `--accept` or one of the older flags waives a risk.
+    pub(super) fn accepts(&self, risk: Risk) -> bool {
+        let counted = self.operator.accepted.as_ref().map(|accepted| accepted.removed_names);
+        match risk {
+            _ if self.proposal.overrides_safety() => true,
+            Risk::Removal => {
+                self.params.confirmed
+                    || (self.report.removal.is_some() && counted == Some(self.removed_names()))
+            }
+            Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite
+                if self.params.confirm_losses =>
+            {
+                true
+            }
+            _ => self.proposal.accepts(risk),
+        }
+    }
+
+    fn removed_names(&self) -> usize {
+        self.report.removal.as_ref().map_or(0, |removal| removal.names)
+    }
+
+    /// Adds a finding that cannot be accepted.
+    pub(super) fn block(&mut self, error: ApiError) {
+        self.findings.push(Finding { error, risk: None, is_replicated: false });
+    }
+
+    /// Adds a finding, unless the caller accepts it.
+    pub(super) fn flag(&mut self, risk: Risk, problem: String) {
+        let mut same = self.findings.iter_mut().filter(|finding| finding.risk == Some(risk));
+        if same.nth(PER_CODE_MAX - 1).is_none() && !self.accepts(risk) {
+            let error = ApiError::refused(risk.refusal_code(), problem);
+            self.findings.push(Finding { error, risk: Some(risk), is_replicated: false });
+        }
+    }
+
+    /// Adds the finding of a safety rule. Without the rule, or if the caller accepts the finding, adds a note instead.
+    /// A refused commit shows `details`, because it has no other report.
+    pub(super) fn flag_by_rule(&mut self, rule: &Rule, risk: Risk, summary: String, details: &str) {
+        let text = if self.is_preview() || details.is_empty() { &summary } else { details };
+        match self.before.rule(rule) {
+            _ if self.accepts(risk) => self.report.notes.push(summary),
+            Some((name, SafetyRule { owner, reason, .. })) => {
+                self.flag(risk, format!("safety rule {name} (by {owner}: {reason}): {text}"))
+            }
+            None => self.report.notes.push(format!(
+                "{summary}. The safety rule {rule} would refuse this: gslbctl rule add-defaults"
+            )),
+        }
+    }
+
+    pub(crate) fn findings(&self) -> Vec<SafetyFinding> {
+        let line = |Finding { error, risk, .. }: &Finding| SafetyFinding {
+            code: risk.map_or(error.body.code.as_str(), |risk| risk.code()).to_owned(),
+            message: error.message().to_owned(),
+            accept: risk.map(|risk| self.acceptance([risk].into())),
+            needs_admin: risk.is_some_and(|risk| risk.role() == Role::Admin),
+        };
+        self.findings.iter().map(line).collect()
+    }
+
+    /// Refuses the change with all its findings, if one of them `is_decisive`.
+    pub(crate) fn refuse_if(&self, is_decisive: fn(&Finding) -> bool) -> Result<()> {
+        let Some(first) = self.findings.iter().find(|finding| is_decisive(finding)) else {
+            return Ok(());
+        };
+        let mut error = first.error.clone();
+        let lines = self.findings.iter().map(|finding| finding.error.message().to_owned());
+        error.body.message = Vec::from_iter(lines.chain(self.advice())).join("\n");
+        error.body.findings = self.findings();
+        Err(error)
+    }
+
+    /// Returns the reason why a previewed change would be refused. A freeze alone is no such reason.
+    pub(crate) fn refused(&self) -> Option<String> {
+        Some(self.refuse_if(|finding| finding.risk != Some(Risk::Freeze)).err()?.body.message)
+    }
+
+    fn acceptance(&self, risks: BTreeSet<Risk>) -> String {
+        Accepted { risks, removed_names: self.removed_names() }.to_string()
+    }
+
+    /// Names the flags that waive all findings. Returns `None` if a finding cannot be accepted.
+    fn advice(&self) -> Option<String> {
+        let risks: BTreeSet<Risk> =
+            self.findings.iter().map(|it| it.risk).collect::<Option<_>>()?;
+        let released_flag = |risk: &Risk| match risk {
+            Risk::Removal => format!("--confirm-removal {}", self.removed_names()),
+            Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite => {
+                "--confirm-losses".to_owned()
+            }
+            Risk::FailingEndpoints => "--no-probe".to_owned(),
+            Risk::StandbyOnly => format!("--accept {}", risk.code()),
+            _ => "--override-safety".to_owned(),
+        };
+        let mut released = Vec::from_iter(risks.iter().map(released_flag));
+        released.dedup();
+        let needs_admin = risks.iter().any(|risk| risk.role() == Role::Admin);
+        let flags = match self.operator.accepted {
+            Some(_) => format!("--accept {}", self.acceptance(risks)),
+            None => released.join(" "),
+        };
+        Some(match needs_admin {
+            true => format!("If this is intended, an admin can add {flags} and --reason"),
+            false => format!("If this is intended, add {flags}"),
+        })
+    }
+}

@@ -1,0 +1,292 @@
+//! Decides whether a change may be made. Previews, commits, undos, scheduled drills and emergency changes all pass here.
+//!
+//! ```text
+//! Case -> admit: each check in CHECKS -> findings that the caller has not accepted -> preview, refusal or commit
+//! ```
+//!
+//! A check reports a finding and lets the next check run, so that one refusal lists all problems. `State::apply`
+//! repeats the checks that need only the replicated state, because another change may be committed first.
+
+pub(crate) mod alarm;
+mod answers;
+mod findings;
+mod load;
+mod probes;
+mod removal;
+
+use crate::capacity::projection::settled;
+use crate::context::budget::run_low_priority;
+use crate::context::consistency::has_lost_quorum;
+use crate::context::error::EMERGENCY_HINT;
+use crate::context::{ApiError, Context, Operator, Result, now_ms};
+use crate::control::changes::{Changes, Turn};
+use crate::trial::runner::{LargeChange, Purpose};
+use findings::Finding;
+use gslb_api::{ConfigApplied, ConfigParams, ErrorCode};
+use gslb_state::command::PutConfig;
+use gslb_state::safety::Risk;
+use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, State};
+use std::sync::Arc;
+use tokio::task::spawn_blocking;
+
+#[derive(Clone, Copy)]
+enum Check {
+    Rights,
+    Quorum,
+    PendingRollback,
+    Probes,
+    Rules,
+    Answers,
+    RuntimeSettings,
+    Capacity,
+    AbortCondition,
+    Budget,
+}
+
+/// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that state.
+const CHECKS: [Check; 10] = [
+    Check::Rights,
+    Check::Quorum,
+    Check::PendingRollback,
+    Check::Probes,
+    Check::Rules,
+    Check::Answers,
+    Check::RuntimeSettings,
+    Check::Capacity,
+    Check::AbortCondition,
+    Check::Budget,
+];
+
+/// A proposed change, and the results of its checks.
+pub(crate) struct Case {
+    pub(crate) operator: Operator,
+    pub(crate) before: Arc<State>,
+    /// The proposal for the Raft log. The checks fill in its `details`.
+    pub(crate) proposal: Proposal,
+    /// The change that an undo stands for, or else the command of `proposal`.
+    pub(crate) command: Command,
+    /// The options of the request. Changes other than configurations and undos set only `plan`.
+    pub(crate) params: ConfigParams,
+    pub(crate) is_emergency: bool,
+    /// The caller's turn for a whole configuration. It ends before the first check that waits for the network or a trial.
+    pub(crate) turn: Option<Turn>,
+    /// The resulting state, if the change can be applied.
+    pub(crate) after: Option<State>,
+    /// The notes and reports of the checks.
+    pub(crate) report: ConfigApplied,
+    findings: Vec<Finding>,
+}
+
+/// Checks and commits a command. Returns its revision and the ID that it assigned, if any.
+pub(crate) async fn propose(
+    changes: &Changes,
+    proposal: impl Into<Proposal>,
+    operator: Operator,
+) -> Result<(Revision, Option<u64>)> {
+    Case::new(changes.context.cluster.effective_state(), proposal.into(), operator)
+        .commit(changes)
+        .await
+}
+
+impl Case {
+    pub(crate) fn new(before: Arc<State>, mut proposal: Proposal, operator: Operator) -> Self {
+        let command = proposal.command.clone();
+        if let Some(accepted) = &operator.accepted {
+            proposal.details.accepted.clone_from(&accepted.risks);
+        }
+        let (params, is_emergency, turn, after, report, findings) = Default::default();
+        Self {
+            operator,
+            before,
+            proposal,
+            command,
+            params,
+            is_emergency,
+            turn,
+            after,
+            report,
+            findings,
+        }
+    }
+
+    /// Runs all checks. Fails only if the request itself is not allowed; other problems become findings.
+    pub(crate) async fn admit(&mut self, changes: &Changes) -> Result<()> {
+        for check in CHECKS {
+            match check {
+                Check::Rights => self.check_rights()?,
+                // The cluster refuses an observer's proposal, and gives a repeated request its first reply.
+                _ if !self.is_preview()
+                    && (self.is_repeated() || changes.context.cluster.is_observer()) => {}
+                Check::Quorum => self.check_quorum(&changes.context),
+                Check::PendingRollback => self.check_pending_rollback()?,
+                Check::Probes => probes::check(changes, self).await?,
+                Check::Rules => self.check_rules(changes).await?,
+                Check::Answers => answers::check(changes, self).await?,
+                Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
+                Check::Capacity => load::check_capacity(changes, self).await?,
+                Check::AbortCondition => load::check_abort_condition(changes, self).await?,
+                Check::Budget => self.check_budget(changes).await,
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs all checks, and then commits the change. Returns its revision and the ID that it assigned, if any.
+    pub(crate) async fn commit(&mut self, changes: &Changes) -> Result<(Revision, Option<u64>)> {
+        self.admit(changes).await?;
+        let mut proposal = self.proposal.clone();
+        if self.before.has(Feature::Acceptance) || proposal.details.accepted.is_empty() {
+            // Leave the verdict to `State::apply` if it has one. This node may lag, and drills record refusals.
+            self.refuse_if(|finding| !finding.is_replicated)?;
+        } else {
+            self.refuse_if(|_| true)?;
+            proposal = proposal.with_released_override();
+            if proposal.needs_admin() && self.operator.principal.grant.role < Role::Admin {
+                let message = "only an admin can accept this until the upgrade is finished: gslbctl cluster finish-upgrade";
+                return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
+            }
+        }
+        let committed = changes.context.commit(proposal, self.operator.origin.clone()).await;
+        match committed.as_ref().map_err(|error| (&error.body.code, error)) {
+            Err((ErrorCode::SafetyRule | ErrorCode::Drill, _)) => {}
+            // The leader runs the trial of a configuration.
+            Err((ErrorCode::Limit, error))
+                if self.put().is_some() && !self.accepts(Risk::Budget) =>
+            {
+                self.flag(Risk::Budget, error.message().to_owned())
+            }
+            _ => return committed,
+        }
+        self.refuse_if(|_| true).and(committed)
+    }
+
+    pub(crate) fn is_preview(&self) -> bool {
+        self.params.dry_run || self.params.plan
+    }
+
+    pub(crate) fn is_repeated(&self) -> bool {
+        let origin = &self.operator.origin;
+        self.before.sessions.cached_reply(origin.client, origin.seq).is_some()
+    }
+
+    pub(crate) fn put(&self) -> Option<&PutConfig> {
+        if let Command::PutConfig(put) = &self.command { Some(put) } else { None }
+    }
+
+    /// Returns whether the change is an undo, or a restore of an earlier revision.
+    fn is_revert(&self) -> bool {
+        matches!(self.proposal.command, Command::Revert(_))
+    }
+
+    /// Returns the states before and after the change has taken full effect.
+    pub(crate) fn settled(&self) -> Option<[State; 2]> {
+        Some(settled(&self.before, self.after.as_ref()?, &self.command))
+    }
+
+    /// Runs slow work on another thread. A preview gets a low priority.
+    async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let failed = "cannot check the change, and nothing was changed: see the node's log";
+        match self.is_preview() {
+            true => run_low_priority(failed, work).await,
+            false => spawn_blocking(work).await.map_err(|_| ApiError::internal(failed)),
+        }
+    }
+
+    /// Keeps forbidden commands out of the log. Every role may preview a change, unless the preview sends probes.
+    fn check_rights(&self) -> Result<()> {
+        let Self { before, proposal, operator: Operator { principal, .. }, .. } = self;
+        if !self.is_preview() || self.params.probe {
+            before.authorize(&principal.name, &principal.grant, proposal)?;
+        }
+        match proposal.details.accepted.iter().find(|risk| risk.role() == Role::Admin) {
+            Some(risk) if proposal.reason().trim().is_empty() => {
+                let message = format!("--accept {} needs a reason: --reason \"...\"", risk.code());
+                Err(ApiError::refused(RefusalCode::Invalid, message))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Predicts the refusals that a commit gets from Raft.
+    fn check_quorum(&mut self, Context { cluster, heartbeats, .. }: &Context) {
+        if !self.is_preview() || self.is_emergency {
+            return;
+        }
+        if !cluster.is_observer() && has_lost_quorum(&cluster.status()) {
+            let message = format!("there is no quorum: see gslbctl status\n{EMERGENCY_HINT}");
+            self.block(ApiError::unavailable(ErrorCode::NoQuorum, message));
+        } else if let Some(reason) =
+            cluster.majority_refusal(&self.command, |id| !heartbeats.is_silent(id))
+        {
+            self.block(ApiError::conflict(reason));
+        }
+    }
+
+    /// Refuses a conflict with an unconfirmed change. A preview continues as if that change were confirmed first.
+    fn check_pending_rollback(&mut self) -> Result<()> {
+        match self.before.check_rollback(&self.proposal) {
+            Err(refusal) if self.is_preview() => self.block(refusal.into()),
+            checked => return Ok(checked?),
+        }
+        Arc::make_mut(&mut self.before).pending_rollback = None;
+        self.proposal.details.rollback = None;
+        Ok(())
+    }
+
+    /// Applies the change to a copy of the state, and collects everything that `State::apply` would refuse.
+    async fn check_rules(&mut self, changes: &Changes) -> Result<()> {
+        if !(self.is_preview() || self.command.moves_traffic() || self.adds_below_wildcard()) {
+            return Ok(());
+        }
+        let (state, actor) = (Arc::clone(&self.before), self.operator.principal.name.clone());
+        let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
+        let own_verdicts = self.is_emergency.then(|| changes.probes.board.verdicts());
+        let rehearse = move || match own_verdicts {
+            Some(own) => state.rehearse_emergency(&actor, &proposal, now_ms(&state), &own),
+            None => state.rehearse(&actor, &proposal, now_ms(&state)),
+        };
+        let earlier = self.findings.len();
+        match self.compute(rehearse).await? {
+            Ok((after, violations)) => {
+                if self.put().is_none() || after.config_index != self.before.config_index {
+                    violations.into_iter().for_each(|found| self.flag(found.risk, found.problem));
+                } else {
+                    // A file that changes nothing passes its dry run even without a quorum.
+                    self.findings.retain(|finding| finding.error.body.code != ErrorCode::NoQuorum);
+                }
+                self.after = Some(after);
+            }
+            Err(refusal) => self.block(refusal.into()),
+        }
+        self.findings.iter_mut().skip(earlier).for_each(|finding| finding.is_replicated = true);
+        Ok(())
+    }
+
+    fn adds_below_wildcard(&self) -> bool {
+        matches!(&self.command, Command::UpdateRecords(update) if self.before.adds_below_wildcard(update))
+    }
+
+    /// Runs the trial build of a large change. It is skipped for a change that is refused anyway.
+    async fn check_budget(&mut self, changes: &Changes) {
+        self.turn = None;
+        let purpose = if self.is_preview() { Purpose::Preview } else { Purpose::Commit };
+        let next = self.after.clone().filter(|_| self.is_preview());
+        let tried = match next.and_then(|next| {
+            LargeChange::from_config_change(&self.before, next, &self.proposal, purpose)
+        }) {
+            _ if self.refused().is_some() => Ok(()),
+            Some(change) => changes.trial_runner.try_change(change).await,
+            None => changes.trial_runner.try_command(&self.proposal, purpose).await,
+        };
+        match tried {
+            Err(error) if error.body.code == ErrorCode::Limit => {
+                self.flag(Risk::Budget, error.body.message)
+            }
+            Err(error) => self.block(error),
+            Ok(()) => {}
+        }
+    }
+}

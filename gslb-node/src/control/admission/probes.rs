@@ -1,0 +1,83 @@
+//! Resolves the new host names of a configuration and probes its new endpoints, for the safety rule `probe-first`.
+
+use super::Case;
+use crate::context::{ApiError, Result};
+use crate::control::changes::Changes;
+use crate::hosts::warnings::waiting_notes;
+use crate::hosts::{LOOKUP_TIMEOUT, Lookups, resolve_new};
+use crate::probe_first::{Mode, Proposed};
+use gslb_api::ProbeSummary;
+use gslb_model::limits::REASON_LEN_MAX;
+use gslb_state::health::FirstProbes;
+use gslb_state::hosts::NewHosts;
+use gslb_state::safety::{Risk, Rule};
+use gslb_state::{Command, Feature, State};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a change with `--no-probe` waits for lookups. Without any, a name that moves to a new pool would return
+/// SERVFAIL until the nodes have resolved the pool's host names.
+const NO_PROBE_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Adds the addresses and first verdicts to the proposal. A revert waits for neither.
+pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
+    let Some(put) = case.put().cloned() else { return Ok(()) };
+    let (before, context) = (Arc::clone(&case.before), &changes.context);
+    let mode = match (case.is_preview(), case.params.probe) {
+        (false, _) => Mode::Commit,
+        (true, true) if context.cluster.is_observer() => return Err(ApiError::observer(&[])),
+        (true, true) => Mode::ProbingPreview,
+        (true, false) => Mode::Preview,
+    };
+    let mut lookups = Lookups::default();
+    if mode != Mode::Preview && !case.is_revert() {
+        case.turn = None;
+        let within = if case.params.no_probe { NO_PROBE_LOOKUP_TIMEOUT } else { LOOKUP_TIMEOUT };
+        lookups = resolve_new(context, &changes.host_names, &before, &put.config, within).await;
+    }
+    let mut after = State { config: Arc::clone(&put.config), ..State::clone(&before) };
+    if before.has(Feature::ApplyDetails) {
+        let forces_cnames = case.accepts(Risk::UnresolvedHosts) && !case.proposal.is_rollback();
+        case.proposal.details.hosts = NewHosts { forces_cnames, ..lookups.details() };
+        case.proposal.details.hosts.apply(&before, &mut after);
+    }
+    case.report.notes.extend(waiting_notes(&after, &lookups));
+    if case.is_revert() {
+        return Ok(());
+    } else if case.params.no_probe {
+        record_skip(case);
+        return Ok(());
+    }
+    let caller = &case.operator.principal;
+    let proposed = Proposed { before, put, grant: caller.grant.clone(), lookups, mode };
+    let found = changes.probe_first.examine(proposed, caller).await?;
+    if case.before.has(Feature::ApplyDetails) && mode != Mode::Preview {
+        case.proposal.details.probes = found.first_probes;
+    }
+    let lines = Vec::from_iter(found.report.iter().flat_map(ProbeSummary::result_lines));
+    case.report.notes.extend(lines.clone());
+    case.report.probes = found.report;
+    if let Some(problem) = found.violation {
+        let details = format!("{problem}; nothing was changed\n  {}", lines.join("\n  "));
+        case.flag_by_rule(&Rule::ProbeFirst, Risk::FailingEndpoints, problem, &details);
+    }
+    // An operator may have drained a region during the probes.
+    let now = context.cluster.state();
+    if mode == Mode::Commit && now.config_index == case.before.config_index {
+        case.before = now;
+    }
+    Ok(())
+}
+
+/// Records `--no-probe` for the audit trail. Before format generation 15, only the reason can hold the flag.
+fn record_skip(case: &mut Case) {
+    if case.before.has(Feature::ApplyDetails) {
+        case.proposal.details.probes = FirstProbes::Skipped;
+    } else if let Command::PutConfig(put) = &mut case.proposal.command {
+        let reason = format!("{} (with --no-probe)", put.reason).trim().to_owned();
+        // An override without a reason must still be refused.
+        if reason.len() <= REASON_LEN_MAX && !(put.overrules && put.reason.trim().is_empty()) {
+            put.reason = reason;
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! Replaces the configuration, or previews the replacement. Every apply, undo and restore passes through here.
+
+use super::diff::diff;
+use super::dynamic_records::{record_notes, remaining_note};
+use super::notes::runtime_notes;
+use super::old_meaning::meaning_notes;
+use super::revision::parse_expect;
+use super::taken_back::reverted_changes;
+use super::{apply, history, rollback};
+use crate::context::budget::run_low_priority;
+use crate::context::consistency::has_lost_quorum;
+use crate::context::{ApiError, Operator, Result, now_ms};
+use crate::control::admission::Case;
+use crate::control::changes::effect::affected_region;
+use crate::control::changes::safety_rule::freeze_warnings;
+use crate::control::changes::staying::staying_after;
+use crate::control::changes::summaries::OMITTED;
+use crate::control::changes::{Changes, plan};
+use crate::health::secret_headers::withheld_notes;
+use crate::health::site_warnings::site_loss_notes;
+use crate::tsig;
+use crate::zones::HiddenReport;
+use axum::Json;
+use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine, StayingNames};
+use gslb_model::Config;
+use gslb_model::check::risks;
+use gslb_model::document::units::format_ms;
+use gslb_model::error::lines;
+use gslb_state::command::PutConfig;
+use gslb_state::history::{Revert, RevertTarget, Rollback};
+use gslb_state::{Command, RefusalCode, Reply, State};
+use std::sync::Arc;
+use tokio::task::spawn_blocking;
+
+/// Maximum number of times that a change is checked, if other configurations keep being committed before it.
+const ATTEMPTS_MAX: usize = 100;
+
+pub(super) enum Source {
+    File(Arc<String>),
+    Revert(RevertTarget),
+}
+
+/// Commits or previews a change. A configuration replaces only the one that it was checked against, so the change starts
+/// again if another one is committed first.
+pub(super) async fn replace(
+    changes: &Changes,
+    mut operator: Operator,
+    source: Source,
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    let (context, mut queued) = (&changes.context, None);
+    for _ in 0..ATTEMPTS_MAX {
+        // Do not let the undo of a drain wait while a large traffic file is being parsed.
+        let turn = match source {
+            Source::Revert(RevertTarget::Undo(at))
+                if context.cluster.state().inverses.at(at).is_some() =>
+            {
+                None
+            }
+            _ => Some(changes.turn(&operator.principal).await),
+        };
+        let (before, origin) = (context.cluster.state(), &mut operator.origin);
+        // The cluster remembers the conflict of an earlier attempt, so each attempt needs its own ID. A repeated request
+        // derives the same IDs.
+        while let Some(Reply::Refused { code: RefusalCode::Conflict, .. }) =
+            before.sessions.cached_reply(origin.client, origin.seq)
+        {
+            origin.client = origin.client.wrapping_add(1 << 64);
+        }
+        let base = before.config_index;
+        let result = match open_case(changes, operator.clone(), before, &source, params).await {
+            Ok(mut case) => {
+                case.turn = turn;
+                decide(changes, case).await
+            }
+            Err(error) => {
+                drop(turn);
+                Err(error)
+            }
+        };
+        let may_be_outdated = result.as_ref().is_err_and(|error| error.status.is_client_error())
+            && !(params.dry_run || params.plan || has_lost_quorum(&context.cluster.status()));
+        if !(may_be_outdated
+            && context.cluster.linearizable().await.is_ok_and(|now| now.config_index != base))
+        {
+            return result.map(Json);
+        }
+        // Repeat one change at a time, or all but one would conflict again.
+        if queued.is_none() {
+            queued = Some(context.queues.turn("repeated applies".to_owned()).await);
+        }
+    }
+    Err(ApiError::conflict("other configurations kept being applied first; nothing was changed"))
+}
+
+async fn open_case(
+    changes: &Changes,
+    operator: Operator,
+    before: Arc<State>,
+    source: &Source,
+    params: &ConfigParams,
+) -> Result<Case> {
+    let (expect, reason, overrules) =
+        (Some(before.config_index), params.reason.clone(), params.override_safety);
+    let (command, notes) = match source {
+        Source::File(text) => {
+            let (config, notes) = apply::read(changes, &operator, &before, text, params).await?;
+            (
+                Command::PutConfig(PutConfig {
+                    expect,
+                    reason,
+                    overrules,
+                    ..PutConfig::new(config)
+                }),
+                notes,
+            )
+        }
+        &Source::Revert(to) => {
+            (Command::Revert(Revert { to, expect, reason, overrules }), history::notes(&before, to))
+        }
+    };
+    let mut case = Case::new(Arc::clone(&before), command.into(), operator);
+    case.proposal.details.rollback = rollback::requested(&before, &case.proposal, params)?;
+    (case.params, case.report.notes) = (params.clone(), notes);
+    // Rolling back to an old revision is slow, so use the blocking pool.
+    let (state, proposal) = (Arc::clone(&before), case.proposal.clone());
+    if let Some(resolved) =
+        spawn_blocking(move || state.resolved(&proposal)).await.map_err(ApiError::internal)??
+    {
+        case.command = resolved.command;
+    }
+    let expected =
+        parse_expect(params.expect.as_deref(), &before)?.filter(|at| Some(*at) != expect);
+    if let Some(index) = expected.filter(|_| case.put().is_some() && !case.is_repeated()) {
+        let (now, expected) = (before.config_revision(), before.revision_at(index));
+        return Err(ApiError::conflict(format!(
+            "the configuration changed at {now}, not at {expected}: export it and apply again"
+        )));
+    }
+    tsig::keys::check_decryptable(&changes.context.identity, &case.command)?;
+    Ok(case)
+}
+
+async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
+    if case.is_preview() {
+        return preview(changes, case).await;
+    }
+    let committed = match case.commit(changes).await {
+        Ok((revision, _)) => revision,
+        // A safety rule does not refuse a file that changes nothing.
+        Err(error)
+            if error.is_safety_refusal()
+                && case.put().is_some_and(|put| put.config == case.before.config) =>
+        {
+            case.before.revision()
+        }
+        Err(error) => return Err(error),
+    };
+    // The diff has no timeout, because an empty list of changes would suggest that nothing changed.
+    let is_described = describe(&mut case).await.is_ok();
+    let summary = changes.summaries.compute(consequences(&case)).await.filter(|_| is_described);
+    case.report.notes.extend(summary.is_none().then(|| OMITTED.to_owned()));
+    let is_config = case.put().is_some();
+    let mut reply =
+        ConfigApplied { revision: committed, removal: None, ..summary.unwrap_or(case.report) };
+    let earlier = RollbackLine::from_state(&case.before).filter(|_| is_config);
+    rollback::report(&changes.context, earlier, &case.params, &mut reply).await;
+    Ok(reply)
+}
+
+async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
+    describe(&mut case).await?;
+    case.admit(changes).await?;
+    let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
+    let (before, refused) = (&case.before, case.refused());
+    match case.put() {
+        Some(put) => reply.notes.extend(remaining_note(before, &put.config)),
+        None => case.refuse_if(|finding| finding.fails_plan())?,
+    }
+    if case.params.plan {
+        if case.put().is_some_and(|put| before.config.places != put.config.places) {
+            reply.notes.push("the preview uses the current [[places]], not the new ones".into());
+        }
+        reply.plan = Some(plan::forecast(changes, &case, ()).await?);
+    } else {
+        reply.notes.extend(
+            freeze_warnings(before, now_ms(before))
+                .into_iter()
+                .filter(|_| !reply.changes.is_empty()),
+        );
+        reply.notes.extend(refused.iter().map(|reason| format!("this would be refused: {reason}")));
+    }
+    if let Some(Rollback::After(ms)) = case.proposal.details.rollback
+        && !reply.changes.is_empty()
+    {
+        reply
+            .notes
+            .push(format!("this would be rolled back unless confirmed within {}", format_ms(ms)));
+    }
+    Ok(ConfigApplied {
+        dry_run: true,
+        revision: before.revision(),
+        refused,
+        findings: case.findings(),
+        ..reply
+    })
+}
+
+/// Adds the changed objects to the report, with notes on their risks and on runtime settings.
+async fn describe(case: &mut Case) -> Result<()> {
+    let Some(put) = case.put().cloned() else { return Ok(()) };
+    let (mut state, grant) = (State::clone(&case.before), case.operator.principal.grant.clone());
+    if case.proposal.is_rollback() {
+        state.keep_weights_under(&put.config);
+    }
+    let work = move || {
+        let next = &put.config;
+        let notes = [
+            withheld_notes(&state, &put, &grant).into_iter().collect(),
+            hidden_notes(&state, next),
+            lines(&risks(&state.config, next)),
+            site_loss_notes(&state, next),
+            meaning_notes(&state, next, put.past),
+            runtime_notes(&state, next),
+            record_notes(&state, next),
+        ];
+        (diff(&state.config, next), notes.concat())
+    };
+    let (changes, notes) = run_low_priority("cannot compare the configurations", work).await?;
+    case.report.notes.extend(notes);
+    (case.report.changes, case.report.compared) =
+        (changes, Some(case.before.config_revision().to_string()));
+    Ok(())
+}
+
+/// Returns the slow work that completes a report: the names that stay on a region that is out of service, and the changes
+/// by other users that are reverted.
+fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
+    let (before, after, command) =
+        (Arc::clone(&case.before), case.after.clone(), case.command.clone());
+    let (actor, exported) = (case.operator.principal.name.clone(), case.params.exported.clone());
+    let mut reply = case.report.clone();
+    move || {
+        let after = after.or_else(|| before.dry_run_as(&actor, &command).ok());
+        let after = after.as_ref().unwrap_or(&before);
+        if !matches!(command, Command::PutConfig(_)) {
+            let (old, new) = command.before_and_after(&before, after);
+            let (path, lines) = (command.summary(), vec![format!("- {old}"), format!("+ {new}")]);
+            reply.changes.push(ObjectChange { change: ChangeKind::Changed, path, lines });
+        }
+        reply.stays = staying_after(&before, after, affected_region(&before, &command).as_ref());
+        reply.notes.extend(StayingNames::describe(&reply.stays));
+        let changed = reply.changes.iter().map(|change| change.path.clone()).collect();
+        match reverted_changes(&before, &actor, exported.as_deref(), &changed) {
+            Ok(takes_back) => reply.takes_back = takes_back,
+            Err(reason) => reply.notes.push(reason),
+        }
+        reply
+    }
+}
+
+/// Returns notes on the names that transferred zones would hide under the configuration `next`.
+fn hidden_notes(state: &State, next: &Arc<Config>) -> Vec<String> {
+    if state.secondary_zones.is_empty() {
+        return Vec::new();
+    }
+    let hidden = HiddenReport::new(&state.with_config(Arc::clone(next)));
+    [hidden.steered_warnings(), hidden.record_warnings()].concat()
+}
