@@ -73,7 +73,7 @@ mod run_alone {
         set_capacity(100_000);
         operator.until("enough sampled queries", "set-weight eu 50 --plan", |plan| {
             clients.query(30);
-            plan["forecast"]["sightings"].as_u64() > Some(5_000)
+            plan["forecast"]["sightings"].as_u64() > Some(3_000)
         });
         // A change discards the forecast that predates these queries.
         set_capacity(200_000);

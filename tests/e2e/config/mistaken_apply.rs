@@ -163,7 +163,7 @@ fn lost_answers_are_refused_confirmed_or_reported() {
         (output.code, output.out)
     };
     wait::until_matches("the preview to fail", query_and_preview, |(code, out)| {
-        *code == 1 && out.contains("--confirm-losses")
+        *code == 1 && out.contains("--accept lost-answers")
     });
     let (file, loss) =
         (cluster.write("lost.toml", other_file()), "MX of mail.example becomes empty");
@@ -174,7 +174,7 @@ fn lost_answers_are_refused_confirmed_or_reported() {
     let declined = at_terminal(&cluster, &["apply", "-f", &file], "n\n");
     assert!(declined.code == 1 && declined.err.contains(loss), "{declined:?}");
     assert_eq!(at_terminal(&cluster, &["apply", "-f", &file], "y\n").code, 0);
-    assert!(operator.run("audit", &[]).out.contains("--confirm-losses"));
+    assert!(operator.run("audit", &[]).out.contains("--accept lost-answers"));
     operator.run("status --check", &[]);
     operator.run("undo", &[]);
 

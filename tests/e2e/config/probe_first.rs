@@ -90,6 +90,6 @@ fn slow_probes_delay_no_other_change() {
 
     operator.run("rule remove probe-first --reason test", &[]);
     let warned = operator.run("apply -f", &[&file]).out;
-    assert!(warned.contains("only failing endpoints. To refuse such changes"), "{warned}");
+    assert!(warned.contains("only failing endpoints. The safety rule probe-first"), "{warned}");
     assert!(list(&operator.json("health")["endpoints"]).iter().all(|it| it["agreed_up"] == false));
 }

@@ -233,13 +233,15 @@ fn removal_needs_confirmed_count(cluster: &Cluster, runner: &Runner, file: &str)
     assert!(plan.code == 0 && plan.out.contains("+ names[old11") && !has_them(), "{plan:?}");
     assert_eq!(runner.run(file, "apply", &[]).code, 0);
     runner.write("traffic.toml", &few);
-    for (job, number) in [("plan", "0"), ("apply", "0"), ("apply", "11"), ("apply", "13")] {
-        let output = runner.run(file, job, &[("REMOVED_NAMES", number)]);
-        let is_suggested = (output.out.clone() + &output.err).contains("--confirm-removal 12");
+    for (job, number) in
+        [("plan", ""), ("apply", ""), ("apply", "removal=11"), ("apply", "removal=13")]
+    {
+        let output = runner.run(file, job, &[("ACCEPT", number)]);
+        let is_suggested = (output.out.clone() + &output.err).contains("--accept removal=12");
         assert!(output.code == 1 && is_suggested && has_them(), "{job} with {number}: {output:?}");
     }
     for job in ["plan", "apply", "apply"] {
-        let output = runner.run(file, job, &[("REMOVED_NAMES", "12")]);
+        let output = runner.run(file, job, &[("ACCEPT", "removal=12")]);
         assert!(output.code == 0 && has_them() == (job == "plan"), "{job}: {output:?}");
     }
 }

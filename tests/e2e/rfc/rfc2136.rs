@@ -191,7 +191,7 @@ fn section_3_7_conflict_with_traffic_file_is_refused() {
         ("www 60 IN A 192.0.2.1", "is a steered name"),
         ("www 0 ANY ANY", "is a steered name"),
         ("www 0 NONE A 198.51.100.1", "is a steered name"),
-        ("a.tenants 60 IN TXT x", "only names with an underscore label"),
+        ("a.b.c.d.e.f.tenants 60 IN TXT x", "lies too far below"),
         ("tenants 60 IN NS ns.example.net.", "would hide *.tenants.shop.example."),
     ] {
         let update = Message::update(SHOP, &[], &["whole 60 IN TXT x", edit]).with_edns(0);

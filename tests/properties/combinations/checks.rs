@@ -120,7 +120,7 @@ impl Stage<'_> {
         let [answer, eligible] = outlooks.each_ref().map(|it| it.answer(&it.ranks(client), kind));
         let targets = BTreeSet::from_iter(answer.targets());
         assert_eq!(answer.all_down, eligible.all_down);
-        assert_eq!(answer.all_down == Some(AllDownAnswer::Servfail), response.rcode == SERVFAIL);
+        assert_eq!(answer.is_servfail, response.rcode == SERVFAIL, "{answer:?}");
         assert_eq!(targets.is_empty(), response.addresses.is_empty(), "{answer:?}");
         assert!(
             response.addresses.iter().all(|it| targets.contains(&Target::Address(*it))),

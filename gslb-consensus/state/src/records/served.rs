@@ -146,13 +146,16 @@ mod tests {
         assert!(bench.state.records_of_zone(zone).iter().count() == zone.records.len());
         bench.put(&traffic_file());
         assert_eq!(served(&bench.state).0, alone);
-        // Repeat the test with a wildcard that a later traffic file adds. The wildcard takes precedence over an
-        // existing dynamic record, so it must still match that record's name.
+        // An existing dynamic record keeps its name if a later file adds a wildcard. Before generation 16, it does not.
         let mut later = TrafficFile::extending(traffic_file());
         later.name("*.new.a.example", "web");
         bench.done(update(vec![add("x.new.a.example.", "A", "192.0.2.7")]));
         bench.done(update(vec![add("_y.x.new.a.example.", "TXT", "y")]));
         bench.put(&later.finish());
-        assert!(served(&bench.state).1.contains(&"x.new.a.example.".to_owned()));
+        for (generation, is_hidden) in [(Generation::NEWEST, false), (Generation::FIFTEENTH, true)]
+        {
+            let state = State { generation, ..bench.state.clone() };
+            assert_eq!(served(&state).1.contains(&"x.new.a.example.".to_owned()), is_hidden);
+        }
     }
 }

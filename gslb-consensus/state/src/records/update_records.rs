@@ -426,7 +426,7 @@ pub(crate) mod tests {
 
     #[test]
     fn conflicts_with_traffic_file_are_refused() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
+        let mut bench = Bench::new(Generation::FIFTEENTH, 1, &traffic_file());
         for (name, type_name, data, reason) in [
             ("host1.a.example.", "A", "192.0.2.9", "are in the traffic file"),
             ("alias.a.example.", "TXT", "x", "a CNAME stands alone"),

@@ -96,8 +96,8 @@ mod tests {
     fn answers_follow_health_and_the_all_down_policy() {
         let (all, every_address) = (["f1", "f2", "i1"], "192.0.2.1 192.0.2.2 192.0.2.3");
         for (policy_line, down, targets, worst) in [
-            ("", &[][..], every_address, AnswerQuality::Healthy),
-            ("", &["f2", "i1"][..], "192.0.2.1", AnswerQuality::Healthy),
+            ("", &[][..], every_address, AnswerQuality::Unchecked),
+            ("", &["f2", "i1"][..], "192.0.2.1", AnswerQuality::Unchecked),
             ("", &all[..], every_address, AnswerQuality::Failing),
             ("all_down = \"nodata\"", &all[..], "", AnswerQuality::Nodata),
             ("all_down = \"servfail\"", &all[..], "", AnswerQuality::Servfail),

@@ -17,6 +17,8 @@ pub struct Answer<'o> {
     pub addresses: Vec<IpAddr>,
     /// The behaviour that applies because no region is up for these clients.
     pub all_down: Option<AllDownAnswer>,
+    /// Whether the query fails: by `all_down`, or because only regions outside the fence have this address family.
+    pub is_servfail: bool,
 }
 
 /// The kinds of answers, from best to worst.
@@ -49,10 +51,10 @@ impl Answer<'_> {
             CheckResult::Passing => (AnswerQuality::Healthy, *share),
             CheckResult::NoResult | CheckResult::Unchecked => (AnswerQuality::Unchecked, *share),
         };
-        match self.all_down {
+        match () {
             _ if !self.endpoints.is_empty() => self.endpoints.iter().map(rate).collect(),
             _ if !self.addresses.is_empty() => vec![(AnswerQuality::Fallback, 1.0)],
-            Some(AllDownAnswer::Servfail) => vec![(AnswerQuality::Servfail, 1.0)],
+            _ if self.is_servfail => vec![(AnswerQuality::Servfail, 1.0)],
             _ => vec![(AnswerQuality::Nodata, 1.0)],
         }
     }

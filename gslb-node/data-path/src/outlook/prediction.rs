@@ -134,7 +134,9 @@ impl Outlook {
             _ => Vec::new(),
         };
         addresses.retain(|address| kind.matches(&Target::Address(*address)));
-        Answer { kind, pool: &view.pool, endpoints, addresses, all_down }
+        let is_empty = endpoints.is_empty() && addresses.is_empty() && self.kinds.contains(&kind);
+        let is_servfail = is_empty && all_down != Some(AllDownAnswer::Nodata);
+        Answer { kind, pool: &view.pool, endpoints, addresses, all_down, is_servfail }
     }
 
     fn decision(&self, ranks: &Ranks) -> Rc<Decision> {

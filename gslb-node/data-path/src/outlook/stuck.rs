@@ -104,7 +104,6 @@ mod tests {
 
     fn pools() -> State {
         let mut file = TrafficFile::default();
-        file.zone("g.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.example.\n");
         for region in ["fra", "iad", "rack"] {
             file.region(region);
         }

@@ -104,6 +104,12 @@ impl Case {
         Some(self.refuse_if(|finding| finding.risk != Some(Risk::Freeze)).err()?.body.message)
     }
 
+    /// Returns one note for each line of [`Self::refused`].
+    pub(crate) fn refusal_notes(&self) -> Vec<String> {
+        let text = self.refused().map(|reason| format!("this would be refused: {reason}"));
+        text.unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
     fn acceptance(&self, risks: BTreeSet<Risk>) -> String {
         Accepted { risks, removed_names: self.removed_names() }.to_string()
     }

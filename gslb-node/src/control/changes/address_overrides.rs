@@ -193,6 +193,7 @@ mod tests {
 
     fn with_more_pools() -> String {
         let mut file = TrafficFile::extending(traffic_file());
+        file.name("api.g.example", "api");
         file.pool("api");
         file.endpoint("api-fra", "fra").address("192.0.2.11");
         file.endpoint("api-iad", "iad").address("2001:db8::21");
@@ -258,7 +259,7 @@ mod tests {
             assert_eq!(reply["endpoints"], json!(["api-fra", "web-fra-1"]));
             let expected = [
                 "this covers 2 endpoints: api-fra (192.0.2.11, pool api in fra), web-fra-1",
-                "no other IPv4 endpoint is in service in pool api,",
+                "IPv4 clients of pool api (api.g.example) stay on fra",
                 "the `fallback` of policy sorry",
             ];
             assert_notes(&reply, &expected);

@@ -69,6 +69,8 @@ async fn preview(
         Case::new(prepared.map_or_else(|| Arc::clone(&now), Arc::new), proposal, operator);
     (case.params.plan, case.is_emergency) = (true, is_emergency);
     case.admit(changes).await?;
+    // The notes and the settings include the effect of the prerequisite.
+    case.before = Arc::clone(&now);
     let (mut plan, command) = (verdict(&case)?, &case.command);
     if is_emergency {
         // Check the limits of emergency changes. Every role may preview a change, so use the rights of the node.
@@ -87,13 +89,12 @@ async fn preview(
         {
             plan.notes.extend(clients_of_site(&changes.capacity, &now, &set.site).await);
         }
-        plan.notes
-            .extend(plan.refused.iter().map(|reason| format!("this would be refused: {reason}")));
+        plan.notes.extend(case.refusal_notes());
         let (now, after) = command.before_and_after(&now, after);
         plan.settings = Some(Settings { now, after });
     }
     plan.notes.extend(case.report.notes);
-    Ok(PlanReply { revision: now.revision(), ..plan })
+    Ok(plan)
 }
 
 /// Returns a plan with the results of the checks.

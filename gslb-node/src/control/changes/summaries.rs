@@ -79,6 +79,6 @@ mod tests {
 
         let drill = json!({ "region": "fra", "for": "1h", "reason": "x" });
         let reply = node.request_ok("POST", "/v1/drills", &drill.to_string()).await;
-        assert_eq!((&reply["id"], &reply["projected"]), (&json!(1), &json!({})));
+        assert_eq!((&reply["id"], &reply["projected"]["iad"]), (&json!(1), &json!(1_000)));
     }
 }

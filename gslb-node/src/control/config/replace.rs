@@ -49,6 +49,12 @@ pub(super) async fn replace(
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
     let (context, mut queued) = (&changes.context, None);
+    let is_preview = params.dry_run || params.plan;
+    let queue = || context.queues.turn("repeated applies".to_owned());
+    if matches!(source, Source::File(_)) && !is_preview {
+        // Let the repeated changes go first, or a stream of quick applies would starve one with slow probes.
+        drop(queue().await);
+    }
     for _ in 0..ATTEMPTS_MAX {
         // Do not let the undo of a drain wait while a large traffic file is being parsed.
         let turn = match source {
@@ -79,7 +85,7 @@ pub(super) async fn replace(
             }
         };
         let may_be_outdated = result.as_ref().is_err_and(|error| error.status.is_client_error())
-            && !(params.dry_run || params.plan || has_lost_quorum(&context.cluster.status()));
+            && !(is_preview || has_lost_quorum(&context.cluster.status()));
         if !(may_be_outdated
             && context.cluster.linearizable().await.is_ok_and(|now| now.config_index != base))
         {
@@ -87,7 +93,7 @@ pub(super) async fn replace(
         }
         // Repeat one change at a time, or all but one would conflict again.
         if queued.is_none() {
-            queued = Some(context.queues.turn("repeated applies".to_owned()).await);
+            queued = Some(queue().await);
         }
     }
     Err(ApiError::conflict("other configurations kept being applied first; nothing was changed"))
@@ -188,7 +194,7 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
                 .into_iter()
                 .filter(|_| !reply.changes.is_empty()),
         );
-        reply.notes.extend(refused.iter().map(|reason| format!("this would be refused: {reason}")));
+        reply.notes.extend(case.refusal_notes());
     }
     if let Some(Rollback::After(ms)) = case.proposal.details.rollback
         && !reply.changes.is_empty()

@@ -29,7 +29,7 @@ fn verdict((_, reply): (u16, Value)) -> String {
 #[tokio::test]
 async fn operator_accepts_a_standby_but_not_the_last_region() {
     let node = start(&traffic_file().replace("id = \"iad\"", "id = \"iad\"\nweight = 0")).await;
-    node.request_ok("PUT", "/v1/users/bob", r#"{"role": "operator"}"#).await;
+    node.request_ok("PUT", "/v1/users/bob", r#"{"grant": {"role": "operator"}}"#).await;
     for (target, codes, expected) in [
         ("fra", "", "standby-only"),
         ("fra", "standby", "bad_request"),

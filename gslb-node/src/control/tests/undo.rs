@@ -20,7 +20,7 @@ async fn removing_queried_names_needs_confirmation() {
     let (_, dry) = node.request("PUT", "/v1/config?dry_run=true", OTHER).await;
     let lost = json!({ "name": "www.g.example.", "queries": 30.0 });
     assert_eq!((&dry["removal"]["names"], &dry["removal"]["queried"]), (&json!(3), &json!([lost])));
-    assert!(dry["notes"].to_string().contains("safety rule max-removal refuses this"), "{dry}");
+    assert!(dry["findings"][0]["accept"] == "removal=3", "{dry}");
     let message = node.request_refused("PUT", "/v1/config", OTHER, (409, "safety_rule")).await;
     for part in ["3 of 3 names", "30 queries a second", "zone g.example.", "--confirm-removal 3"] {
         assert!(message.contains(part), "{part}: {message}");
