@@ -66,10 +66,12 @@ pub(super) async fn replace(
             _ => Some(changes.turn(&operator.principal).await),
         };
         let (before, origin) = (context.cluster.state(), &mut operator.origin);
-        // The cluster remembers the conflict of an earlier attempt, so each attempt needs its own ID. A repeated request
+        // The cluster remembers the refusal of an outdated attempt, so each attempt needs its own ID. A repeated request
         // derives the same IDs.
-        while let Some(Reply::Refused { code: RefusalCode::Conflict, .. }) =
-            before.sessions.cached_reply(origin.client, origin.seq)
+        while let Some(Reply::Refused {
+            code: RefusalCode::Conflict | RefusalCode::Forbidden,
+            ..
+        }) = before.sessions.cached_reply(origin.client, origin.seq)
         {
             origin.client = origin.client.wrapping_add(1 << 64);
         }

@@ -108,10 +108,18 @@ async fn simultaneous_applies_are_checked_against_each_other() {
         let mut file = TrafficFile::default();
         file.zone(format!("z{number}.example"))
             .records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.example.\n");
-        node.request_ok("PUT", &format!("/v1/config?zone=z{number}.example"), &file.finish()).await
+        let grant =
+            json!({ "grant": { "role": "operator", "zones": [format!("z{number}.example")] } });
+        node.request_ok("PUT", &format!("/v1/users/u{number}"), &grant.to_string()).await;
+        let (user, path) =
+            (Peer::User(format!("u{number}")), format!("/v1/config?zone=z{number}.example"));
+        node.request_as(Some(user), &[], "PUT", &path, &file.finish()).await.1
     };
     let replies = join_all((0..8).map(apply_zone)).await;
-    assert!(replies.iter().all(|reply| reply["changes"].as_array().unwrap().len() == 1));
+    assert!(
+        replies.iter().all(|reply| reply["changes"].as_array().map(Vec::len) == Some(1)),
+        "{replies:?}"
+    );
     assert_eq!(node.cluster.state().config.zones.len(), 9);
 
     let files = ["2.12", "2.13"].map(|host| traffic_file().replace("2.11", host));

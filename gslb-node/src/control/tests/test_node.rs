@@ -190,14 +190,9 @@ impl TestNode {
         path: &str,
         body: &str,
     ) -> (u16, Value) {
-        self.request_as(
-            Some(Peer::Admin("ann".into())),
-            &[(ACCEPT_HEADER, codes)],
-            method,
-            path,
-            body,
-        )
-        .await
+        // Each admin has a rate limit.
+        let admin = Peer::Admin(format!("ann-{}", self.cluster.state().index));
+        self.request_as(Some(admin), &[(ACCEPT_HEADER, codes)], method, path, body).await
     }
 
     /// Commits probe results in which only these endpoints fail.
