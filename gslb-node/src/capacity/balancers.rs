@@ -90,9 +90,6 @@ fn has_balancer_monitor(state: &State) -> bool {
 /// Sums the load in `probes` by region. Omits a region if the load of one of its balancers is unknown. Balancers that
 /// are down are ignored.
 pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
-    if !has_balancer_monitor(state) {
-        return RegionLoads::new();
-    }
     let config = &state.config;
     let is_balancer_monitor = |monitor: &MonitorId| {
         let monitor = config.monitors.get(monitor);
@@ -107,7 +104,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
             balancers.entry((&endpoint.region, &probe.monitor, target)).or_default().push(probe);
         }
     }
-    let mut regions: BTreeMap<&RegionId, Option<LoadSum>> = BTreeMap::new();
+    let mut regions: BTreeMap<&RegionId, Vec<Option<BalancerLoad>>> = BTreeMap::new();
     // The shared connections that are already counted for each statistics page.
     let mut counted: BTreeMap<(&RegionId, String, Option<u16>), u64> = BTreeMap::new();
     for ((region, monitor, target), results) in balancers {
@@ -122,10 +119,12 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         let port = config.monitors.get(monitor).and_then(|monitor| monitor.port());
         let counted = counted.entry((region, target, port)).or_default();
         let load = loads.get(loads.len() / 2).map(|load| without_counted(*load, counted));
-        let sum = regions.entry(region).or_insert_with(|| Some(LoadSum::default()));
-        *sum = sum.take().zip(load).map(|(sum, load)| sum.with(&load));
+        regions.entry(region).or_default().push(load);
     }
-    let complete = regions.into_iter().filter_map(|(id, sum)| Some((id.clone(), sum?.load())));
+    let complete = regions.into_iter().filter_map(|(id, loads)| {
+        let loads: Option<Vec<BalancerLoad>> = loads.into_iter().collect();
+        Some((id.clone(), combined(&loads?)))
+    });
     complete.collect()
 }
 
@@ -137,58 +136,26 @@ fn without_counted(load: BalancerLoad, counted: &mut u64) -> BalancerLoad {
     BalancerLoad { connections: load.connections.map(|all| all.saturating_sub(repeated)), ..load }
 }
 
-/// The combined load of several load balancers. Error rate and response time are weighted by request rate.
-#[derive(Default)]
-struct LoadSum {
-    servers_up: Option<u64>,
-    servers: Option<u64>,
-    connections: Option<u64>,
-    queue: Option<u64>,
-    requests: Option<u64>,
-    /// The weighted sum of the error rates, and the sum of the weights. The field `response` holds the same two sums
-    /// for the response times.
-    errors: Option<(u64, u64)>,
-    response: Option<(u64, u64)>,
-}
-
-impl LoadSum {
-    fn with(self, load: &BalancerLoad) -> Self {
-        let add = |sum: Option<u64>, value: Option<u64>| match (sum, value) {
-            (Some(sum), Some(value)) => Some(sum + value),
-            (sum, value) => sum.or(value),
-        };
-        let weight = load.requests_per_second.unwrap_or(0).max(1);
-        let weigh = |sum: Option<(u64, u64)>, value: Option<u64>| match (sum, value) {
-            (sum, None) => sum,
-            (sum, Some(value)) => {
-                let (total, weights) = sum.unwrap_or_default();
-                Some((total + value * weight, weights + weight))
-            }
-        };
-        Self {
-            servers_up: add(self.servers_up, load.servers_up),
-            servers: add(self.servers, load.servers),
-            connections: add(self.connections, load.connections),
-            queue: add(self.queue, load.queue),
-            requests: add(self.requests, load.requests_per_second),
-            errors: weigh(self.errors, load.errors_permille.map(u64::from)),
-            response: weigh(self.response, load.response_ms),
-        }
-    }
-
-    fn load(self) -> BalancerLoad {
-        let mean =
-            |sum: Option<(u64, u64)>| sum.and_then(|(total, weights)| total.checked_div(weights));
-        BalancerLoad {
-            servers_up: self.servers_up,
-            servers: self.servers,
-            connections: self.connections,
-            shared_connections: None,
-            queue: self.queue,
-            requests_per_second: self.requests,
-            errors_permille: mean(self.errors).and_then(|errors| errors.try_into().ok()),
-            response_ms: mean(self.response),
-        }
+/// Combines the load of several load balancers. Error rate and response time are weighted by request rate.
+fn combined(loads: &[BalancerLoad]) -> BalancerLoad {
+    type Figure = fn(&BalancerLoad) -> Option<u64>;
+    let sum = |figure: Figure| loads.iter().filter_map(figure).reduce(|a, b| a + b);
+    let mean = |figure: Figure| {
+        let weight = |load: &BalancerLoad| load.requests_per_second.unwrap_or(0).max(1);
+        let known = loads.iter().filter_map(|load| Some((figure(load)?, weight(load))));
+        let total: u64 = known.clone().map(|(value, weight)| value * weight).sum();
+        total.checked_div(known.map(|(_, weight)| weight).sum())
+    };
+    let errors = mean(|load| load.errors_permille.map(u64::from));
+    BalancerLoad {
+        servers_up: sum(|load| load.servers_up),
+        servers: sum(|load| load.servers),
+        connections: sum(|load| load.connections),
+        shared_connections: None,
+        queue: sum(|load| load.queue),
+        requests_per_second: sum(|load| load.requests_per_second),
+        errors_permille: errors.and_then(|errors| errors.try_into().ok()),
+        response_ms: mean(|load| load.response_ms),
     }
 }
 
@@ -198,18 +165,15 @@ pub(crate) fn highest_load_ratio(
     limits: &LoadLimits,
     load: &BalancerLoad,
 ) -> Option<(f64, String)> {
-    let ratio =
-        |limit: Option<u32>, current: Option<u64>| Some(current? as f64 / f64::from(limit?.max(1)));
-    let connections = ratio(limits.connections, load.connections);
-    let time = ratio(limits.response_time_ms, load.response_ms);
-    let errors = ratio(limits.errors_per_mille.map(u32::from), load.errors_permille.map(u64::from));
+    let ratio = |limit: Option<u32>, current: Option<u64>, describe: fn(u64) -> String| {
+        Some((current? as f64 / f64::from(limit?.max(1)), describe(current?)))
+    };
+    let (errors_max, errors) =
+        (limits.errors_per_mille.map(u32::from), load.errors_permille.map(u64::from));
     let ratios = [
-        connections.map(|ratio| (ratio, format!("{} connections", load.connections.unwrap_or(0)))),
-        time.map(|ratio| (ratio, format!("responses in {} ms", load.response_ms.unwrap_or(0)))),
-        errors.map(|ratio| {
-            let percent = f64::from(load.errors_permille.unwrap_or(0)) / 10.0;
-            (ratio, format!("{percent} % errors"))
-        }),
+        ratio(limits.connections, load.connections, |count| format!("{count} connections")),
+        ratio(limits.response_time_ms, load.response_ms, |ms| format!("responses in {ms} ms")),
+        ratio(errors_max, errors, |per_mille| format!("{} % errors", per_mille as f64 / 10.0)),
     ];
     ratios.into_iter().flatten().max_by(|a, b| a.0.total_cmp(&b.0))
 }

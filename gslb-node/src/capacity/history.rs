@@ -98,47 +98,38 @@ fn response_times(state: &State, measures: &Measures) -> BTreeMap<String, u64> {
     times.into_iter().map(median).collect()
 }
 
+/// The recorded minutes of one time interval.
 #[derive(Clone, Default)]
-struct Step<'m> {
-    minutes: u64,
-    answers: BTreeMap<&'m str, u64>,
-    /// For each region, the sum of the per-minute RTTs in microseconds and the number of minutes that have an RTT.
-    rtt_us: BTreeMap<&'m str, (u64, u64)>,
-    /// Number of answers for each pool in the requested region.
-    pools: BTreeMap<&'m str, u64>,
-    /// The last load that each region's load balancers reported during this time interval.
-    balancers: BTreeMap<&'m str, BalancerLoad>,
-}
+struct Step<'m>(Vec<&'m LoadMinute>);
 
-impl<'m> Step<'m> {
-    fn add(&mut self, minute: &'m LoadMinute, region: Option<&str>) {
-        self.minutes += 1;
-        for (pool, regions) in &minute.pools {
-            let in_region = region.and_then(|region| regions.get(region)).copied();
-            *self.pools.entry(pool).or_default() += in_region.unwrap_or(0);
-        }
-        for (region, count) in &minute.answers {
-            *self.answers.entry(region).or_default() += count;
-        }
-        for (region, us) in &minute.rtt_us {
-            let (sum, minutes) = self.rtt_us.entry(region).or_default();
-            (*sum, *minutes) = (*sum + us, *minutes + 1);
-        }
-        self.balancers
-            .extend(minute.balancers.iter().map(|(region, load)| (region.as_str(), *load)));
-    }
-
+impl Step<'_> {
     fn answers(&self, region: &RegionId) -> Option<f64> {
-        self.per_second(self.answers.get(region.as_str()).copied().unwrap_or(0))
+        self.per_second(self.0.iter().filter_map(|it| it.answers.get(region.as_str())).sum())
     }
 
     fn per_second(&self, sum: u64) -> Option<f64> {
-        (self.minutes > 0).then(|| hundredths(sum as f64 / (self.minutes * 60) as f64))
+        (!self.0.is_empty()).then(|| hundredths(sum as f64 / (self.0.len() * 60) as f64))
     }
 
+    /// Returns the mean RTT of the minutes that have one.
     fn rtt_ms(&self, region: &RegionId) -> Option<f64> {
-        let (sum, minutes) = self.rtt_us.get(region.as_str())?;
-        Some(hundredths(*sum as f64 / *minutes as f64 / 1_000.0))
+        let rtts_us = self.0.iter().filter_map(|minute| minute.rtt_us.get(region.as_str()));
+        let (minutes, sum) = (rtts_us.clone().count(), rtts_us.sum::<u64>());
+        (minutes > 0).then(|| hundredths(sum as f64 / minutes as f64 / 1_000.0))
+    }
+
+    /// Returns the last load that the load balancers of a region reported.
+    fn balancers(&self, region: &RegionId) -> Option<BalancerLoad> {
+        self.0.iter().rev().find_map(|minute| minute.balancers.get(region.as_str())).copied()
+    }
+
+    /// Returns the number of answers of each pool in a region.
+    fn pools(&self, region: &str) -> BTreeMap<&str, u64> {
+        let mut pools = BTreeMap::new();
+        for (pool, regions) in self.0.iter().flat_map(|minute| &minute.pools) {
+            *pools.entry(pool.as_str()).or_default() += regions.get(region).unwrap_or(&0);
+        }
+        pools
     }
 }
 
@@ -171,13 +162,12 @@ pub(crate) async fn load(
     for minute in &minutes {
         let number = (minute.at.saturating_sub(from_s) / step_s) as usize;
         if let Some(step) = steps.get_mut(number) {
-            step.add(minute, params.region.as_deref());
+            step.0.push(minute);
         }
     }
     let state = capacity.context.cluster.state();
     let balancers = |region: &RegionId| {
-        let all: Vec<_> =
-            steps.iter().map(|step| step.balancers.get(region.as_str()).copied()).collect();
+        let all: Vec<_> = steps.iter().map(|step| step.balancers(region)).collect();
         if all.iter().any(Option::is_some) { all } else { Vec::new() }
     };
     let history = |region: &gslb_model::Region| RegionHistory {
@@ -188,16 +178,17 @@ pub(crate) async fn load(
         rtt_ms: steps.iter().map(|step| step.rtt_ms(&region.id)).collect(),
     };
     let regions = state.config.regions.values().map(|region| history(region)).collect();
-    let pools = params.region.map_or_else(Vec::new, |_| pool_histories(&steps));
+    let pools = params.region.map_or_else(Vec::new, |region| pool_histories(&steps, &region));
     Ok(Json(LoadReply { from_s, step_s, regions, pools }))
 }
 
-fn pool_histories(steps: &[Step<'_>]) -> Vec<PoolHistory> {
-    let answered = steps.iter().flat_map(|step| &step.pools).filter(|(_, count)| **count > 0);
+fn pool_histories(steps: &[Step<'_>], region: &str) -> Vec<PoolHistory> {
+    let steps = Vec::from_iter(steps.iter().map(|step| (step, step.pools(region))));
+    let answered = steps.iter().flat_map(|(_, pools)| pools).filter(|(_, count)| **count > 0);
     let pools: BTreeSet<&str> = answered.map(|(pool, _)| *pool).collect();
     let history = |pool: &str| {
-        let rate = |step: &Step<'_>| step.per_second(step.pools.get(pool).copied().unwrap_or(0));
-        PoolHistory { pool: pool.to_owned(), answers: steps.iter().map(rate).collect() }
+        let rates = steps.iter().map(|(step, all)| step.per_second(*all.get(pool).unwrap_or(&0)));
+        PoolHistory { pool: pool.to_owned(), answers: rates.collect() }
     };
     pools.into_iter().map(history).collect()
 }

@@ -27,34 +27,22 @@ pub(crate) fn write_balancers(
     out: &mut Exposition<'_>,
 ) -> fmt::Result {
     let loads = by_region(state, &capacity.own_probes());
-    type Pick = fn(&BalancerLoad) -> Option<f64>;
-    let figures: [(&str, &str, Pick); 6] = [
-        ("servers", "Servers behind the load balancers of a region", |load| {
-            load.servers.map(|count| count as f64)
-        }),
-        ("servers_up", "Servers that are up behind the load balancers of a region", |load| {
-            load.servers_up.map(|count| count as f64)
-        }),
-        ("connections", "Open connections at the load balancers of a region", |load| {
-            load.connections.map(|count| count as f64)
-        }),
-        ("queue", "Requests that wait for a server at the load balancers of a region", |load| {
-            load.queue.map(|count| count as f64)
-        }),
-        (
-            "error_ratio",
-            "Fraction of the requests of a region that end with a server error",
-            |load| load.errors_permille.map(|errors| f64::from(errors) / 1_000.0),
-        ),
-        ("response_seconds", "Response time of the servers of a region", |load| {
-            load.response_ms.map(|ms| ms as f64 / 1_000.0)
-        }),
-    ];
-    for (name, help, pick) in figures {
-        let values = loads.iter().filter_map(|(region, load)| Some((region, pick(load)?)));
-        out.gauges(&format!("region_{name}"), help, by("region", values))?;
-    }
-    Ok(())
+    let mut write = |name: &str, help, divisor: f64, pick: fn(&BalancerLoad) -> Option<u64>| {
+        let values = loads.iter().filter_map(|(id, load)| Some((id, pick(load)? as f64 / divisor)));
+        out.gauges(&format!("region_{name}"), help, by("region", values))
+    };
+    let help = "Servers behind the load balancers of a region";
+    write("servers", help, 1.0, |load| load.servers)?;
+    let help = "Servers that are up behind the load balancers of a region";
+    write("servers_up", help, 1.0, |load| load.servers_up)?;
+    let help = "Open connections at the load balancers of a region";
+    write("connections", help, 1.0, |load| load.connections)?;
+    let help = "Requests that wait for a server at the load balancers of a region";
+    write("queue", help, 1.0, |load| load.queue)?;
+    let help = "Fraction of the requests of a region that end with a server error";
+    write("error_ratio", help, 1_000.0, |load| load.errors_permille.map(u64::from))?;
+    let help = "Response time of the servers of a region";
+    write("response_seconds", help, 1_000.0, |load| load.response_ms)
 }
 
 #[cfg(test)]

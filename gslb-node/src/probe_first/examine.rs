@@ -59,11 +59,10 @@ impl Plan {
         let mut suspects = touched.clone();
         suspects.extend(fallbacks.iter().map(|(pool, _)| pool.clone()));
         let down = before.health.agreed.iter().filter(|(_, health)| !health.up);
-        suspects.extend(down.filter_map(|(id, _)| Some(put.config.endpoint(id)?.0.id.clone())));
-        suspects.extend(before.brakes.pools.keys().cloned());
         let unresolved = unresolved_endpoints(&put, &lookups);
-        suspects
-            .extend(unresolved.keys().filter_map(|id| Some(put.config.endpoint(id)?.0.id.clone())));
+        let failing = down.map(|(id, _)| id).chain(unresolved.keys());
+        suspects.extend(failing.filter_map(|id| Some(put.config.endpoint(id)?.0.id.clone())));
+        suspects.extend(before.brakes.pools.keys().cloned());
         if suspects.is_empty() {
             return None;
         }

@@ -109,21 +109,19 @@ impl ProbeFirst {
         };
         let running = self.rounds.start(caller.key(), progress)?;
         let among = ProbingNodes::including(state, &nodes);
-        let (mut shares, mut requests) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
         for node in &nodes {
             let is_assigned = |it: &Subject| among.probes(*node, &it.endpoint.id, &it.job.monitor);
             let share: Vec<bool> = subjects.iter().map(is_assigned).collect();
             let assigned = subjects.iter().zip(&share).filter(|(_, is_own)| **is_own);
             let jobs: Vec<Job> = assigned.map(|(subject, _)| subject.job.clone()).collect();
             let (node, running) = (*node, Arc::clone(&running));
-            shares.push(share);
             requests.push(async move {
                 let outcomes = self.run_on(node, &jobs, limit + PEER_MARGIN).await;
                 running.note_node_done();
-                outcomes
+                (node, share, outcomes)
             });
         }
-        let responses = join_all(requests).await;
         let mut round = Round {
             probed: subjects
                 .into_iter()
@@ -132,7 +130,7 @@ impl ProbeFirst {
             nodes: Vec::new(),
             missing_nodes: absent.into_iter().map(|id| node_name(state, id)).collect(),
         };
-        for ((node, share), outcomes) in nodes.into_iter().zip(shares).zip(responses) {
+        for (node, share, outcomes) in join_all(requests).await {
             let Some(outcomes) = outcomes else {
                 round.missing_nodes.push(node_name(state, node));
                 continue;

@@ -5,7 +5,7 @@
 
 use geo::PlaceTable;
 use gslb_budget::{Cost, Limits, Stop, run};
-use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
+use gslb_data_path::compile::{CompileError, Compiler, Published, ZoneKeys};
 use gslb_model::Config;
 use gslb_state::State;
 use postcard::experimental::serialized_size;
@@ -28,8 +28,8 @@ const SLOW_BUILD: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct Comparison {
     pub(super) is_no_costlier: bool,
-    pub(super) active: Option<FullBuild>,
-    pub(super) next: Option<FullBuild>,
+    /// The builds of the active state and of the next state, if both were built.
+    pub(super) builds: Option<(FullBuild, FullBuild)>,
 }
 
 /// The result of building a state from scratch.
@@ -61,7 +61,7 @@ impl Trial<'_> {
             _ => overrun.cost.peak_bytes > as_active.memory_bytes,
         };
         if active.stop.is_none() && is_costlier && overrun.cost.cpu > SLOW_BUILD {
-            return Comparison { is_no_costlier: false, active: Some(active), next: None };
+            return Comparison::default();
         }
         let limits = Limits {
             memory_bytes: exploring.memory_bytes.max(as_active.memory_bytes),
@@ -77,7 +77,7 @@ impl Trial<'_> {
                     && next.cost.cpu <= self.budget.cpu.max(as_active.cpu)
             }
         };
-        Comparison { is_no_costlier, active: Some(active), next: Some(next) }
+        Comparison { is_no_costlier, builds: Some((active, next)) }
     }
 
     fn build_fully(&self, state: &State, table: &Arc<PlaceTable>, limits: Limits) -> FullBuild {
@@ -101,13 +101,9 @@ impl Trial<'_> {
     fn fits_without_growing(&self, table: &Arc<PlaceTable>) -> bool {
         let (before, next) = (&self.change.before, &self.change.next);
         let size = |config: &Config| serialized_size(config).ok();
-        let is_no_larger = match self.change.subject {
-            Subject::Configuration => {
-                size(&next.config) <= size(&before.config)
-                    && spare_signatures::growth(before, next).retained_bytes == 0
-            }
-            _ => false,
-        };
+        let is_no_larger = self.change.subject == Subject::Configuration
+            && size(&next.config) <= size(&before.config)
+            && spare_signatures::growth(before, next).retained_bytes == 0;
         let limits = Limits { memory_bytes: u64::MAX, cpu: self.budget.cpu };
         is_no_larger && run(limits, || self.build(table)).result == Ok(Ok(()))
     }
@@ -118,9 +114,9 @@ pub(super) fn build_from_scratch(
     state: &State,
     table: &Arc<PlaceTable>,
     keys: Arc<ZoneKeys>,
-) -> Result<(Compiler, Published), String> {
+) -> Result<(Compiler, Published), CompileError> {
     let mut compiler = Compiler::new(0);
     compiler.set_keys(keys);
-    let published = compiler.compile(state, table).map_err(|error| error.to_string())?;
+    let published = compiler.compile(state, table)?;
     Ok((compiler, published))
 }

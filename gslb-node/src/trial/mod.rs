@@ -197,7 +197,8 @@ impl Trial<'_> {
             && let Some(alone) = change.next.transferred_zone_alone(&change.before, apex)
         {
             let keys = placeholder_keys(keys, &alone, Some(signatures));
-            return compare::build_from_scratch(&alone, table, keys).map(drop);
+            let built = compare::build_from_scratch(&alone, table, keys);
+            return built.map(drop).map_err(|error| error.to_string());
         }
         if change.purpose == Purpose::Commit && !matches!(change.subject, Subject::Keys(_)) {
             return compiling.try_next(&change.next, table);

@@ -29,7 +29,7 @@ impl Overrun {
     ) -> Reply {
         let subject = &change.subject;
         let mut sentences = vec![format!("{subject} exceeds the budget: {}", self.excess(budget))];
-        if let (Some(active), Some(next)) = (&comparison.active, &comparison.next) {
+        if let Some((active, next)) = &comparison.builds {
             let (next, active) = (served(next), served(active));
             sentences.push(format!("Its serving data would take {next}, against {active} now"));
         }
@@ -63,8 +63,8 @@ impl Overrun {
 
     /// Lists the objects whose cost grows most, compared with the active state if that state was built.
     fn causes(&self, comparison: &Comparison, config: &Config) -> Vec<String> {
-        let cost = comparison.next.as_ref().map_or(&self.cost, |next| &next.cost);
-        let active = comparison.next.as_ref().and(comparison.active.as_ref());
+        let builds = comparison.builds.as_ref();
+        let cost = builds.map_or(&self.cost, |(_, next)| &next.cost);
         let is_by_time = self.stop == Stop::CpuLimit;
         let amount = |share: &Share| match is_by_time {
             true => share.time.as_micros().try_into().unwrap_or(u64::MAX),
@@ -74,7 +74,7 @@ impl Overrun {
         let loaded =
             self.cost.objects.iter().filter(|(object, _)| !cost.objects.contains_key(*object));
         let growth = cost.objects.iter().chain(loaded).map(|(object, share)| {
-            let before = active.and_then(|active| active.cost.objects.get(object));
+            let before = builds.and_then(|(active, _)| active.cost.objects.get(object));
             (object.as_str(), amount(share).saturating_sub(before.map_or(0, amount)))
         });
         let growth = causes::ranked(growth, config);

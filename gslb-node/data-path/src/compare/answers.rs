@@ -218,7 +218,7 @@ impl Resolver<'_, '_> {
 
     /// Adds the steered answers. Returns `true` if they are aliases, which answer for all types.
     fn steer(&mut self, name: &DnsName, steered: &SteeredName, branch: &Branch) -> bool {
-        let Some(answers) = self.view.steered(steered) else { return false };
+        let Some(answers) = self.view.steered.get(self.view.state, steered) else { return false };
         if let Some(aliases) = answers.by_type.get(&rtype::CNAME) {
             self.follow_endpoints(name, steered, aliases, branch);
             return true;

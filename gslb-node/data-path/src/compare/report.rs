@@ -4,14 +4,16 @@ use super::Comparison;
 use super::answers::Answers;
 use super::judge::Finding;
 use super::view::View;
-use crate::compile::Steered;
-use crate::demand::{Loads, QueryRates, Tally, region_loads_by_name};
+use crate::demand::{QueryRates, RegionShares, Tally, measured_name_shares};
 use gslb_api::{AnswerChange, AnswerChanges, AnswerEffect};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
 use gslb_model::zone::type_mnemonic;
 use gslb_state::State;
 use std::collections::{BTreeSet, HashMap};
+
+/// Each region's share of the load of each steered name.
+type NameLoads<'s> = HashMap<&'s DnsName, RegionShares>;
 
 /// The effects, worst first.
 const ORDER: [AnswerEffect; 13] = [
@@ -54,11 +56,11 @@ impl Comparison {
     pub fn with_demand(&self, tally: &Tally, old: &State) -> AnswerChanges {
         let mut findings = self.findings.values().flatten();
         let has_regions = findings.any(|finding| matches!(finding.replaced, Some((_, Some(_)))));
-        let loads = if has_regions { region_loads_by_name(tally, old) } else { HashMap::new() };
+        let loads = if has_regions { measured_name_shares(tally, old) } else { HashMap::new() };
         self.report(&tally.query_rates(), &loads)
     }
 
-    fn report(&self, rates: &QueryRates, loads: &HashMap<u64, Loads>) -> AnswerChanges {
+    fn report(&self, rates: &QueryRates, loads: &NameLoads<'_>) -> AnswerChanges {
         let (mut changes, mut all) = (AnswerChanges::default(), Vec::new());
         for (name, findings) in &self.findings {
             let mut lost = 0.0;
@@ -147,12 +149,12 @@ impl Finding {
     }
 
     /// Returns the share of the queries that get other records, or `None` if the load of the regions is unknown.
-    fn share(&self, loads: &HashMap<u64, Loads>) -> Option<f64> {
+    fn share(&self, loads: &NameLoads<'_>) -> Option<f64> {
         let (fractions, steered) = self.replaced.as_ref()?;
         if let [(_, only)] = &**fractions {
             return Some(*only);
         }
-        let loads = loads.get(&Steered::key_of(steered.as_ref()?.wire()))?;
+        let loads = loads.get(steered.as_ref()?)?;
         let (mut replaced, mut all) = (0.0, 0.0);
         for (region, fraction) in fractions.iter() {
             let load = region.as_ref().and_then(|id| loads.get(id)).copied().unwrap_or(0.0);
@@ -166,7 +168,7 @@ impl Finding {
         &self,
         name: &DnsName,
         queries: f64,
-        loads: &HashMap<u64, Loads>,
+        loads: &NameLoads<'_>,
     ) -> AnswerChange {
         let share = self.share(loads);
         let is_whole = share.is_some_and(|share| share >= 1.0);

@@ -7,7 +7,7 @@ use crate::compile::{AllDownAnswer, Group};
 use crate::outlook::{Outlook, SampleClient};
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
-use gslb_model::{AllDown, DnsName, Fallback, Filter, PolicyId, PoolId, SteeredName, Target};
+use gslb_model::{AllDown, DnsName, Fallback, Filter, PolicyId, Pool, PoolId, SteeredName, Target};
 use gslb_state::State;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -43,6 +43,7 @@ pub(super) struct SteeredCache {
 }
 
 impl SteeredCache {
+    /// Returns the possible answers of a steered name, or `None` if its pool does not exist.
     pub(super) fn get(&self, state: &State, name: &SteeredName) -> Option<Rc<SteeredAnswers>> {
         let pool = state.config.pools.get(&name.pool)?;
         let mut pools = self.has_aliases.borrow_mut();
@@ -73,7 +74,7 @@ impl SteeredAnswers {
         }
         let kinds = [(rtype::A, Kind::V4), (rtype::AAAA, Kind::V6), (rtype::CNAME, Kind::Alias)];
         for (record_type, kind) in kinds {
-            let own = values(source.view.pool.endpoints.iter().map(|e| &e.target), kind);
+            let own = values(&source.view.pool, kind);
             if !(own.is_empty() || (kind == Kind::Alias && is_resolved)) {
                 answers.by_type.insert(record_type, Rc::new(data(outlook, kind, own)));
             }
@@ -86,15 +87,11 @@ impl SteeredAnswers {
 fn data(outlook: &Outlook, kind: Kind, mut all: Values) -> Data {
     let (source, own) = (&outlook.source, all.clone());
     let policy = source.policy.as_deref();
-    let fixed = |addresses: &[IpAddr]| {
-        let targets: Vec<Target> = addresses.iter().copied().map(Target::Address).collect();
-        values(targets.iter(), kind)
-    };
     if let Some(AllDown::Fallback(Fallback::Addresses(addresses))) = policy.map(|p| &p.all_down) {
-        all.extend(fixed(addresses));
+        all.extend(addresses.iter().filter_map(|at| rdata(&Target::Address(*at), kind)));
     }
     if let Some(fallback) = &source.fallback {
-        all.extend(values(fallback.pool.endpoints.iter().map(|e| &e.target), kind));
+        all.extend(values(&fallback.pool, kind));
     }
     let (mut served, mut is_servfail) = (BTreeMap::<_, Values>::new(), false);
     for client in SampleClient::by_fence(outlook) {
@@ -102,7 +99,7 @@ fn data(outlook: &Outlook, kind: Kind, mut all: Values) -> Data {
         is_servfail |= answer.all_down == Some(AllDownAnswer::Servfail);
         for (at, target) in answer.targets().enumerate() {
             let region = answer.endpoints.get(at).map(|(endpoint, _)| endpoint.region.clone());
-            served.entry(region).or_default().extend(values([&target].into_iter(), kind));
+            served.entry(region).or_default().extend(rdata(&target, kind));
         }
     }
     let outage = served.is_empty().then_some(if is_servfail {
@@ -116,13 +113,17 @@ fn data(outlook: &Outlook, kind: Kind, mut all: Values) -> Data {
     Data { served, all, outage, is_split, fenced: Fenced::new(outlook) }
 }
 
-/// Returns the RDATA of the targets of one kind.
-fn values<'t>(targets: impl Iterator<Item = &'t Target>, kind: Kind) -> Values {
-    let rdata = |target: &Target| match (target, kind) {
+/// Returns the RDATA of a pool's endpoints of one kind.
+fn values(pool: &Pool, kind: Kind) -> Values {
+    pool.endpoints.iter().filter_map(|endpoint| rdata(&endpoint.target, kind)).collect()
+}
+
+/// Returns the RDATA of a target, or `None` if the target is of another kind.
+fn rdata(target: &Target, kind: Kind) -> Option<Vec<u8>> {
+    match (target, kind) {
         (Target::Address(IpAddr::V4(v4)), Kind::V4) => Some(v4.octets().to_vec()),
         (Target::Address(IpAddr::V6(v6)), Kind::V6) => Some(v6.octets().to_vec()),
         (Target::Alias(host), Kind::Alias) => Some(host.wire().to_vec()),
         _ => None,
-    };
-    targets.filter_map(rdata).collect()
+    }
 }

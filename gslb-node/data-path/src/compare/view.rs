@@ -1,21 +1,20 @@
 //! Looks up names in the zones of a state (RFC 1034 4.3.2, RFC 4592, RFC 6672), without compiling them.
 
-use super::steered::{SteeredAnswers, SteeredCache};
+use super::steered::SteeredCache;
 use gslb_model::record::rtype;
-use gslb_model::{DnsName, RecordRef, SteeredName};
+use gslb_model::{DnsName, RecordRef};
 use gslb_state::State;
 use gslb_state::records::{DynamicRecords, ServedZone};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::iter::successors;
-use std::rc::Rc;
 
 /// The declared, transferred and dynamic records of a state, and its steered names.
 pub(super) struct View<'s> {
     pub(super) state: &'s State,
     /// Stands in for the dynamic records of secondary zones, which are not served.
     no_dynamic: DynamicRecords,
-    steered: SteeredCache,
+    pub(super) steered: SteeredCache,
     shared_nodes: RefCell<HashMap<DnsName, Node>>,
 }
 
@@ -152,11 +151,6 @@ impl<'s> View<'s> {
         let mut names: Vec<DnsName> = zone.all_at_and_below(name).collect();
         names.dedup();
         names
-    }
-
-    /// Returns the possible answers of a steered name, or `None` if its pool does not exist.
-    pub(super) fn steered(&self, name: &SteeredName) -> Option<Rc<SteeredAnswers>> {
-        self.steered.get(self.state, name)
     }
 }
 

@@ -111,6 +111,11 @@ impl Cells {
         self.groups.iter().map(|(key, cells)| (group_of(key), cells.as_slice()))
     }
 
+    /// Returns the client classes of one pool and policy, with their queries per second.
+    pub(super) fn classes_of(&self, group: Group<'_>) -> &[Cell] {
+        self.groups.get(&key_of(group)).map_or(&[], Vec::as_slice)
+    }
+
     /// Returns the total number of steered queries per second.
     pub fn queries(&self) -> f64 {
         self.groups.values().flatten().map(|(_, rate)| rate).sum()
@@ -138,19 +143,15 @@ impl Cells {
         let mut pools: Vec<(&PoolId, f64)> = queries.into_iter().collect();
         pools.sort_by(|a, b| b.1.total_cmp(&a.1));
         pools.truncate(pools_max);
+        let mut by_pool =
+            BTreeMap::from_iter(pools.iter().map(|&(id, _)| (id.clone(), Loads::new())));
         let mut outlooks = Outlooks::new(state);
-        let pool_loads = |(pool, _): (&PoolId, f64)| {
-            let mut loads = Loads::new();
-            let own = self
-                .groups
-                .range((pool.clone(), None, false)..)
-                .take_while(|(key, _)| key.0 == *pool);
-            for (key, cells) in own {
-                add_loads(&mut outlooks, group_of(key), cells, &mut loads);
+        for (group, cells) in self.classes() {
+            if let Some(loads) = by_pool.get_mut(group.pool) {
+                add_loads(&mut outlooks, group, cells, loads);
             }
-            (pool.clone(), loads)
-        };
-        pools.into_iter().map(pool_loads).collect()
+        }
+        by_pool
     }
 
     /// Returns how the demand moves between regions when `now` changes to `after`: all of it, and only that of the names
@@ -164,7 +165,7 @@ impl Cells {
                 let shares = cells
                     .iter()
                     .map(|(ranks, rate)| (rate, before.shares(ranks), later.shares(ranks)));
-                shares.map(|(rate, old, new)| shift.count(*rate, Some(&old), Some(&new))).sum()
+                shares.map(|(rate, old, new)| shift.count(*rate, &old, &new)).sum()
             };
             if count(&mut shifts.all) > 0.0 {
                 count(&mut shifts.touched);

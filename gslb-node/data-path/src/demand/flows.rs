@@ -1,6 +1,7 @@
 //! Computes the flows of queries from client countries to regions.
 
 use super::projector::Projector;
+use super::shift::country_code;
 use super::tally::Tally;
 use crate::outlook::{baseline_state, share_of};
 use gslb_api::TrafficFlow;
@@ -27,14 +28,12 @@ pub fn flows(tally: &Tally, state: &State) -> Flows {
         let Some(shares) = now.shares(name, client) else { continue };
         all += rate;
         *by_name.entry(name).or_default() += rate;
-        let baseline_shares = before.shares(name, client);
+        let baseline_shares = before.shares(name, client).unwrap_or_default();
         for (region, share) in shares.iter().filter(|(_, share)| *share > 0.0) {
-            let baseline_share =
-                baseline_shares.as_ref().map_or(0.0, |shares| share_of(shares, region));
-            let country = client.place.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
+            let country = country_code(client.place.country);
             let (queries, away) = sums.entry((country, region.clone())).or_default();
             *queries += rate * share;
-            *away += rate * (share - baseline_share).max(0.0);
+            *away += rate * (share - share_of(&baseline_shares, region)).max(0.0);
         }
     }
     let flow =

@@ -1,26 +1,23 @@
 //! Forecasts the queries per second of each region before and after a change, and which clients would move.
 
-use super::cells::Loads;
 use super::projector::Projector;
-use super::shift::Shift;
+use super::shift::{Shift, country_code};
 use super::tally::Tally;
 use gslb_api::Forecast;
 use gslb_state::State;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// Forecasts how the measured demand moves when the state changes from `now` to `after`.
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
     let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
     for (name, client, rate) in tally.lines() {
-        let (old_shares, new_shares) = (before.shares(name, client), later.shares(name, client));
-        if old_shares.is_none() && new_shares.is_none() {
-            continue;
-        }
-        let elsewhere = shift.count(rate, old_shares.as_ref(), new_shares.as_ref());
+        let elsewhere = match (before.shares(name, client), later.shares(name, client)) {
+            (None, None) => continue,
+            (old, new) => shift.count(rate, &old.unwrap_or_default(), &new.unwrap_or_default()),
+        };
         if elsewhere > 0.0 {
-            let country = client.place.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
-            *moved.entry(country).or_default() += elsewhere;
+            *moved.entry(country_code(client.place.country)).or_default() += elsewhere;
         }
     }
     Forecast {
@@ -31,19 +28,6 @@ pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
         regions: shift.regions,
         moved,
     }
-}
-
-/// Returns the load that each steered name puts on the regions in `state`, by the statistics key of the name.
-pub(crate) fn region_loads_by_name(tally: &Tally, state: &State) -> HashMap<u64, Loads> {
-    let (mut projector, mut names) = (Projector::new(state), HashMap::<u64, Loads>::new());
-    for (name, client, rate) in tally.lines() {
-        let Some(shares) = projector.shares(name, client) else { continue };
-        let loads = names.entry(name).or_default();
-        for (region, share) in shares.iter() {
-            *loads.entry(region.clone()).or_default() += share * rate;
-        }
-    }
-    names
 }
 
 #[cfg(test)]

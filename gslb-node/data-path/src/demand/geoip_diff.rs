@@ -2,9 +2,9 @@
 
 use super::projector::Projector;
 use super::sample::Sample;
-use super::shift::Shift;
+use super::shift::{Shift, country_code};
 use crate::outlook::share_of;
-use geo::{Country, PlaceTable, Prefix};
+use geo::{PlaceTable, Prefix};
 use gslb_api::{CountryMove, Forecast, PlaceDiff, RegionMove};
 use gslb_state::State;
 use std::cmp::Reverse;
@@ -22,12 +22,12 @@ pub fn geoip_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
         else {
             continue;
         };
-        let elsewhere = shift.count(rate, Some(&before), Some(&after));
+        let elsewhere = shift.count(rate, &before, &after);
         if elsewhere == 0.0 {
             continue;
         }
         let [location, _] = locations;
-        *moved.entry(code(location.country)).or_default() += elsewhere;
+        *moved.entry(country_code(location.country)).or_default() += elsewhere;
         // Attribute each region's loss to the regions that gain, in proportion to their gains.
         for (from, had) in before.iter() {
             for (to, has) in after.iter() {
@@ -72,18 +72,14 @@ fn countries(now: &PlaceTable, new: &PlaceTable) -> (u64, Vec<CountryMove>) {
         }
     }
     let line = |((from, to), (addresses, example))| CountryMove {
-        from: code(from),
-        to: code(to),
+        from: country_code(from),
+        to: country_code(to),
         addresses,
         example,
     };
     let mut moves: Vec<CountryMove> = moves.into_iter().map(line).collect();
     moves.sort_by_key(|country_move| Reverse(country_move.addresses));
     (known, moves)
-}
-
-fn code(country: Option<Country>) -> String {
-    country.map_or_else(|| "--".to_owned(), |country| country.to_string())
 }
 
 #[cfg(test)]

@@ -46,7 +46,6 @@ pub use cells::{Cells, Loads};
 pub use clients::{ClientAnswers, ClientShares};
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
-pub(crate) use forecast::region_loads_by_name;
 pub use geoip_diff::geoip_diff;
 pub use name_shares::{RegionShares, measured_name_shares};
 pub use possible_answers::{PossibleAnswers, possible_answers};

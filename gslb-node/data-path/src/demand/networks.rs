@@ -23,11 +23,11 @@ impl<'s> RuleNetworks<'s> {
         if !state.steers_with(Feature::FullRanking) {
             return networks;
         }
-        let is_subnet =
-            |filter: &Filter| matches!(filter, Filter::Subnet(_) | Filter::SubnetOrder(_));
         for name in state.config.names.values() {
             let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
-            if let Some(policy) = policy.filter(|policy| policy.filters.iter().any(is_subnet)) {
+            if let Some(policy) =
+                policy.filter(|policy| policy.filters.iter().any(Filter::is_subnet))
+            {
                 networks.policies.insert(Steered::key_of(name.name.wire()), policy);
             }
         }

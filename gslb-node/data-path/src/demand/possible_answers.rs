@@ -2,12 +2,12 @@
 
 use super::cells::Cells;
 use super::name_shares::{RegionShares, ShareSum};
-use crate::compile::{Group, names_by_group};
+use crate::compile::names_by_group;
 use crate::outlook::{Answer, AnswerQuality, Outlooks};
 use crate::steer::Ranks;
 use gslb_model::{RegionId, SteeredName, Target};
 use gslb_state::{Checks, State};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The answers of steered names that are all answered alike.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,19 +32,16 @@ pub fn possible_answers<'s>(
     uniform: &Cells,
     measured: &Cells,
 ) -> Vec<PossibleAnswers<'s>> {
-    let [uniform, measured] =
-        [uniform, measured].map(|cells| cells.classes().collect::<BTreeMap<Group<'_>, _>>());
     let (mut outlooks, mut all) = (Outlooks::new(state), Vec::new());
     for (group, names) in names_by_group(&state.config) {
         let Some(outlook) = outlooks.get(group) else { continue };
         let mut answers = PossibleAnswers { names, ..PossibleAnswers::default() };
-        let [assumed, seen] = [&uniform, &measured].map(|cells| {
-            let classes = cells.get(&group).copied().unwrap_or_default().iter();
+        let [assumed, seen] = [uniform, measured].map(|cells| {
             let add = |(ranks, _): &(Ranks, f64)| answers.add(&outlook.answers(ranks), checks);
-            classes.map(add).collect::<BTreeSet<AnswerQuality>>()
+            cells.classes_of(group).iter().map(add).collect::<BTreeSet<AnswerQuality>>()
         });
         let mut sum = ShareSum::default();
-        for (ranks, rate) in uniform.get(&group).copied().unwrap_or_default() {
+        for (ranks, rate) in uniform.classes_of(group) {
             sum.add(&outlook.shares(ranks), *rate);
         }
         answers.uniform_shares = sum.shares();

@@ -1,6 +1,7 @@
 //! Compares the distribution of queries over regions before and after a change.
 
 use crate::outlook::{Shares, share_of};
+use geo::Country;
 use gslb_api::RegionLoad;
 use gslb_model::{DnsName, RegionId};
 use std::collections::BTreeMap;
@@ -28,24 +29,16 @@ pub struct Shifts {
 impl Shift {
     /// Adds `rate` queries per second, with their region shares `before` and `after` the change. Returns the rate that
     /// moves.
-    pub(super) fn count(
-        &mut self,
-        rate: f64,
-        before: Option<&Shares>,
-        after: Option<&Shares>,
-    ) -> f64 {
+    pub(super) fn count(&mut self, rate: f64, before: &Shares, after: &Shares) -> f64 {
         self.queries += rate;
-        let share_in = |shares: Option<&Shares>, region: &RegionId| {
-            shares.map_or(0.0, |shares| share_of(shares, region))
-        };
         // Count all queries that a region loses as moved, even if no other region takes them.
         let mut moved = 0.0;
-        for (region, share) in before.into_iter().flat_map(|shares| shares.iter()) {
+        for (region, share) in before.iter() {
             self.load(region).now += rate * share;
-            let lost = rate * (share - share_in(after, region));
+            let lost = rate * (share - share_of(after, region));
             moved += if lost > 1e-9 * rate { lost } else { 0.0 };
         }
-        for (region, share) in after.into_iter().flat_map(|shares| shares.iter()) {
+        for (region, share) in after.iter() {
             self.load(region).after += rate * share;
         }
         self.moved += moved;
@@ -55,4 +48,9 @@ impl Shift {
     fn load(&mut self, region: &RegionId) -> &mut RegionLoad {
         self.regions.entry(region.clone()).or_default()
     }
+}
+
+/// Returns the code under which reports list the clients of a country, or `--` if the country is unknown.
+pub(super) fn country_code(country: Option<Country>) -> String {
+    country.map_or_else(|| "--".to_owned(), |country| country.to_string())
 }

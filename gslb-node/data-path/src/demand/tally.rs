@@ -47,17 +47,13 @@ struct Line {
 impl Tally {
     /// Sums a sample by name and location.
     pub fn new(sample: &Sample, geoip: &PlaceTable) -> Self {
-        Self::sum(sample, geoip, RuleNetworks::default())
+        Self::by_subnet_rule(sample, geoip, &State::default())
     }
 
     /// Sums a sample by name, location and matching `subnet` rule of `state`.
     pub fn by_subnet_rule(sample: &Sample, geoip: &PlaceTable, state: &State) -> Self {
-        Self::sum(sample, geoip, RuleNetworks::new(state))
-    }
-
-    fn sum(sample: &Sample, geoip: &PlaceTable, mut networks: RuleNetworks<'_>) -> Self {
         type Key<'p> = (u64, &'p Place, Option<Prefix>);
-        let sample = sample.load();
+        let (sample, mut networks) = (sample.load(), RuleNetworks::new(state));
         let mut sums: HashMap<Key<'_>, f64> = HashMap::new();
         for (sampled, rate) in sample.rates() {
             let (place, _) = geoip.place_of(sampled.client.address());
@@ -106,7 +102,10 @@ impl Tally {
     /// Returns the busiest names without an entry in `lines`. Older versions read this list instead of the rates by
     /// type.
     fn statics(&self) -> Vec<(u64, f64)> {
-        let mut names = self.by_name();
+        let mut names: HashMap<u64, f64> = HashMap::new();
+        for rate in &self.questions {
+            *names.entry(rate.name).or_default() += f64::from(rate.queries);
+        }
         for line in &self.lines {
             names.remove(&line.name);
         }
@@ -175,15 +174,6 @@ impl Tally {
     /// Multiplies the load by `factor`. The names stay in use.
     pub fn scale(&mut self, factor: f64) {
         self.lines.iter_mut().for_each(|line| line.queries *= factor);
-    }
-
-    /// Returns the queries per second for each name key.
-    pub fn by_name(&self) -> HashMap<u64, f64> {
-        let mut names = HashMap::new();
-        for rate in &self.questions {
-            *names.entry(rate.name).or_default() += f64::from(rate.queries);
-        }
-        names
     }
 
     /// Returns the queries per second by name, type and response code.

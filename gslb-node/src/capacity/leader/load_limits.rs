@@ -58,7 +58,8 @@ impl Utilization {
 
 #[derive(Default)]
 pub(crate) struct LoadLimiter {
-    shares: KeptShares,
+    /// The share of its traffic that each region keeps, in per mille. Regions that are not listed keep all of it.
+    pub(super) shares: KeptShares,
     last_step_at: BTreeMap<RegionId, Instant>,
     last_report_at: BTreeMap<RegionId, Instant>,
     /// Description of the limits that were exceeded at the last adjustment of the traffic shares.
@@ -77,14 +78,13 @@ impl LoadLimiter {
         Self { shares: kept, last_step_at, ..Self::default() }
     }
 
-    /// Adjusts the traffic shares if an adjustment is due. Returns the share of its traffic that each region keeps, in
-    /// per mille. Regions that are not listed keep all of their traffic.
-    pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) -> &KeptShares {
+    /// Adjusts the traffic shares if an adjustment is due.
+    pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) {
         let regions = &state.config.regions;
         // Regions whose limits were removed no longer shed load.
         self.shares.retain(|region, _| is_limited(state, region));
         if self.shares.is_empty() && regions.values().all(|region| region.limits.is_none()) {
-            return &self.shares;
+            return;
         }
         let loads = capacity.balancer_loads(state).await;
         let (now, mut utilizations) = (Instant::now(), BTreeMap::new());
@@ -112,7 +112,6 @@ impl LoadLimiter {
         if self.step_due_regions(state, &utilizations, now) {
             self.exceeded_limits = (!over.is_empty()).then(|| over.join(", "));
         }
-        &self.shares
     }
 
     /// Adjusts the share of each region whose previous adjustment has taken effect. Returns whether a share changed.

@@ -27,13 +27,12 @@ pub(crate) async fn watch(capacity: &Capacity) {
     let mut limiter = LoadLimiter::from_state(&states.borrow());
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let by_limits = limiter.update(capacity, &state).await.clone();
+        limiter.update(capacity, &state).await;
         let is_idle = capacities(&state).is_empty() && state.load_shedding.is_empty();
-        if !(is_idle && by_limits.is_empty()) {
+        if !(is_idle && limiter.shares.is_empty()) {
             let demand = capacity.demand().await;
-            let aborted_drill = abort_overloading_drills(capacity, &demand.cells, &state).await;
-            let limited = Limited { by_limits, exceeded: limiter.exceeded_limits.clone() };
-            if !aborted_drill && shed_load(capacity, demand, limited, state, &mut last_change).await
+            if !abort_overloading_drills(capacity, &demand.cells, &state).await
+                && shed_load(capacity, demand, &limiter, state, &mut last_change).await
             {
                 limiter.exceeded_limits = None;
             }
@@ -66,25 +65,17 @@ async fn abort_overloading_drills(capacity: &Capacity, cells: &Cells, state: &St
     found
 }
 
-/// The decision of the [`LoadLimiter`].
-struct Limited {
-    /// The share of its traffic that each limited region keeps.
-    by_limits: KeptShares,
-    /// The limits that are exceeded, for the audit trail.
-    exceeded: Option<String>,
-}
-
 /// Proposes new traffic shares if they differ enough from the committed shares. A change that is not urgent waits for
 /// the minimum interval between changes, unless it is a step of a region that exceeds a limit. Returns whether the
 /// proposal succeeded.
 async fn shed_load(
     capacity: &Capacity,
     demand: Demand,
-    Limited { by_limits, exceeded }: Limited,
+    limiter: &LoadLimiter,
     state: Arc<State>,
     last_change: &mut Option<Instant>,
 ) -> bool {
-    let (snapshot, is_by_limits) = (Arc::clone(&state), !by_limits.is_empty());
+    let (snapshot, by_limits) = (Arc::clone(&state), limiter.shares.clone());
     let lowered = lowered_by_limits(&state, &by_limits);
     let Demand { cells, is_complete: is_whole, .. } = demand;
     let work = move || {
@@ -100,14 +91,12 @@ async fn shed_load(
     let is_due = last_change.is_none_or(|at| at.elapsed() > CHANGE_INTERVAL_MIN);
     let changes_all = differs(&kept, &state.load_shedding) && (is_urgent || is_due);
     let Some(kept) = changes_all.then_some(kept).or(lowered) else { return false };
-    let reason = if kept.is_empty() {
-        "load is within capacity and limits again".to_owned()
-    } else {
-        exceeded.unwrap_or_else(|| match is_by_limits {
-            true => "traffic returns in steps, as far as it fits".to_owned(),
-            false => "full traffic would exceed their capacity".to_owned(),
-        })
-    };
+    let reason = String::from(match &limiter.exceeded_limits {
+        _ if kept.is_empty() => "load is within capacity and limits again",
+        Some(exceeded) => exceeded,
+        None if limiter.shares.is_empty() => "full traffic would exceed their capacity",
+        None => "traffic returns in steps, as far as it fits",
+    });
     tracing::warn!(?kept, reason, "load shedding changed");
     let command = Command::SetLoadShedding(SetLoadShedding { kept, reason });
     let is_committed = capacity.context.propose_as_leader(command).await;

@@ -15,55 +15,41 @@ use tokio::time::timeout;
 /// Longest time that a preview waits for the comparison.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-#[derive(Default)]
-struct Comparison {
-    worsened: Option<LossChange>,
-    notes: Vec<String>,
-}
-
 impl Capacity {
     /// Adds the effect of a change on the forecast to `plan`. The caller must hold no turn that a change waits for.
     pub(crate) async fn preview_region_loss(&self, states: [State; 2], plan: &mut PlanReply) {
-        match self.compare_forecasts(states).await {
-            Ok(Comparison { worsened, notes }) => {
-                plan.region_loss = worsened;
-                plan.notes.extend(notes);
-            }
-            Err(cause) => {
-                plan.notes.push(format!("the effect on losing a region is unknown: {cause}"));
-            }
-        }
-    }
-
-    async fn compare_forecasts(&self, states: [State; 2]) -> Result<Comparison, &'static str> {
-        let latest = self.latest_forecast().map_err(|unavailable| unavailable.cause)?;
-
+        let unknown = |cause| format!("the effect on losing a region is unknown: {cause}");
+        let latest = match self.latest_forecast() {
+            Ok(latest) => latest,
+            Err(unavailable) => return plan.notes.push(unknown(unavailable.cause)),
+        };
         let comparison = async {
             let turn = Arc::clone(&self.losses.preview_turn).lock_owned().await;
             let work = move || {
                 let _turn = turn;
                 compare(&states, &latest.inputs)
             };
-            on_thread(Priority::Low, work).await.ok()
+            on_thread(Priority::Low, work).await
         };
-        timeout(TIMEOUT, comparison)
-            .await
-            .ok()
-            .flatten()
-            .ok_or("the forecast did not finish in time")
+        let Ok(Ok((worsened, notes))) = timeout(TIMEOUT, comparison).await else {
+            return plan.notes.push(unknown("the forecast did not finish in time"));
+        };
+        plan.region_loss = worsened;
+        plan.notes.extend(notes);
     }
 }
 
-fn compare(states @ [state, _]: &[State; 2], inputs: &LossInputs) -> Comparison {
+/// Returns the case that a change makes worse, and the notes for the preview.
+fn compare(states: &[State; 2], inputs: &LossInputs) -> (Option<LossChange>, Vec<String>) {
     let [now, after] = states.each_ref().map(|state| forecast_losses(state, inputs));
     let worsened = worsened_case(&now, &after);
     let mut notes = Vec::from_iter(worsened.as_ref().map(describe));
-    let pools = new_single_region_pools(state, &now, &after);
+    let pools = new_single_region_pools(&states[0], &now, &after);
     if !pools.is_empty() {
         let pools = first_and_more(&pools);
         notes.push(format!("after this change, pool {pools} would depend on a single region"));
     }
-    Comparison { worsened, notes }
+    (worsened, notes)
 }
 
 fn describe(LossChange { now, after }: &LossChange) -> String {

@@ -19,10 +19,11 @@ use geo::PlaceTable;
 use gslb_api::{DecisionBasis, ExplainedFence, ExplainedStep, Explanation};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::percent::format_per_mille;
-use gslb_model::{DnsName, Endpoint, Failover, Filter, Policy, SteeredName, Target};
+use gslb_model::{DnsName, Endpoint, Failover, Filter, Policy, SteeredName};
 use gslb_state::State;
 use regions::{chosen_regions, regions};
 use std::collections::BTreeSet;
+use std::iter::successors;
 use std::sync::Arc;
 
 /// Explains the answer that `origin` gets for `name`. Returns `None` if no steered name matches.
@@ -93,10 +94,8 @@ fn fence(
     let allowed: BTreeSet<usize> =
         steps.last()?.tiers.iter().flat_map(|tier| tier.iter()).collect();
     let regions = allowed.iter().filter_map(|region| view.regions.get(*region));
-    let has_type = |endpoint: &Endpoint| match endpoint.target {
-        Target::Address(address) => address.is_ipv6() == (kind == Kind::V6),
-        Target::Alias(_) => false,
-    };
+    let family = if kind == Kind::V6 { Kind::V6 } else { Kind::V4 };
+    let has_type = |endpoint: &Endpoint| family.matches(&endpoint.target);
     (allowed.len() < view.regions.len()).then(|| ExplainedFence {
         regions: regions.map(|region| region.id.to_string()).collect(),
         lacks_type: view.pool.endpoints.iter().any(has_type) && answers.lacks(kind),
@@ -116,17 +115,9 @@ fn find<'s>(state: &'s State, name: &DnsName) -> Option<&'s SteeredName> {
         zone.records.from_owner(name).next().is_some_and(|r| r.is_in(name))
             || config.names.range(name..).next().is_some_and(|(n, _)| n.is_in(name))
     };
-    let mut at = Some(name.clone());
-    while let Some(encloser) = at.filter(|n| n.is_in(&zone.name)) {
-        if exists(&encloser) {
-            let mut wildcard = b"\x01*".to_vec();
-            wildcard.extend(encloser.wire());
-            let wildcard = DnsName::from_wire(&wildcard).ok()?;
-            return config.names.get(&wildcard).map(AsRef::as_ref).filter(|_| encloser != *name);
-        }
-        at = encloser.parent();
-    }
-    None
+    let ancestry = successors(Some(name.clone()), DnsName::parent);
+    let encloser = ancestry.take_while(|above| above.is_in(&zone.name)).find(exists)?;
+    config.names.get(&encloser.wildcard_below()?).map(AsRef::as_ref).filter(|_| encloser != *name)
 }
 
 fn decision_basis(parts: &[Part]) -> DecisionBasis {

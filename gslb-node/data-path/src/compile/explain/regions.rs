@@ -103,24 +103,18 @@ pub(super) fn chosen_regions<'v>(
         assigned: [None; 2],
     };
     match outcome {
-        Outcome::Regions(decider) => {
-            let chosen = Chosen::new(decider, ranks, query_kind);
-            match all_down_answer {
-                Some(AllDownAnswer::Fallback) => (nothing, Some(fallback_pool(state, &chosen))),
-                _ => (chosen, None),
-            }
+        Outcome::Regions(decider) if all_down_answer == Some(AllDownAnswer::Fallback) => {
+            let pool = Some(decider.view.pool.id.to_string());
+            let regions = regions(state, decider.view, &Chosen::new(decider, ranks, query_kind));
+            (nothing, Some(ExplainedFallback { pool, regions, addresses: Vec::new() }))
         }
+        Outcome::Regions(decider) => (Chosen::new(decider, ranks, query_kind), None),
         Outcome::Addresses(addresses) => {
             let addresses = addresses.iter().map(ToString::to_string).collect();
             (nothing, Some(ExplainedFallback { pool: None, regions: Vec::new(), addresses }))
         }
         Outcome::Nodata | Outcome::Servfail => (nothing, None),
     }
-}
-
-fn fallback_pool(state: &State, chosen: &Chosen<'_>) -> ExplainedFallback {
-    let pool = Some(chosen.view.pool.id.to_string());
-    ExplainedFallback { pool, regions: regions(state, chosen.view, chosen), addresses: Vec::new() }
 }
 
 /// Returns the reason why a region of a pool is out of service or keeps only part of its traffic. `is_combined`

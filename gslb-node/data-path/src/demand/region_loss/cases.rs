@@ -69,18 +69,18 @@ impl<'s> Cases<'s> {
             single_region_pools: Vec::new(),
         };
         let after: Vec<State> = cases.regions.iter().map(|id| without_region(state, id)).collect();
-        let (baseline, demand) = (baseline_state(state), BTreeMap::from_iter(cells.classes()));
+        let baseline = baseline_state(state);
         let (mut current, mut usual) = (Outlooks::new(state), Outlooks::new(&baseline));
         // Start with the busiest names, because a case lists only its first unserved names.
         let mut groups = Vec::from_iter(names_by_group(&state.config));
         groups.sort_by_cached_key(|(group, _)| {
-            let rates = demand.get(group).copied().unwrap_or_default().iter().map(|(_, rate)| rate);
+            let rates = cells.classes_of(*group).iter().map(|(_, rate)| rate);
             Reverse((rates.sum::<f64>() * 1_000.0) as u64)
         });
         for (group, names) in groups {
             let Some(outlook) = current.get(group) else { continue };
-            let mut classes = Vec::new();
-            if let Some(cells) = demand.get(&group)
+            let (cells, mut classes) = (cells.classes_of(group), Vec::new());
+            if !cells.is_empty()
                 && let Some(usual) = usual.get(group)
             {
                 classes.extend(cells.iter().map(|(ranks, rate)| Class {
@@ -165,19 +165,11 @@ impl<'s> Cases<'s> {
             let already = cut_off_clients(service.outlook);
             fenced.retain(|clients| !already.contains(clients));
             if !(is_served && fenced.is_empty()) {
-                let fenced_clients = is_served.then(|| fenced.join(", "));
-                case.add_unserved(
-                    &service.names,
-                    &UnservedName { fenced_clients, ..UnservedName::default() },
-                );
+                case.add_unserved(&service.names, is_served.then(|| fenced.join(", ")), None);
             } else if family.is_some() && source.view.is_up() {
-                case.add_unserved(
-                    &service.names,
-                    &UnservedName { family, ..UnservedName::default() },
-                );
+                case.add_unserved(&service.names, None, family);
             }
         }
-
         for class in &service.classes {
             let shares = if is_served { outlook.shares(class.ranks) } else { Shares::default() };
             case.move_class(class, &self.indexed(&shares));
@@ -206,13 +198,19 @@ impl Case {
         add_load(&mut self.moved, class.home, new_shares, class.rate);
     }
 
-    fn add_unserved(&mut self, names: &[&SteeredName], clients: &UnservedName) {
+    fn add_unserved(
+        &mut self,
+        names: &[&SteeredName],
+        fenced: Option<String>,
+        family: Option<AddressFamily>,
+    ) {
         self.unserved_names += names.len();
         let listed = names.iter().take(LISTED_NAMES_MAX - self.unserved.len());
         self.unserved.extend(listed.map(|name| UnservedName {
             name: name.name.to_string(),
             pool: name.pool.to_string(),
-            ..clients.clone()
+            fenced_clients: fenced.clone(),
+            family: family.clone(),
         }));
     }
 }

@@ -23,22 +23,12 @@ pub(super) struct Step {
     pub(super) factors: BTreeMap<Home, f64>,
 }
 
-pub(super) struct Growth {
-    /// The present, followed by the slots of the next 24 hours if the history covers them.
-    pub(super) steps: Vec<Step>,
-}
-
-impl Growth {
-    pub(super) fn new(inputs: &LossInputs, cases: &Cases<'_>) -> Self {
-        let factors = cases.loads.keys().map(|home| (*home, 1.0)).collect();
-        let mut steps = vec![Step { at_ms: inputs.now_ms, factors }];
-        steps.extend(next_day(inputs, cases).unwrap_or_default());
-        Self { steps }
-    }
-
-    pub(super) fn has_history(&self) -> bool {
-        self.steps.len() > 1
-    }
+/// Returns the present, followed by the slots of the next 24 hours if the history covers them.
+pub(super) fn steps(inputs: &LossInputs, cases: &Cases<'_>) -> Vec<Step> {
+    let factors = cases.loads.keys().map(|home| (*home, 1.0)).collect();
+    let mut steps = vec![Step { at_ms: inputs.now_ms, factors }];
+    steps.extend(next_day(inputs, cases).unwrap_or_default());
+    steps
 }
 
 fn next_day(inputs: &LossInputs, cases: &Cases<'_>) -> Option<Vec<Step>> {

@@ -23,7 +23,6 @@ pub use worse::{new_single_region_pools, worsened_case};
 
 use super::{Cells, Tally};
 use cases::Cases;
-use growth::Growth;
 use gslb_api::RegionLossReply;
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -45,6 +44,5 @@ pub fn forecast_losses(state: &State, inputs: &LossInputs) -> RegionLossReply {
     let state = state.without_slow_starts().with_load_shedding(BTreeMap::new());
     let cells = Cells::new(&inputs.tally, &state);
     let cases = Cases::new(&state, &cells);
-    let growth = Growth::new(inputs, &cases);
-    Judge::new(&state, inputs, &cells, &cases, growth).reply()
+    Judge::new(&state, inputs, &cells, &cases).reply()
 }

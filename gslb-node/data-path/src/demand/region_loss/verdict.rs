@@ -2,7 +2,7 @@
 
 use super::LossInputs;
 use super::cases::{Case, Cases, LoadsByHome, add_scaled};
-use super::growth::Growth;
+use super::growth::{self, Step};
 use crate::demand::Cells;
 use gslb_api::{LoadAfterLoss, LossSummary, LossUnknown, LossVerdict, RegionLoss, RegionLossReply};
 use gslb_model::RegionId;
@@ -18,16 +18,11 @@ type Curves = Vec<Vec<f64>>;
 pub(super) struct Judge<'a> {
     inputs: &'a LossInputs,
     cases: &'a Cases<'a>,
-    growth: Growth,
+    steps: Vec<Step>,
     capacities: Vec<Option<f64>>,
     /// The steered queries per second, or `None` if there were too few for an estimate.
     queries: Option<f64>,
     without_loss: Curves,
-}
-
-struct MissingData {
-    reason: LossUnknown,
-    cause: String,
 }
 
 impl<'a> Judge<'a> {
@@ -36,17 +31,21 @@ impl<'a> Judge<'a> {
         inputs: &'a LossInputs,
         cells: &Cells,
         cases: &'a Cases<'a>,
-        growth: Growth,
     ) -> Self {
-        let empty = vec![vec![0.0; cases.regions.len()]; growth.steps.len()];
+        let steps = growth::steps(inputs, cases);
+        let empty = vec![vec![0.0; cases.regions.len()]; steps.len()];
         Self {
             inputs,
             cases,
             capacities: state.config.regions.values().map(|region| region.answers_max()).collect(),
             queries: cells.is_representative().then(|| cells.queries()),
-            without_loss: with_loads(empty, &cases.loads, &growth),
-            growth,
+            without_loss: with_loads(empty, &cases.loads, &steps),
+            steps,
         }
+    }
+
+    fn has_history(&self) -> bool {
+        self.steps.len() > 1
     }
 
     pub(super) fn reply(&self) -> RegionLossReply {
@@ -83,7 +82,7 @@ impl<'a> Judge<'a> {
         if loss.unserved_names > 0 || overload_ms == Some(self.inputs.now_ms) {
             return loss;
         }
-        if let Some(MissingData { reason, cause }) = self.missing_data(&loss) {
+        if let Some((reason, cause)) = self.missing_data(&loss) {
             let (verdict, unknown) = (LossVerdict::Unknown, Some(reason));
             return RegionLoss { verdict, unknown, cause, ..loss };
         }
@@ -92,7 +91,7 @@ impl<'a> Judge<'a> {
     }
 
     fn loads(&self, lost: &RegionId, case: &Case) -> Vec<LoadAfterLoss> {
-        let curves = with_loads(self.without_loss.clone(), &case.moved, &self.growth);
+        let curves = with_loads(self.without_loss.clone(), &case.moved, &self.steps);
         let remaining = self.cases.regions.iter().enumerate().filter(|(_, id)| **id != lost);
         let mut loads: Vec<_> =
             remaining.filter_map(|(index, id)| self.load(id, index, &curves)).collect();
@@ -105,10 +104,10 @@ impl<'a> Judge<'a> {
     fn load(&self, region: &RegionId, index: usize, curves: &Curves) -> Option<LoadAfterLoss> {
         let (queries, answers_max) = (self.queries?, *self.capacities.get(index)?);
         let after = *curves.first()?.get(index).filter(|load| **load > LOAD_MIN)?;
-        let steps = self.growth.steps.iter().zip(curves);
+        let steps = self.steps.iter().zip(curves);
         let mut curve = steps.filter_map(|(step, loads)| Some((step.at_ms, *loads.get(index)?)));
         let peak = curve.clone().min_by(|a, b| b.1.total_cmp(&a.1));
-        let (peak_ms, peak) = peak.filter(|_| self.growth.has_history()).unzip();
+        let (peak_ms, peak) = peak.filter(|_| self.has_history()).unzip();
         let overload = answers_max.and_then(|max| curve.find(|(_, load)| *load > max + LOAD_MIN));
         Some(LoadAfterLoss {
             region: region.to_string(),
@@ -122,8 +121,9 @@ impl<'a> Judge<'a> {
         })
     }
 
-    fn missing_data(&self, loss: &RegionLoss) -> Option<MissingData> {
-        let missing = |reason, cause: &str| Some(MissingData { reason, cause: cause.to_owned() });
+    /// Returns the kind of data that is missing for a verdict, with a description.
+    fn missing_data(&self, loss: &RegionLoss) -> Option<(LossUnknown, String)> {
+        let missing = |reason, cause: &str| Some((reason, cause.to_owned()));
         if self.capacities.iter().all(Option::is_none) {
             return missing(LossUnknown::NoCapacity, "no region declares a capacity");
         }
@@ -142,7 +142,7 @@ impl<'a> Judge<'a> {
             return missing(LossUnknown::NoCapacity, &cause);
         }
         let cause = "the current load would fit, but the load history does not cover a whole day";
-        missing(LossUnknown::NoHistory, cause).filter(|_| !self.growth.has_history())
+        missing(LossUnknown::NoHistory, cause).filter(|_| !self.has_history())
     }
 
     fn describe_load(&self, loss: &RegionLoss) -> String {
@@ -160,8 +160,8 @@ impl<'a> Judge<'a> {
     }
 }
 
-fn with_loads(mut curves: Curves, loads: &LoadsByHome, growth: &Growth) -> Curves {
-    for (sums, step) in curves.iter_mut().zip(&growth.steps) {
+fn with_loads(mut curves: Curves, loads: &LoadsByHome, steps: &[Step]) -> Curves {
+    for (sums, step) in curves.iter_mut().zip(steps) {
         for (home, loads) in loads {
             add_scaled(sums, loads, step.factors.get(home).copied().unwrap_or(1.0));
         }
