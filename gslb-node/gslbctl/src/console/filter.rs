@@ -1,8 +1,5 @@
 //! The filter that applies to all pages. It is the URL parameter `q`, which every link and form passes on.
 
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{FromRequestParts, Query};
-use axum::http::request::Parts;
 use reqwest::Url;
 
 const PARAMETER: &str = "q";
@@ -21,6 +18,13 @@ impl Filter {
         let words = text.split([' ', ',']).filter(|word| !word.is_empty());
         let words = words.map(str::to_lowercase).collect();
         Self { text: text.trim().to_owned(), words, other_parameters: Vec::new() }
+    }
+
+    /// Reads the filter from the names and values of a page's URL parameters.
+    pub(super) fn from_parameters(all: Vec<(String, String)>) -> Self {
+        let (own, other_parameters): (Vec<_>, _) =
+            all.into_iter().partition(|(name, _)| name == PARAMETER);
+        Self { other_parameters, ..Self::new(own.last().map_or("", |(_, text)| text)) }
     }
 
     pub(super) fn text(&self) -> &str {
@@ -65,17 +69,6 @@ impl Filter {
 pub(super) fn encode_query<'p>(parameters: impl IntoIterator<Item = (&'p str, &'p str)>) -> String {
     let url = Url::parse_with_params("https://console/", parameters).ok();
     url.as_ref().and_then(Url::query).unwrap_or_default().to_owned()
-}
-
-impl<S: Sync> FromRequestParts<S> for Filter {
-    type Rejection = QueryRejection;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
-        let Query(all) = Query::<Vec<(String, String)>>::try_from_uri(&parts.uri)?;
-        let (own, other_parameters): (Vec<_>, _) =
-            all.into_iter().partition(|(name, _)| name == PARAMETER);
-        Ok(Self { other_parameters, ..Self::new(own.last().map_or("", |(_, text)| text)) })
-    }
 }
 
 #[cfg(test)]

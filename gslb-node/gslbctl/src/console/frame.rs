@@ -1,17 +1,22 @@
-//! The layout around every page, and its HTTP response.
+//! The parts that all pages share: the request context, the layout and the HTTP response.
 
 use super::filter::Filter;
 use super::serve::Console;
 use crate::CtlError;
+use crate::client::Client;
 use crate::config::rollback::time_left;
 use crate::print::utc;
 use crate::show::status_check::has_quorum;
 use askama::Template;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{FromRequestParts, Query};
 use axum::http::header::REFRESH;
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{Html, IntoResponse, Redirect, Response};
 use gslb_api::{StatusReply, WarningCode};
 use serde::Deserialize;
+use std::sync::Arc;
 
 const RETRY_AFTER_S: u16 = 3;
 
@@ -55,11 +60,45 @@ impl Frame<'_> {
     }
 }
 
-/// Fetches the current cluster status, which every page needs.
-pub(super) async fn status(console: &Console) -> Result<StatusReply, Failure> {
-    match console.polled.take() {
-        Some(status) => Ok(status),
-        None => Ok(console.client.status().await?),
+/// The context of one page request: the user's console, and the filter in the URL.
+pub(super) struct Visit {
+    pub(super) console: Arc<Console>,
+    pub(super) filter: Filter,
+}
+
+impl FromRequestParts<Arc<Console>> for Visit {
+    type Rejection = QueryRejection;
+
+    async fn from_request_parts(
+        parts: &mut Parts,
+        console: &Arc<Console>,
+    ) -> Result<Self, Self::Rejection> {
+        let Query(parameters) = Query::try_from_uri(&parts.uri)?;
+        Ok(Self { console: Arc::clone(console), filter: Filter::from_parameters(parameters) })
+    }
+}
+
+impl Visit {
+    pub(super) fn client(&self) -> &Client {
+        &self.console.client
+    }
+
+    /// Fetches the current cluster status, which every page needs.
+    pub(super) async fn status(&self) -> Result<StatusReply, Failure> {
+        match self.console.polled.take() {
+            Some(status) => Ok(status),
+            None => Ok(self.client().status().await?),
+        }
+    }
+
+    pub(super) fn frame<'s>(&'s self, page: &'static str, status: &'s StatusReply) -> Frame<'s> {
+        Frame { console: &self.console, page, status, filter: &self.filter }
+    }
+
+    /// Redirects the browser to `url`, and keeps the filter.
+    pub(super) fn redirect(&self, url: &str) -> Page {
+        let filter = if url.contains('?') { self.filter.and_query() } else { self.filter.query() };
+        Ok(Redirect::to(&format!("{url}{filter}")).into_response())
     }
 }
 
@@ -107,6 +146,10 @@ impl Failure {
     pub(super) fn new(status: StatusCode, message: impl Into<String>) -> Self {
         Self { status, message: message.into(), details: Vec::new() }
     }
+
+    pub(super) fn not_found(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, message)
+    }
 }
 
 impl From<CtlError> for Failure {
@@ -137,7 +180,6 @@ impl IntoResponse for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::Client;
     use crate::context::{Context, FILE_NAME};
     use serde_json::json;
 

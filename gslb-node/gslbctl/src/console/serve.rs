@@ -11,7 +11,6 @@ use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::{CtlError, Result};
 use axum::Router;
-use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::IntoResponse;
@@ -112,7 +111,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/confirm/{revision}", post(undo::confirm))
         .route("/emergency/{id}/acknowledge", post(emergency::acknowledge))
         .route("/live", get(live::live))
-        .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is no such page"))
+        .fallback(async || Failure::not_found("there is no such page"))
         .layer(from_fn_with_state(Arc::new(SentPages::default()), send_differences))
         .layer(map_response(retry_unreachable))
 }

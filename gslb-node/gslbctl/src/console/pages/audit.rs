@@ -1,14 +1,12 @@
 //! The audit page: a searchable list of the audit trail.
 
 use crate::console::filter::Filter;
-use crate::console::frame::{Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::print;
 use askama::Template;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use gslb_api::{AuditLine, AuditParams, AuditReply};
 use serde::Deserialize;
-use std::sync::Arc;
 
 /// Maximum number of audit records that are searched. The page shows at most `SHOWN_MAX` of them.
 const SEARCHED_MAX: usize = 10_000;
@@ -29,26 +27,17 @@ pub(in crate::console) struct SearchParams {
     search: String,
 }
 
-pub(in crate::console) async fn audit(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Query(params): Query<SearchParams>,
-) -> Page {
+pub(in crate::console) async fn audit(visit: Visit, Query(params): Query<SearchParams>) -> Page {
     let all = AuditParams { limit: Some(SEARCHED_MAX), ..AuditParams::default() };
     let (status, audit) =
-        tokio::join!(status(&console), console.client.get::<AuditReply>("/v1/audit", &all),);
+        tokio::join!(visit.status(), visit.client().get::<AuditReply>("/v1/audit", &all),);
     let (status, mut rows) = (status?, audit?.entries);
     let search = params.search.trim().to_lowercase();
-    rows.retain(|record| matches(record, &search, &filter));
+    rows.retain(|record| matches(record, &search, &visit.filter));
     rows.reverse();
     let more = rows.len().saturating_sub(SHOWN_MAX);
     rows.truncate(SHOWN_MAX);
-    render(&AuditPage {
-        frame: Frame { console: &console, page: "audit", status: &status, filter: &filter },
-        asked: params,
-        rows,
-        more,
-    })
+    render(&AuditPage { frame: visit.frame("audit", &status), asked: params, rows, more })
 }
 
 /// Returns whether the filter matches, and every word of the search text occurs in some field of the record.

@@ -4,20 +4,17 @@ use super::clients;
 use crate::CtlError;
 use crate::change::{ACTIONS, ChangeForm, RAMPS, TIMES};
 use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::load::Loads;
 use crate::console::widgets::mark::Mark;
 use crate::show::status_check::has_quorum;
 use askama::Template;
 use axum::Form;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect};
 use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
 use gslb_state::Role;
 use gslb_sync::IgnorePoison;
-use std::sync::Arc;
 
 /// The error codes of refusals that an admin may override.
 const OVERRIDABLE_CODES: [ErrorCode; 3] =
@@ -42,15 +39,11 @@ struct ChangePage<'s> {
 }
 
 /// Handles `GET /change`: previews a change without applying it.
-pub(in crate::console) async fn plan(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Query(form): Query<ChangeForm>,
-) -> Page {
-    let status = status(&console).await?;
-    let form = with_defaults(form, &status, &filter)?;
+pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm>) -> Page {
+    let status = visit.status().await?;
+    let form = with_defaults(form, &status, &visit.filter)?;
     let planned = match form.preview() {
-        Ok(request) => console.client.post::<PlanReply>("/v1/plan", &request).await,
+        Ok(request) => visit.client().post::<PlanReply>("/v1/plan", &request).await,
         Err(message) => Err(CtlError::Usage(message)),
     };
     let (plan, refused, is_for_safety) = match planned {
@@ -70,17 +63,17 @@ pub(in crate::console) async fn plan(
     let moved: f64 = plan.forecast.moved.values().sum();
     let mut notes = plan.notes.clone();
     if moved > 0.0 {
-        notes.extend(peak_warnings(&console.loads().await, &plan, status.now_ms));
+        notes.extend(peak_warnings(&visit.console.loads().await, &plan, status.now_ms));
     }
     let largest = status.regions.iter().map(|region| region.weight.max(region.declared)).max();
     render(&ChangePage {
-        frame: Frame { console: &console, page: "change", status: &status, filter: &filter },
+        frame: visit.frame("change", &status),
         weight_max: largest.unwrap_or(100).max(100),
         headline: form.outcome(&plan, refused.is_some()),
         basis,
         notes,
         refused,
-        can_override: is_for_safety && console.who.grant.has_role(Role::Admin),
+        can_override: is_for_safety && visit.console.who.grant.has_role(Role::Admin),
         offers_emergency: form.is_emergency() || (form.allows_emergency() && !has_quorum(&status)),
         plan,
         form,
@@ -97,10 +90,9 @@ fn with_defaults(
     if form.region.is_empty() {
         form.region.clone_from(&first.id);
     }
-    if !status.regions.iter().any(|region| region.id == form.region) {
-        let message = format!("there is no region {}", form.region);
-        return Err(Failure::new(StatusCode::NOT_FOUND, message));
-    }
+    let Some(region) = status.regions.iter().find(|region| region.id == form.region) else {
+        return Err(Failure::not_found(format!("there is no region {}", form.region)));
+    };
     if form.action.is_empty() {
         "drain".clone_into(&mut form.action);
     }
@@ -108,8 +100,7 @@ fn with_defaults(
         "1h".clone_into(&mut form.lasts);
     }
     if form.weight.is_empty() {
-        let region = status.regions.iter().find(|region| region.id == form.region);
-        form.weight = region.map_or(100, |region| region.weight).to_string();
+        form.weight = region.weight.to_string();
     }
     Ok(form)
 }
@@ -142,22 +133,17 @@ fn basis(plan: Option<&PlanReply>) -> String {
 }
 
 /// Handles `POST /change`: applies the change.
-pub(in crate::console) async fn submit(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Form(form): Form<ChangeForm>,
-) -> Page {
+pub(in crate::console) async fn submit(visit: Visit, Form(form): Form<ChangeForm>) -> Page {
     let bad = |message: String| Failure::new(StatusCode::BAD_REQUEST, message);
     if form.reason.trim().is_empty() {
         return Err(bad("a reason is missing: the next on-call engineer needs it".to_owned()));
     }
     let request = form.request().map_err(bad)?;
-    let applied: Applied = console.client.change(&request).await?;
+    let applied: Applied = visit.client().change(&request).await?;
     let Some(delivery) = applied.emergency else {
-        return Ok(Redirect::to(&format!("/?done={}{}", applied.revision, filter.and_query()))
-            .into_response());
+        return visit.redirect(&format!("/?done={}", applied.revision));
     };
-    let overview = format!("/?emergency={}{}", delivery.id, filter.and_query());
-    *console.last_emergency.lock().ignore_poison() = Some(delivery);
-    Ok(Redirect::to(&overview).into_response())
+    let overview = format!("/?emergency={}", delivery.id);
+    *visit.console.last_emergency.lock().ignore_poison() = Some(delivery);
+    visit.redirect(&overview)
 }

@@ -1,21 +1,15 @@
 //! The drill pages: running, scheduled and finished drills.
 
-use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, ReasonForm, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, ReasonForm, Visit, render};
 use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
 use askama::Template;
 use axum::Form;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect};
+use axum::extract::Path;
 use gslb_api::{
-    Applied, ChangeRequest, DrillReport, DrillsReply, ReadParams, ScheduleLine, SchedulesReply,
-    StopRequest,
+    Applied, ChangeRequest, DrillReport, DrillsReply, ScheduleLine, SchedulesReply, StopRequest,
 };
 use gslb_state::drill::End;
-use std::sync::Arc;
 
 #[derive(Template)]
 #[template(path = "drills.html")]
@@ -37,15 +31,11 @@ struct DrillPage<'s> {
     curve: String,
 }
 
-pub(in crate::console) async fn drills(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-) -> Page {
-    let read = ReadParams::default();
+pub(in crate::console) async fn drills(visit: Visit) -> Page {
     let (status, drills, schedules) = tokio::join!(
-        status(&console),
-        console.client.get::<DrillsReply>("/v1/drills", &read),
-        console.client.get::<SchedulesReply>("/v1/drill-schedules", &read),
+        visit.status(),
+        visit.client().get::<DrillsReply>("/v1/drills", &()),
+        visit.client().get::<SchedulesReply>("/v1/drill-schedules", &()),
     );
     let (status, mut drills, mut schedules) = (status?, drills?, schedules?.schedules);
     schedules.sort_by_key(|schedule| schedule.next_ms);
@@ -58,13 +48,13 @@ pub(in crate::console) async fn drills(
         (None, None) => "No drill runs, and none is planned.".to_owned(),
     };
     for list in [&mut drills.running, &mut drills.ended] {
-        list.retain(|drill| filter.matches([&target(drill), &drill.owner, &drill.reason]));
+        list.retain(|drill| visit.filter.matches([&target(drill), &drill.owner, &drill.reason]));
     }
     schedules.retain(|schedule| {
-        filter.matches([&schedule.name, &named(&schedule.region, schedule.pool.as_deref())])
+        visit.filter.matches([&schedule.name, &named(&schedule.region, schedule.pool.as_deref())])
     });
     render(&DrillsPage {
-        frame: Frame { console: &console, page: "drills", status: &status, filter: &filter },
+        frame: visit.frame("drills", &status),
         headline,
         running: drills.running,
         schedules,
@@ -73,21 +63,16 @@ pub(in crate::console) async fn drills(
 }
 
 /// Handles `GET /drills/{id}`: shows the drill report, in a form suitable for an auditor.
-pub(in crate::console) async fn drill(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Path(id): Path<u64>,
-) -> Page {
-    let read = ReadParams::default();
+pub(in crate::console) async fn drill(visit: Visit, Path(id): Path<u64>) -> Page {
     let (status, drills) =
-        tokio::join!(status(&console), console.client.get::<DrillsReply>("/v1/drills", &read),);
+        tokio::join!(visit.status(), visit.client().get::<DrillsReply>("/v1/drills", &()),);
     let (status, drills) = (status?, drills?);
     let mut all = drills.running.iter().chain(&drills.ended);
     let Some(drill) = all.find(|drill| drill.id == id) else {
-        return Err(Failure::new(StatusCode::NOT_FOUND, format!("there is no drill {id}")));
+        return Err(Failure::not_found(format!("there is no drill {id}")));
     };
     render(&DrillPage {
-        frame: Frame { console: &console, page: "drills", status: &status, filter: &filter },
+        frame: visit.frame("drills", &status),
         drill,
         facts: facts(drill),
         curve: curve(drill, drills.now_ms),
@@ -95,14 +80,13 @@ pub(in crate::console) async fn drill(
 }
 
 pub(in crate::console) async fn stop(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
+    visit: Visit,
     Path(id): Path<u64>,
     Form(form): Form<ReasonForm>,
 ) -> Page {
     let stop = StopRequest { id, ramp: false, reason: form.reason };
-    let _: Applied = console.client.change(&ChangeRequest::StopDrill(stop)).await?;
-    Ok(Redirect::to(&format!("/drills/{id}{}", filter.query())).into_response())
+    let _: Applied = visit.client().change(&ChangeRequest::StopDrill(stop)).await?;
+    visit.redirect(&format!("/drills/{id}"))
 }
 
 fn named(region: &str, pool: Option<&str>) -> String {

@@ -5,9 +5,7 @@ use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
 use crate::print::format_timestamps;
 use crate::show::events;
-use gslb_api::{
-    AuditLine, AuditParams, AuditReply, HistoryReply, ReadParams, TurnLine, TurnsReply,
-};
+use gslb_api::{AuditLine, AuditParams, AuditReply, HistoryReply, TurnLine, TurnsReply};
 use gslb_state::Revision;
 use std::collections::BTreeSet;
 
@@ -28,12 +26,11 @@ pub(in crate::console) struct EventLine {
 
 /// Fetches the latest changes and health transitions, newest first.
 pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure> {
-    let read = ReadParams::default();
     let newest = AuditParams { limit: Some(50), ..AuditParams::default() };
     let (lines, audit, history) = tokio::join!(
-        console.client.get::<TurnsReply>("/v1/turns", &read),
+        console.client.get::<TurnsReply>("/v1/turns", &()),
         console.client.get::<AuditReply>("/v1/audit", &newest),
-        console.client.get::<HistoryReply>("/v1/history", &read),
+        console.client.get::<HistoryReply>("/v1/history", &()),
     );
     let (lines, audit, history) = (lines?.turns, audit?.entries, history?);
     let applied =

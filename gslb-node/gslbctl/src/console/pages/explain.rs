@@ -2,18 +2,17 @@
 
 use crate::change::quoted;
 use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, render, status};
+use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::serve::Console;
 use crate::console::widgets::addresses::{AddressRow, address_rows};
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::paged::Paged;
 use crate::show::explain;
 use askama::Template;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use gslb_api::{ErrorCode, ExplainParams, ExplainReply, ExplainedRegion};
 use serde::Deserialize;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// Maximum number of regions in each step of the decision.
 const LANES_MAX: usize = 12;
@@ -80,18 +79,14 @@ impl Answer {
     }
 }
 
-pub(in crate::console) async fn explain(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Query(form): Query<ExplainForm>,
-) -> Page {
-    let status = status(&console).await?;
+pub(in crate::console) async fn explain(visit: Visit, Query(form): Query<ExplainForm>) -> Page {
+    let status = visit.status().await?;
     let answer = if form.name.trim().is_empty() || form.client.trim().is_empty() {
         None
     } else {
-        Some(fetch_explanation(&console, &form).await?)
+        Some(fetch_explanation(&visit.console, &form).await?)
     };
-    let frame = Frame { console: &console, page: "explain", status: &status, filter: &filter };
+    let frame = visit.frame("explain", &status);
     render(&ExplainPage { frame, asked: form, answer })
 }
 

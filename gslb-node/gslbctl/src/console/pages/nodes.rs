@@ -1,21 +1,17 @@
 //! The nodes page: the role and health of each node.
 
 use crate::anycast::describe_routes;
-use crate::console::filter::Filter;
-use crate::console::frame::{Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
 use crate::show::status_check::has_quorum;
 use crate::show::status_tables;
 use askama::Template;
-use axum::extract::State;
 use gslb_api::{
-    Answers, AnycastReply, CriticalSite, MemberKind, NodeReport, NodeRole, NodeStatus, ReadParams,
-    RouteState, SiteLine, SiteNode, SpaceLevel, StatusReply, version,
+    Answers, AnycastReply, CriticalSite, MemberKind, NodeReport, NodeRole, NodeStatus, RouteState,
+    SiteLine, SiteNode, SpaceLevel, StatusReply, version,
 };
-use std::sync::Arc;
 
 #[derive(Template)]
 #[template(path = "nodes.html")]
@@ -46,10 +42,10 @@ struct Row {
     uptime: String,
 }
 
-pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>, filter: Filter) -> Page {
-    let read = ReadParams::default();
+pub(in crate::console) async fn nodes(visit: Visit) -> Page {
+    let filter = &visit.filter;
     let (status, anycast) =
-        tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));
+        tokio::join!(visit.status(), visit.client().get::<AnycastReply>("/v1/anycast", &()));
     // Show no anycast sites if the request fails, because older nodes lack `/v1/anycast`.
     let (status, mut sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
     let reachable = status.serving_nodes().filter(|node| node.heard).count();
@@ -59,7 +55,7 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>, filte
         filter.matches([&site.site]) || filter.matches(site.nodes.iter().map(routers))
     });
     render(&NodesPage {
-        frame: Frame { console: &console, page: "nodes", status: &status, filter: &filter },
+        frame: visit.frame("nodes", &status),
         headline: format!("{reachable} of {} nodes answer{quorum}", status.serving_nodes().count()),
         rows: rows.filter(|row| filter.matches([&row.name, &row.role, &row.seen])).collect(),
         sites,

@@ -2,23 +2,19 @@
 
 use super::events::{EventLine, transitions};
 use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::condition::Condition;
 use crate::console::widgets::load::{Peak, Strip};
 use crate::console::widgets::mark::Mark;
 use crate::print;
 use crate::traffic;
 use askama::Template;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect};
+use axum::extract::Path;
 use gslb_api::{
-    EndpointHealth, HealthParams, HealthReply, ProbeLine, ReadParams, RegionPool, RegionStatus,
-    StatusReply, TurnsReply, VantageLine,
+    EndpointHealth, HealthParams, HealthReply, ProbeLine, RegionPool, RegionStatus, StatusReply,
+    TurnsReply, VantageLine,
 };
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
 const CELL_CHARS_MAX: usize = 22;
@@ -52,10 +48,10 @@ struct Cell {
 }
 
 /// Handles `GET /regions`: redirects to the first region.
-pub(in crate::console) async fn first(State(console): State<Arc<Console>>, filter: Filter) -> Page {
-    let status = status(&console).await?;
-    let region = first_match(&status, &filter)?;
-    Ok(Redirect::to(&format!("/regions/{}{}", region.id, filter.query())).into_response())
+pub(in crate::console) async fn first(visit: Visit) -> Page {
+    let status = visit.status().await?;
+    let region = first_match(&status, &visit.filter)?;
+    visit.redirect(&format!("/regions/{}", region.id))
 }
 
 /// Returns the first region that the filter matches, or else the first of all regions.
@@ -66,25 +62,21 @@ pub(super) fn first_match<'s>(
     let matching = status.regions.iter().find(|region| Condition::of(region).matches(filter));
     matching.or(status.regions.first()).ok_or_else(|| {
         let message = "no region is declared yet: gslbctl apply -f traffic.toml";
-        Failure::new(StatusCode::NOT_FOUND, message)
+        Failure::not_found(message)
     })
 }
 
-pub(in crate::console) async fn region(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Path(id): Path<String>,
-) -> Page {
+pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> Page {
     let params = HealthParams { region: id.clone(), probes: true, ..HealthParams::default() };
-    let (status, read) = (status(&console).await?, ReadParams::default());
+    let status = visit.status().await?;
     let Some(region) = status.regions.iter().find(|region| region.id == id) else {
-        return Err(Failure::new(StatusCode::NOT_FOUND, format!("there is no region {id}")));
+        return Err(Failure::not_found(format!("there is no region {id}")));
     };
     let (health, history, loads, pools) = tokio::join!(
-        console.client.get::<HealthReply>("/v1/health", &params),
-        console.client.get::<TurnsReply>("/v1/turns", &read),
-        console.loads(),
-        console.pool_strips(&id),
+        visit.client().get::<HealthReply>("/v1/health", &params),
+        visit.client().get::<TurnsReply>("/v1/turns", &()),
+        visit.console.loads(),
+        visit.console.pool_strips(&id),
     );
     let (mut health, mut history) = (health?, history?.turns);
     let endpoint_ids: BTreeSet<&str> =
@@ -94,7 +86,7 @@ pub(in crate::console) async fn region(
         .overrides
         .retain(|entry| entry.target == id || endpoint_ids.contains(entry.target.as_str()));
     health.endpoints.retain(|row| {
-        filter.matches([&id, &row.id, &row.pool, &row.target, &row.state.to_string()])
+        visit.filter.matches([&id, &row.id, &row.pool, &row.target, &row.state.to_string()])
     });
     // The order ignores the health, so that rows do not move while the page is open.
     health.endpoints.sort_by(|a, b| (&a.pool, &a.id).cmp(&(&b.pool, &b.id)));
@@ -106,10 +98,10 @@ pub(in crate::console) async fn region(
         response_times: loads.response_times(&id),
         connections: loads.connections(&id),
         pools: if region.pools.len() > 1 { pools } else { Vec::new() },
-        frame: Frame { console: &console, page: "regions", status: &status, filter: &filter },
+        frame: visit.frame("regions", &status),
         region,
         condition: Condition::of(region),
-        choices: conditions.filter(|condition| condition.matches(&filter)).collect(),
+        choices: conditions.filter(|condition| condition.matches(&visit.filter)).collect(),
         facts: facts(region),
         health,
         events: transitions(&history).into_iter().take(12).collect(),

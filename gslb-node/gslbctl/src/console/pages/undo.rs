@@ -1,16 +1,12 @@
 //! The undo page: previews and reverts one change. Also confirms a change that would be rolled back.
 
 use super::clients;
-use crate::console::filter::Filter;
-use crate::console::frame::{Frame, Page, ReasonForm, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Frame, Page, ReasonForm, Visit, render};
 use crate::print;
 use askama::Template;
 use axum::Form;
-use axum::extract::{Path, State};
-use axum::response::{IntoResponse, Redirect};
+use axum::extract::Path;
 use gslb_api::{Applied, ChangeRequest, ConfigApplied, ConfigParams, ConfirmRequest, PlanReply};
-use std::sync::Arc;
 
 #[derive(Template)]
 #[template(path = "undo.html")]
@@ -22,20 +18,16 @@ struct UndoPage<'s> {
 }
 
 /// Handles `GET /undo/{revision}`: previews the undo.
-pub(in crate::console) async fn preview(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Path(revision): Path<String>,
-) -> Page {
-    let status = status(&console).await?;
+pub(in crate::console) async fn preview(visit: Visit, Path(revision): Path<String>) -> Page {
+    let status = visit.status().await?;
     let params = ConfigParams { dry_run: true, plan: true, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
-    let preview: ConfigApplied = console.client.post_params(&path, &params).await?;
+    let preview: ConfigApplied = visit.client().post_params(&path, &params).await?;
     let mut plan = preview.plan.unwrap_or_default();
     // For the undo of a drain or weight, only the plan has the changed answers.
     plan.answers = preview.answers.or(plan.answers);
     render(&UndoPage {
-        frame: Frame { console: &console, page: "overview", status: &status, filter: &filter },
+        frame: visit.frame("overview", &status),
         notes: preview.notes,
         plan,
         revision,
@@ -43,26 +35,21 @@ pub(in crate::console) async fn preview(
 }
 
 pub(in crate::console) async fn undo(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
+    visit: Visit,
     Path(revision): Path<String>,
     Form(form): Form<ReasonForm>,
 ) -> Page {
     let params = ConfigParams { reason: form.reason, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
-    let done: ConfigApplied = console.client.post_params(&path, &params).await?;
-    Ok(Redirect::to(&format!("/?done={}{}", done.revision, filter.and_query())).into_response())
+    let done: ConfigApplied = visit.client().post_params(&path, &params).await?;
+    visit.redirect(&format!("/?done={}", done.revision))
 }
 
 /// Handles `POST /confirm/{revision}`: cancels the automatic rollback of a change.
-pub(in crate::console) async fn confirm(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Path(revision): Path<String>,
-) -> Page {
+pub(in crate::console) async fn confirm(visit: Visit, Path(revision): Path<String>) -> Page {
     let confirm = ConfirmRequest { revision, reason: String::new() };
-    let _: Applied = console.client.change(&ChangeRequest::Confirm(confirm)).await?;
-    Ok(Redirect::to(&format!("/{}", filter.query())).into_response())
+    let _: Applied = visit.client().change(&ChangeRequest::Confirm(confirm)).await?;
+    visit.redirect("/")
 }
 
 #[cfg(test)]

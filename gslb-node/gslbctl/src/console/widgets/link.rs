@@ -2,7 +2,6 @@
 
 use crate::console::filter::encode_query;
 use crate::console::frame::Failure;
-use axum::http::StatusCode;
 use gslb_model::DnsName;
 use std::fmt::Display;
 
@@ -26,9 +25,7 @@ pub(in crate::console) fn segment(name: impl Display) -> String {
 /// Parses a decoded path segment as a DNS name.
 pub(in crate::console) fn parse_segment(text: &str) -> Result<DnsName, Failure> {
     let name = if text == ROOT { "." } else { text };
-    name.parse().map_err(|error| {
-        Failure::new(StatusCode::NOT_FOUND, format!("{text} is not a DNS name: {error}"))
-    })
+    name.parse().map_err(|error| Failure::not_found(format!("{text} is not a DNS name: {error}")))
 }
 
 #[cfg(test)]

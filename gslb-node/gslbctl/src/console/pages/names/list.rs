@@ -1,18 +1,14 @@
 //! The list of steered names, with their problems first.
 
 use super::table;
-use crate::console::filter::Filter;
-use crate::console::frame::{Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
 use crate::show::names::fetch_names;
 use askama::Template;
-use axum::extract::State;
 use gslb_api::{AnswerState, NameLine, NamesParams, NamesReply};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 const PROBLEMS_LISTED_MAX: usize = 5;
 const BUSIEST_LISTED_MAX: usize = 3;
@@ -36,24 +32,24 @@ struct Problem<'s> {
     names: usize,
 }
 
-pub(in crate::console) async fn names(State(console): State<Arc<Console>>, filter: Filter) -> Page {
+pub(in crate::console) async fn names(visit: Visit) -> Page {
     let params = NamesParams::default();
-    let (status, reply) = tokio::join!(status(&console), fetch_names(&console.client, &params));
+    let (status, reply) = tokio::join!(visit.status(), fetch_names(visit.client(), &params));
     let (status, reply) = (status?, reply?);
-    let matching = reply.names.iter().filter(|line| table::matches(line, &filter));
+    let matching = reply.names.iter().filter(|line| table::matches(line, &visit.filter));
     let mut problems = problems(matching.clone());
     let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
     let mut busiest: Vec<&NameLine> = matching.filter(|line| line.status.queries > 0.0).collect();
     busiest.sort_by(|a, b| b.status.queries.total_cmp(&a.status.queries));
     busiest.truncate(BUSIEST_LISTED_MAX);
     render(&NamesPage {
-        frame: Frame { console: &console, page: "names", status: &status, filter: &filter },
+        frame: visit.frame("names", &status),
         reply: &reply,
         headline: headline(&reply.names),
         busiest,
         problems,
         more_problems: omitted.iter().map(|problem| problem.names).sum(),
-        names: table::rows(&reply.names, &filter),
+        names: table::rows(&reply.names, &visit.filter),
     })
 }
 

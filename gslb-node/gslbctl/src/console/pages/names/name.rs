@@ -1,18 +1,14 @@
 //! The page of one steered name: its answers, shares, query rate and response codes.
 
 use super::table::{self, Share};
-use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::paged::Paged;
 use crate::show::names::{fetch_names, format_rate, format_rcodes};
 use askama::Template;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::extract::Path;
 use gslb_api::{NameLine, NamesParams, NamesReply};
 use std::net::Ipv6Addr;
-use std::sync::Arc;
 
 #[derive(Template)]
 #[template(path = "names/name.html")]
@@ -24,30 +20,27 @@ struct NamePage<'s> {
     example_client: &'static str,
 }
 
-pub(in crate::console) async fn name(
-    State(console): State<Arc<Console>>,
-    Path(name): Path<String>,
-    filter: Filter,
-) -> Page {
+pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> Page {
+    let filter = &visit.filter;
     let name = parse_segment(&name)?;
     let params = NamesParams { contains: name.to_string(), ..NamesParams::default() };
-    let (status, reply) = tokio::join!(status(&console), fetch_names(&console.client, &params));
+    let (status, reply) = tokio::join!(visit.status(), fetch_names(visit.client(), &params));
     let (status, reply) = (status?, reply?);
     let Some(line) = reply.names.iter().find(|line| line.name == name) else {
         let message = format!("there is no steered name {}", label(&name));
-        return Err(Failure::new(StatusCode::NOT_FOUND, message));
+        return Err(Failure::not_found(message));
     };
     let mut shares = table::shares(line);
     // A filter that selects the name by another field than a region keeps all regions.
-    if filter.matches(&line.status.regions) || !table::matches(line, &filter) {
+    if filter.matches(&line.status.regions) || !table::matches(line, filter) {
         shares.retain(|share| filter.matches([share.region]));
     }
     shares.sort_by_key(|share| share.region);
     render(&NamePage {
-        frame: Frame { console: &console, page: "names", status: &status, filter: &filter },
+        frame: visit.frame("names", &status),
         reply: &reply,
         line,
-        shares: Paged::new(shares, "page", &filter),
+        shares: Paged::new(shares, "page", filter),
         example_client: example_client(line),
     })
 }

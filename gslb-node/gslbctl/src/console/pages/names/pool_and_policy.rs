@@ -1,24 +1,20 @@
 //! The pages of one pool and of one policy, each with the steered names that use it.
 
 use super::table;
-use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
 use crate::show::names::fetch_names;
 use askama::Template;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::extract::Path;
 use gslb_api::{
     EndpointHealth, HealthParams, HealthReply, NameLine, NamesParams, NamesReply, PolicyReply,
 };
 use gslb_model::{PolicyId, PoolId};
 use std::collections::BTreeMap;
 use std::str::FromStr;
-use std::sync::Arc;
 
 #[derive(Template)]
 #[template(path = "names/pool.html")]
@@ -41,18 +37,15 @@ struct PolicyPage<'s> {
     names: Paged<&'s NameLine>,
 }
 
-pub(in crate::console) async fn pool(
-    State(console): State<Arc<Console>>,
-    Path(id): Path<String>,
-    filter: Filter,
-) -> Page {
+pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Page {
+    let filter = &visit.filter;
     let id: PoolId = parse_id("pool", &id)?;
     let names = NamesParams { pool: id.to_string(), ..NamesParams::default() };
     let health = HealthParams { pool: id.to_string(), ..HealthParams::default() };
     let (status, reply, health) = tokio::join!(
-        status(&console),
-        fetch_names(&console.client, &names),
-        console.client.get::<HealthReply>("/v1/health", &health),
+        visit.status(),
+        fetch_names(visit.client(), &names),
+        visit.client().get::<HealthReply>("/v1/health", &health),
     );
     let (status, reply, mut endpoints) = (status?, reply?, health?.endpoints);
     let mut states = BTreeMap::new();
@@ -63,46 +56,40 @@ pub(in crate::console) async fn pool(
         filter.matches([&*line.id, &line.pool, &line.region, &line.target, line.state.as_str()])
     };
     // A filter that matches only names of the pool keeps all endpoints.
-    if endpoints.iter().any(matches)
-        || !reply.names.iter().any(|line| table::matches(line, &filter))
+    if endpoints.iter().any(matches) || !reply.names.iter().any(|line| table::matches(line, filter))
     {
         endpoints.retain(matches);
     }
     endpoints.sort_by(|a, b| (&a.region, &a.id).cmp(&(&b.region, &b.id)));
     render(&PoolPage {
-        frame: Frame { console: &console, page: "names", status: &status, filter: &filter },
+        frame: visit.frame("names", &status),
         reply: &reply,
         id,
         states,
-        endpoints: Paged::new(&endpoints, "endpoints", &filter),
-        names: table::rows(&reply.names, &filter),
+        endpoints: Paged::new(&endpoints, "endpoints", filter),
+        names: table::rows(&reply.names, filter),
     })
 }
 
-pub(in crate::console) async fn policy(
-    State(console): State<Arc<Console>>,
-    Path(id): Path<String>,
-    filter: Filter,
-) -> Page {
+pub(in crate::console) async fn policy(visit: Visit, Path(id): Path<String>) -> Page {
     let id: PolicyId = parse_id("policy", &id)?;
     let (path, params) = (format!("/v1/policies/{id}"), NamesParams::default());
     let (status, reply, policy) = tokio::join!(
-        status(&console),
-        fetch_names(&console.client, &params),
-        console.client.get::<PolicyReply>(&path, &()),
+        visit.status(),
+        fetch_names(visit.client(), &params),
+        visit.client().get::<PolicyReply>(&path, &()),
     );
     let (status, mut reply, policy) = (status?, reply?, policy?);
     reply.names.retain(|line| line.policy.as_deref() == Some(id.as_str()));
     render(&PolicyPage {
-        frame: Frame { console: &console, page: "names", status: &status, filter: &filter },
+        frame: visit.frame("names", &status),
         reply: &reply,
         policy,
-        names: table::rows(&reply.names, &filter),
+        names: table::rows(&reply.names, &visit.filter),
     })
 }
 
 /// Validates an ID from the URL, before it becomes part of an API request.
 fn parse_id<Id: FromStr>(kind: &str, text: &str) -> Result<Id, Failure> {
-    text.parse()
-        .map_err(|_| Failure::new(StatusCode::NOT_FOUND, format!("there is no {kind} {text}")))
+    text.parse().map_err(|_| Failure::not_found(format!("there is no {kind} {text}")))
 }

@@ -12,22 +12,19 @@ mod regions;
 mod warnings;
 
 use super::events::{EventLine, latest};
-use crate::console::filter::Filter;
-use crate::console::frame::{Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::map::{self, Flow};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
-use axum::extract::{Query, State};
-use gslb_api::{EmergencyDelivery, ErrorCode, ReadParams, TrafficReply};
+use axum::extract::Query;
+use gslb_api::{EmergencyDelivery, ErrorCode, TrafficReply};
 use gslb_sync::IgnorePoison;
 use headline::Headline;
 use key_figures::Figure;
 use problems::Problems;
 use regions::Regions;
 use serde::Deserialize;
-use std::sync::Arc;
 
 /// Number of events on the overview page.
 const EVENTS_MAX: usize = 7;
@@ -69,16 +66,12 @@ pub(in crate::console) struct Params {
     emergency: Option<String>,
 }
 
-pub(in crate::console) async fn overview(
-    State(console): State<Arc<Console>>,
-    filter: Filter,
-    Query(params): Query<Params>,
-) -> Page {
-    let read = ReadParams::default();
+pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Params>) -> Page {
+    let filter = &visit.filter;
     let (status, traffic, events) = tokio::join!(
-        status(&console),
-        console.client.get::<TrafficReply>("/v1/traffic", &read),
-        latest(&console),
+        visit.status(),
+        visit.client().get::<TrafficReply>("/v1/traffic", &()),
+        latest(&visit.console),
     );
     let (status, mut events) = (status?, events?);
     let traffic = match traffic {
@@ -95,19 +88,19 @@ pub(in crate::console) async fn overview(
     });
     events.retain(|event| filter.matches([&event.what, &event.detail]));
     events.truncate(EVENTS_MAX);
-    let mut regions = Regions::new(&status, traffic, &filter);
+    let mut regions = Regions::new(&status, traffic, filter);
     if regions.is_table() {
-        regions.add_history(&console.loads().await, status.now_ms);
+        regions.add_history(&visit.console.loads().await, status.now_ms);
     }
     let selected = if filter.is_empty() { Vec::new() } else { regions.matching_ids() };
-    let delivery = console.last_emergency.lock().ignore_poison().clone();
+    let delivery = visit.console.last_emergency.lock().ignore_poison().clone();
     render(&Overview {
-        frame: Frame { console: &console, page: "overview", status: &status, filter: &filter },
+        frame: visit.frame("overview", &status),
         headline: Headline::new(&status),
         notice,
         delivery: delivery.filter(|last| params.emergency.as_ref() == Some(&last.id)),
         figures: key_figures::figures(&status),
-        problems: Problems::new(&status, &filter),
+        problems: Problems::new(&status, filter),
         flows: traffic.map(|traffic| map::flows(&status, traffic, &selected)).unwrap_or_default(),
         busiest_name: traffic.and_then(|traffic| traffic.busiest_name.as_deref()).unwrap_or(""),
         regions,

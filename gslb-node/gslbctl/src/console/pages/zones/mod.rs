@@ -6,20 +6,16 @@
 mod signing;
 mod summary;
 
-use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, render, status};
-use crate::console::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
 use crate::print::{Tone, count, plural};
 use crate::zone::list::{format_serial, source};
 use askama::Template;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::extract::Path;
 use gslb_api::{RecordLine, StatusReply, WarningCode, ZonesReply};
 use gslb_state::secondary_zones::accept_command;
-use std::sync::Arc;
 use summary::{Replies, ZoneSummary};
 
 const PROBLEMS_LISTED_MAX: usize = 5;
@@ -59,52 +55,45 @@ struct ZonePage<'s> {
     records: Paged<&'s RecordLine>,
 }
 
-pub(in crate::console) async fn zones(State(console): State<Arc<Console>>, filter: Filter) -> Page {
-    let (status, replies) = tokio::try_join!(status(&console), Replies::fetch(&console.client))?;
+pub(in crate::console) async fn zones(visit: Visit) -> Page {
+    let filter = &visit.filter;
+    let (status, replies) = tokio::try_join!(visit.status(), Replies::fetch(visit.client()))?;
     let (mut all, mut warnings) = (replies.summaries(), warnings(&status));
     let headline = headline(&all, warnings.len());
-    all.retain(|zone| zone.matches(&filter));
+    all.retain(|zone| zone.matches(filter));
     warnings.retain(|warning| filter.matches([warning]));
     let mut problems: Vec<_> = all.iter().filter(|zone| !zone.problems.is_empty()).collect();
     problems.sort_by_key(|zone| zone.tone() != Tone::Bad);
     let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
     render(&ZonesPage {
-        frame: Frame { console: &console, page: "zones", status: &status, filter: &filter },
+        frame: visit.frame("zones", &status),
         reply: &replies.zones,
         headline,
         problems,
         more_problems: omitted.len(),
         warnings,
-        zones: Paged::new(&all, "page", &filter),
+        zones: Paged::new(&all, "page", filter),
     })
 }
 
-pub(in crate::console) async fn zone(
-    State(console): State<Arc<Console>>,
-    Path(apex): Path<String>,
-    filter: Filter,
-) -> Page {
+pub(in crate::console) async fn zone(visit: Visit, Path(apex): Path<String>) -> Page {
     let apex = parse_segment(&apex)?;
-    let (status, mut replies) =
-        tokio::try_join!(status(&console), Replies::fetch(&console.client))?;
+    let (status, mut replies) = tokio::try_join!(visit.status(), Replies::fetch(visit.client()))?;
     let name = apex.to_string();
     replies.zones.zones.retain(|line| line.zone == name);
     let Some(zone) = replies.summaries().pop() else {
-        return Err(Failure::new(
-            StatusCode::NOT_FOUND,
-            format!("there is no zone {}", label(name)),
-        ));
+        return Err(Failure::not_found(format!("there is no zone {}", label(name))));
     };
     let held = zone.line.primary.as_ref().and_then(|primary| primary.held.as_ref());
     let records =
-        zone.records.iter().copied().filter(|line| summary::record_matches(line, &filter));
+        zone.records.iter().copied().filter(|line| summary::record_matches(line, &visit.filter));
     render(&ZonePage {
-        frame: Frame { console: &console, page: "zones", status: &status, filter: &filter },
+        frame: visit.frame("zones", &status),
         reply: &replies.zones,
         zone: &zone,
         accept: held.map(|held| accept_command(&apex, held.serial)),
         rollovers_paused: replies.dnssec.rollovers_paused,
-        records: Paged::new(records, "page", &filter),
+        records: Paged::new(records, "page", &visit.filter),
     })
 }
 
