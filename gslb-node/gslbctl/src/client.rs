@@ -10,7 +10,7 @@ use crate::{ConnectError, CtlError, Result};
 use futures::future::join_all;
 use gslb_api::{
     ACCEPT_HEADER, Accepted, ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole,
-    PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
+    PERSON_HEADER, REMOVED_HEADER, StatusReply,
 };
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
@@ -155,7 +155,7 @@ impl Client {
 
     /// Fetches the cluster status, skipping nodes that respond slowly.
     pub(super) async fn status(&self) -> Result<StatusReply> {
-        self.get_with_timeout("/v1/status", &ReadParams::default(), STATUS_TIMEOUT).await
+        self.get_with_timeout("/v1/status", &(), STATUS_TIMEOUT).await
     }
 
     /// Returns a node's clock in whole seconds since the Unix epoch, or `None` if the response has no valid `Date`

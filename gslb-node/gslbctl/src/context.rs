@@ -59,19 +59,16 @@ impl Context {
 
     /// Creates the directory for a bearer token, with the token (mode 0600), the CA certificate and a context file.
     pub fn for_token(&self, out: &Path, token: &str) -> Result<()> {
-        let write_error = |path: &Path, error: std::io::Error| {
-            CtlError::File(format!("cannot write {}: {error}", path.display()))
-        };
-        create_private_dir(out).map_err(|e| write_error(out, e))?;
+        create_private_dir(out).map_err(|e| CtlError::unwritable(out, e))?;
         let ca = self.resolve(&self.fields.ca);
         let ca_pem = fs::read(&ca).map_err(|error| self.field_error("ca", &ca, error))?;
         let path = out.join("token");
         // Never overwrite an existing token, because it could not be recovered.
         let file = create_new(&path, 0o600);
         let written = file.and_then(|mut file| writeln!(file, "{token}"));
-        written.map_err(|error| write_error(&path, error))?;
+        written.map_err(|error| CtlError::unwritable(&path, error))?;
         let path = out.join("ca.pem");
-        fs::write(&path, ca_pem).map_err(|error| write_error(&path, error))?;
+        fs::write(&path, ca_pem).map_err(|error| CtlError::unwritable(&path, error))?;
         let fields = Fields {
             servers: self.fields.servers.clone(),
             ca: "ca.pem".into(),

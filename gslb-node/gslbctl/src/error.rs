@@ -8,6 +8,7 @@ use gslb_model::error::lines;
 use gslb_model::limits::DIAGNOSTICS_MAX;
 use gslb_state::Revision;
 use std::fmt;
+use std::path::Path;
 
 /// The recovery advice for a committed change that the nodes do not serve.
 pub(crate) const ROLLBACK_ADVICE: &str = "It stays in effect, and gslbctl status shows why a node is behind. Roll it \
@@ -73,6 +74,10 @@ impl fmt::Display for ConnectError {
 }
 
 impl CtlError {
+    pub(crate) fn unwritable(path: &Path, error: impl fmt::Display) -> Self {
+        Self::File(format!("cannot write {}: {error}", path.display()))
+    }
+
     /// Converts the connection error of a request to a single node, which would otherwise blame the whole cluster.
     pub(crate) fn for_node(mut self, node: &str, api: &str) -> Self {
         let Self::Unreachable(tried) = &mut self else { return self };

@@ -42,9 +42,18 @@ pub(crate) async fn send_change<T: DeserializeOwned>(
     client: &Client,
     change: &ChangeRequest,
 ) -> Result<T, CtlError> {
-    match client.change(change).await {
+    explained(client, new_change(change), client.change(change).await).await
+}
+
+/// Returns `reply`, and explains the error of a node that is too old for `feature`.
+pub(crate) async fn explained<T>(
+    client: &Client,
+    feature: Option<&str>,
+    reply: Result<T, CtlError>,
+) -> Result<T, CtlError> {
+    match reply {
         Ok(reply) => Ok(reply),
-        Err(error) => Err(explain(client, new_change(change), error).await),
+        Err(error) => Err(explain(client, feature, error).await),
     }
 }
 

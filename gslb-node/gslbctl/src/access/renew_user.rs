@@ -5,7 +5,7 @@ use super::grant::describe_grant;
 use crate::cluster::{copy_context, issue_user};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ReadParams, UsersReply};
+use gslb_api::UsersReply;
 use std::path::PathBuf;
 
 /// Create a new certificate for a user; the role stays the same.
@@ -34,7 +34,7 @@ impl Renew {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, out, dir } = self;
         let (context, client) = session.connect()?;
-        let reply: UsersReply = client.get("/v1/users", &ReadParams::default()).await?;
+        let reply: UsersReply = client.get("/v1/users", &()).await?;
         let existing = reply.users.iter().find(|user| user.name == name).ok_or_else(|| {
             let hint = "see gslbctl user list, and cluster add-admin --help";
             CtlError::File(format!("there is no user {name}: {hint}"))

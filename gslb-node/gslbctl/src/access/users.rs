@@ -6,7 +6,7 @@ use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, ReadParams, RemoveUserRequest, UserRequest, UsersReply};
+use gslb_api::{ChangeRequest, RemoveUserRequest, UserRequest, UsersReply};
 use gslb_model::document::input::closest;
 
 /// Change the role of a user.
@@ -52,7 +52,7 @@ pub struct Remove {
 impl Remove {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, expect, setting: SettingArgs { reason, preview } } = self;
-        let users: UsersReply = session.client()?.get("/v1/users", &ReadParams::default()).await?;
+        let users: UsersReply = session.client()?.get("/v1/users", &()).await?;
         let remove = RemoveUserRequest { name: name.clone(), expect, reason };
         let change = ChangeRequest::RemoveUser(remove);
         set_rights(session, &change, preview).await?;

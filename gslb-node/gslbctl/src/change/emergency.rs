@@ -1,25 +1,14 @@
-//! The `--emergency` flag, and the result of a change that was made without a quorum.
+//! The result of a change that was made without a quorum, with `--emergency`.
 
 use super::wait::{RETRY_DELAY, Wait};
 use super::{ChangeOutput, print_outcome};
 use crate::client::Client;
 use crate::print::{Tone, format_timestamps};
 use crate::{CtlError, Result, Session};
-use clap::Args;
 use gslb_api::{Applied, EmergencyDelivery, NodeBehind, WaitReply};
 use gslb_model::document::units::parse_ms;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-
-/// The option to make a change even if the cluster has no quorum.
-#[derive(Clone, Copy, Debug, Args)]
-#[group(skip)]
-pub struct Emergency {
-    /// Without a quorum, serve the change on the reachable nodes and commit it later. Needs --reason and, except to
-    /// clear something, --for of at most 24h.
-    #[arg(long, requires = "reason")]
-    pub emergency: bool,
-}
 
 impl Session {
     /// Prints the result of an emergency change. With `--wait`, first waits until every reachable node serves the

@@ -16,15 +16,13 @@ pub(crate) mod plan;
 mod routes;
 mod wait;
 
-pub(crate) use emergency::Emergency;
 pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES, quoted};
 pub(crate) use plan::{print as print_plan, print_answers};
 pub(crate) use routes::route;
-pub(crate) use wait::Wait;
-pub(crate) use wait::{check_served, print as print_wait, retry_until};
+pub(crate) use wait::{Wait, check_served, print as print_wait, retry_until};
 
 use crate::print::{Output, format_timestamps};
-use crate::unsupported::{explain, new_change, send_change};
+use crate::unsupported::{explained, new_change, send_change};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{Applied, ChangeRequest, PlanReply, WaitReply};
@@ -132,10 +130,8 @@ impl Session {
 
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<()> {
         let client = self.client()?;
-        let mut reply: PlanReply = match client.plan(change).await {
-            Ok(reply) => reply,
-            Err(error) => return Err(explain(&client, new_change(change), error).await),
-        };
+        let reply = client.plan(change).await;
+        let mut reply: PlanReply = explained(&client, new_change(change), reply).await?;
         if !self.output.json {
             reply.change = describe(change, &reply.change);
         }

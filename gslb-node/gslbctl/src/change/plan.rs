@@ -23,8 +23,7 @@ pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Outpu
     }
     let forecast = &reply.forecast;
     if forecast.queries > 0.0 {
-        o.line("");
-        o.table(&regions(forecast, &reply.capacities));
+        o.table_below(&regions(forecast, &reply.capacities));
         o.line("");
         o.paragraph(Tone::Plain, &movement(forecast, answers.or(reply.answers.as_ref())));
         let over = |(region, load): (&RegionId, &RegionLoad)| {

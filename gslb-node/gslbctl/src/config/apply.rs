@@ -2,12 +2,11 @@
 
 use super::probing::ProbeArgs;
 use super::send::{SendArgs, Source};
-use super::traffic_file::TrafficFile;
+use super::traffic_file::{TrafficFile, exported_revision, parse_apex};
 use crate::client::Client;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{EXPORT_HEADER_PREFIX, ReadParams};
 use gslb_model::{Config, document};
 use std::path::PathBuf;
 
@@ -61,37 +60,28 @@ impl Apply {
     pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
         self.sending.rollback_after = self.rollback_after;
         self.sending.probing = self.probing;
-        let expect = self.expect;
-        let source = match (&self.file, self.from_revision) {
-            (_, Some(revision)) => Source::At(revision),
-            (Some(file), None) => {
-                let Some(zone) = &self.zone else {
-                    let file = TrafficFile::read(file, None)?;
-                    return self.sending.send(session, &Source::File(file), expect).await;
-                };
+        let source = match (&self.file, &self.zone, self.from_revision) {
+            (_, _, Some(revision)) => Source::At(revision),
+            (Some(file), None, None) => Source::File(TrafficFile::read(file, None)?),
+            (Some(file), Some(zone), None) => {
                 let (current, revision) = fetch_config(&session.client()?).await?;
-
-                let apex = zone.trim().parse();
-                let apex =
-                    apex.map_err(|reason| CtlError::Usage(format!("zone {zone}: {reason}")))?;
+                let apex = parse_apex(zone)?;
                 let mut file = TrafficFile::read(file, Some((&current, &apex)))?;
                 file.zone = Some((apex, revision));
                 Source::File(file)
             }
-            (None, None) => {
+            (None, _, None) => {
                 return Err(CtlError::Usage("no traffic file given: use -f FILE".to_owned()));
             }
         };
-        self.sending.send(session, &source, expect).await
+        self.sending.send(session, &source, self.expect).await
     }
 }
 
 /// Fetches the committed configuration and the revision at which it last changed.
 pub(crate) async fn fetch_config(client: &Client) -> Result<(Config, Option<String>)> {
-    let text = client.get_text("/v1/config", &ReadParams::default()).await?;
-    let revision = text.lines().find_map(|line| line.strip_prefix(EXPORT_HEADER_PREFIX));
-    let revision = revision.map(|revision| revision.trim().to_owned());
+    let text = client.get_text("/v1/config", &()).await?;
     let no_files = |_: &str| Err("the node's configuration refers to a file".to_owned());
     let config = document::read(&text, None, &no_files);
-    Ok((config.map_err(|errors| CtlError::InvalidConfig(errors.0))?, revision))
+    Ok((config.map_err(|errors| CtlError::InvalidConfig(errors.0))?, exported_revision(&text)))
 }

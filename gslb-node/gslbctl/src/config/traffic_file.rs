@@ -44,23 +44,16 @@ impl TrafficFile {
         let shown = shown_name(file);
         let text = read_text(file)
             .map_err(|reason| CtlError::Usage(format!("cannot read {shown}: {reason}")))?;
-        let exported = text.lines().find_map(|line| line.strip_prefix(EXPORT_HEADER_PREFIX));
-        let exported = exported.map(|revision| revision.trim().to_owned());
+
         match parse(file, &text, zone) {
             // An empty file usually comes from a broken pipe or a wrong file name, and applying it would remove every
             // name.
             Ok(document) if document.config == Config::default() => Err(CtlError::Usage(format!(
                 "{shown} declares nothing, so it would remove everything; nothing was changed"
             ))),
-            Ok(Document { config, strict_errors: doubts, warnings }) => {
-                let exported = exported.filter(|_| zone.is_none());
-                Ok(Self {
-                    exported,
-                    config: Arc::new(config),
-                    tolerated: doubts,
-                    warnings,
-                    zone: None,
-                })
+            Ok(Document { config, strict_errors: tolerated, warnings }) => {
+                let exported = exported_revision(&text).filter(|_| zone.is_none());
+                Ok(Self { exported, config: Arc::new(config), tolerated, warnings, zone: None })
             }
             Err(errors) => Err(CtlError::InvalidConfig(errors.0)),
         }
@@ -135,6 +128,16 @@ impl TrafficFile {
         }
         differing_parts(&self.config, &client.get("/v1/config/sums", &()).await.ok()?)
     }
+}
+
+/// Returns the revision in the header of an exported traffic file.
+pub(super) fn exported_revision(text: &str) -> Option<String> {
+    text.lines().find_map(|line| Some(line.strip_prefix(EXPORT_HEADER_PREFIX)?.trim().to_owned()))
+}
+
+/// Parses the value of `--zone`.
+pub(super) fn parse_apex(zone: &str) -> Result<DnsName> {
+    zone.trim().parse().map_err(|reason| CtlError::Usage(format!("zone {zone}: {reason}")))
 }
 
 /// Returns the name of a traffic file in messages.
@@ -299,14 +302,14 @@ mod tests {
         let file = dir.path().join("traffic.toml");
         let text = "[[places]]\nprefix = \"10.0.0.0/8\"\ncountry = \"UK\"\n";
         std::fs::write(&file, text).unwrap();
-        let TrafficFile { tolerated: doubts, .. } = TrafficFile::read(&file, None).unwrap();
+        let TrafficFile { tolerated, .. } = TrafficFile::read(&file, None).unwrap();
         let refused = |message: &str| {
             let diagnostic = Fault::new("places[10.0.0.0/8].country", message);
             let body = ErrorBody {
                 faults: vec![diagnostic],
                 ..ErrorBody::new(ErrorCode::Invalid, "1 fault")
             };
-            with_file_positions(CtlError::Refused { status: 422, body }, &doubts)
+            with_file_positions(CtlError::Refused { status: 422, body }, &tolerated)
         };
         let error = refused("UK is not an ISO 3166-1 code; did you mean GB?");
         assert!(error.to_string().contains("traffic.toml:3: places"), "{error}");

@@ -1,6 +1,6 @@
 //! The `gslbctl validate` command.
 
-use super::traffic_file::{parse, read_config, read_named, read_text, shown_name};
+use super::traffic_file::{parse, parse_apex, read_config, read_named, read_text, shown_name};
 use crate::print::{Output, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -71,11 +71,7 @@ impl Validate {
 
     fn report(&self) -> Result<Report> {
         let current = self.against.as_deref().map(read_config).transpose()?.unwrap_or_default();
-        let apex = |zone: &String| {
-            let apex = zone.trim().parse::<DnsName>();
-            apex.map_err(|reason| CtlError::Usage(format!("zone {zone}: {reason}")))
-        };
-        let zone = self.zone.as_ref().map(apex).transpose()?;
+        let zone = self.zone.as_deref().map(parse_apex).transpose()?;
         let mut found = Diagnostics::default();
         for file in &self.files {
             let Diagnostics { mut errors, mut warnings } =

@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::{CtlError, Result};
-use gslb_api::{DnssecReply, ReadParams, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
+use gslb_api::{DnssecReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
 use gslb_model::{Config, DnsName, document};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,19 +18,18 @@ pub(crate) struct Served {
 
 impl Served {
     pub(crate) async fn read(client: &Client) -> Result<Self> {
-        let local = ReadParams::default();
-        let text = client.get_text("/v1/config", &local).await?;
+        let text = client.get_text("/v1/config", &()).await?;
         let config = document::read(&text, None, &|_| Err("no files".to_owned()));
         let config = config.map_err(|reason| {
             CtlError::Response(format!("cannot read the configuration: {reason}"))
         })?;
         // Older nodes have neither secondary zones nor the `/v1/zones` route.
         let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
-            true => Some(client.get::<ZonesReply>("/v1/zones", &local).await?.zones),
+            true => Some(client.get::<ZonesReply>("/v1/zones", &()).await?.zones),
             false => None,
         };
         let status = client.get("/v1/status", &()).await?;
-        Ok(Self { config, status, signed: client.get("/v1/dnssec", &local).await?, listed })
+        Ok(Self { config, status, signed: client.get("/v1/dnssec", &()).await?, listed })
     }
 
     /// Returns the zones that should be delegated, which excludes catalog zones.

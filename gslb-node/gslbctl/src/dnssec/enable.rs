@@ -1,7 +1,6 @@
 //! The `gslbctl dnssec enable` command.
 
-use super::key_files;
-use crate::change::PlanOrWait;
+use super::{SigningArgs, key_files};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, SignZoneRequest};
@@ -28,19 +27,14 @@ pub struct Enable {
     /// and .private), or a Knot PEM file.
     #[arg(long, value_name = "FILE", conflicts_with = "algorithm")]
     import: Option<PathBuf>,
-    /// The reason, for the audit trail.
-    #[arg(long)]
-    reason: String,
-    /// Ignore the budget for large changes (admins only; needs --reason).
-    #[arg(long, requires = "reason")]
-    override_safety: bool,
     #[command(flatten)]
-    how: PlanOrWait,
+    signing: SigningArgs,
 }
 
 impl Enable {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, algorithm, import, reason, override_safety, how } = self;
+        let Self { zone, algorithm, import, signing: SigningArgs { reason, override_safety, how } } =
+            self;
         let imported = import.map(|path| key_files::read(&path, &zone)).transpose()?;
         let (algorithm, key) =
             imported.map_or((algorithm, None), |(algorithm, key)| (Some(algorithm), Some(key)));

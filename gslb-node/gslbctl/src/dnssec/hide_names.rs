@@ -1,6 +1,6 @@
 //! The `gslbctl dnssec hide-names` command.
 
-use crate::change::PlanOrWait;
+use super::SigningArgs;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, HideNamesRequest};
@@ -21,19 +21,13 @@ pub struct HideNames {
     /// Switch back to NSEC.
     #[arg(long, visible_alias = "clear")]
     off: bool,
-    /// The reason, for the audit trail.
-    #[arg(long)]
-    reason: String,
-    /// Ignore the budget for large changes (admins only; needs --reason).
-    #[arg(long, requires = "reason")]
-    override_safety: bool,
     #[command(flatten)]
-    how: PlanOrWait,
+    signing: SigningArgs,
 }
 
 impl HideNames {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, off, reason, override_safety, how } = self;
+        let Self { zone, off, signing: SigningArgs { reason, override_safety, how } } = self;
         let request = HideNamesRequest { zone, hide: !off, reason, override_safety };
         session.change(&ChangeRequest::HideNames(request), &how).await
     }

@@ -1,7 +1,7 @@
 //! Fetches the DNSSEC state of one zone from the cluster.
 
 use crate::{CtlError, Result, Session};
-use gslb_api::{DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine};
+use gslb_api::{DnssecReply, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
 /// Returns the key of a signed zone and the cluster time in ms. Fails if the zone is not signed.
 pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKeyLine, u64)> {
@@ -16,7 +16,7 @@ pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKe
 
 /// Returns the key of a zone, or `None` if the zone is unsigned, and the cluster time in ms.
 pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<(Option<ZoneKeyLine>, u64)> {
-    let reply: DnssecReply = session.client()?.get("/v1/dnssec", &ReadParams::default()).await?;
+    let reply: DnssecReply = session.client()?.get("/v1/dnssec", &()).await?;
     let name = zone.trim().trim_end_matches('.');
     let is_match =
         |line: &&SignedZoneLine| line.zone.trim_end_matches('.').eq_ignore_ascii_case(name);

@@ -1,6 +1,6 @@
 //! The `gslbctl dnssec zone-key` command.
 
-use crate::change::PlanOrWait;
+use super::SigningArgs;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, ZoneSigningRequest};
@@ -25,19 +25,13 @@ pub struct ZoneKey {
     /// Switch back to a single key for the whole zone.
     #[arg(long, visible_alias = "clear")]
     off: bool,
-    /// The reason, for the audit trail.
-    #[arg(long)]
-    reason: String,
-    /// Ignore the budget for large changes (admins only; needs --reason).
-    #[arg(long, requires = "reason")]
-    override_safety: bool,
     #[command(flatten)]
-    how: PlanOrWait,
+    signing: SigningArgs,
 }
 
 impl ZoneKey {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, every, off, reason, override_safety, how } = self;
+        let Self { zone, every, off, signing: SigningArgs { reason, override_safety, how } } = self;
         let request = ZoneSigningRequest { zone, on: !off, every, reason, override_safety };
         session.change(&ChangeRequest::ZoneSigning(request), &how).await
     }

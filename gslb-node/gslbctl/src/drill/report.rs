@@ -64,18 +64,15 @@ fn print_report(drill: &DrillReport, o: Output) {
     o.styled_line(Tone::Strong, &format!("drill {} on {}", drill.id, describe_target(drill)));
     facts(drill).iter().for_each(|line| o.line(line));
     if !drill.steps.is_empty() {
-        o.line("");
-        o.table(&steps(drill));
+        o.table_below(&steps(drill));
     }
     let drawn = chart(drill);
     if !drawn.is_empty() {
-        o.line("");
-        o.styled_line(Tone::Strong, "expected share of all answers, over all names");
+        o.heading("expected share of all answers, over all names");
         drawn.iter().for_each(|line| o.line(line));
     }
     if !drill.refused.is_empty() {
-        o.line("");
-        o.styled_line(Tone::Strong, "refused during the drill");
+        o.heading("refused during the drill");
         for refusal in &drill.refused {
             o.line(&format!(
                 "  {} {} by {}: {}",

@@ -1,10 +1,10 @@
 //! The `gslbctl drill stop` command.
 
 use crate::change::PlanOrWait;
-use crate::traffic::active_setting_hints;
+use crate::traffic::active_settings;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, DrillReport, DrillsReply, ReadParams, StopRequest};
+use gslb_api::{ChangeRequest, DrillReport, DrillsReply, StopRequest};
 
 /// Stop a running drill.
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ async fn find_drill(session: &Session, selector: Option<&str>) -> Result<u64> {
         return Ok(id);
     }
     let client = session.client()?;
-    let reply: DrillsReply = client.get("/v1/drills", &ReadParams::default()).await?;
+    let reply: DrillsReply = client.get("/v1/drills", &()).await?;
     let target = |drill: &DrillReport| drill.site.as_ref().unwrap_or(&drill.region).clone();
     let is_selected = |drill: &&DrillReport| {
         selector.as_ref().is_none_or(|name| target(drill).eq_ignore_ascii_case(name))
@@ -54,8 +54,9 @@ async fn find_drill(session: &Session, selector: Option<&str>) -> Result<u64> {
         ([drill], _) => Ok(drill.id),
         ([], None) => Err(CtlError::Usage("no drill is running".to_owned())),
         ([], Some(region)) => {
-            let hints = active_setting_hints(&client, &region).await;
-            Err(CtlError::Usage(format!("no drill is running on {region}{}", hints.join(""))))
+            let settings = active_settings(&client, &region).await;
+            let hints: String = settings.iter().map(|setting| setting.hint()).collect();
+            Err(CtlError::Usage(format!("no drill is running on {region}{hints}")))
         }
         (several, _) => {
             let named = several.iter().map(|drill| format!("{} on {}", drill.id, target(drill)));

@@ -2,7 +2,7 @@
 
 use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps, span};
 use crate::read::{Read, print_staleness};
-use crate::unsupported::explain;
+use crate::unsupported::explained;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{EmergencyLine, EmergencyReply, EmergencyState};
@@ -25,10 +25,7 @@ impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
         let reply = client.get("/v1/emergency-changes", &self.read.params()).await;
-        let reply: EmergencyReply = match reply {
-            Ok(reply) => reply,
-            Err(error) => return Err(explain(&client, Some("`emergency list`"), error).await),
-        };
+        let reply: EmergencyReply = explained(&client, Some("`emergency list`"), reply).await?;
         session.output.show(&reply, |o| {
             print(&reply.changes, reply.now_ms, o);
             print_staleness(o, reply.revision, &reply.read);

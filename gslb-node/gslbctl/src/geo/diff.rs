@@ -182,8 +182,7 @@ impl Summary {
         let PlaceDiff { data, forecast, moves, countries, .. } = &self.diff;
         o.paragraph(Tone::Strong, &format!("compared with {data}; nothing was changed"));
         if forecast.queries > 0.0 {
-            o.line("");
-            o.table(&plan::regions(forecast, &BTreeMap::new()));
+            o.table_below(&plan::regions(forecast, &BTreeMap::new()));
             o.line("");
             o.paragraph(Tone::Plain, &plan::moved(forecast));
             for shift in moves {

@@ -3,7 +3,7 @@
 use super::rollout::WaitForNodes;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{PlaceDataReply, PlaceDataRequest, ReadParams};
+use gslb_api::{PlaceDataReply, PlaceDataRequest};
 
 /// Roll back all nodes to the previous GeoIP databases.
 #[derive(Debug, Args)]
@@ -23,7 +23,7 @@ pub struct Rollback {
 impl Rollback {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
-        let current: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
+        let current: PlaceDataReply = client.get("/v1/place-data", &()).await?;
         let files = match (&current.next, current.before) {
             (Some(_), _) => current.active.files,
             (None, Some(before)) => before,

@@ -12,7 +12,6 @@ use geo::LoadFault;
 use geo::load::MAX_FILE_BYTES;
 use gslb_api::{
     Applied, ChangeRequest, GEOIP_FILES_PATH, PlaceDataReply, PlaceDataRequest, PlaceFileLine,
-    ReadParams,
 };
 use gslb_model::document::units::parse_ms;
 use gslb_state::Revision;
@@ -62,7 +61,7 @@ impl Rollout {
             files.push(send(&client, path).await?);
         }
         if self.if_changed {
-            let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
+            let now: PlaceDataReply = client.get("/v1/place-data", &()).await?;
             if is_served(&now, &files) {
                 return session
                     .output
@@ -181,9 +180,9 @@ impl WaitForNodes {
         output: Output,
     ) -> Result<PlaceDataReply> {
         let timeout = Duration::from_millis(parse_ms(&self.timeout).unwrap_or_default());
-        let (began, params) = (Instant::now(), ReadParams::default());
+        let began = Instant::now();
         loop {
-            let request = || client.get::<PlaceDataReply>("/v1/place-data", &params);
+            let request = || client.get::<PlaceDataReply>("/v1/place-data", &());
             let now =
                 retry_until(revision, timeout.saturating_sub(began.elapsed()), request).await?;
             if is_served(&now, files) {

@@ -71,7 +71,7 @@ pub(crate) fn write_files(dir: &Path, files: &[OutputFile], force: bool) -> Resu
         let created = path.parent().map_or(Ok(()), fs::create_dir_all);
         created
             .and_then(|()| fs::write(path, &file.text))
-            .map_err(|error| CtlError::File(format!("cannot write {}: {error}", path.display())))?;
+            .map_err(|error| CtlError::unwritable(path, error))?;
     }
     Ok(paths)
 }

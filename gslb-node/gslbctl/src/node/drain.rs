@@ -1,10 +1,9 @@
 //! The `gslbctl node drain` and `clear` commands.
 
 use super::NodeAndReason;
-use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, SeatRequest};
+use gslb_api::SeatRequest;
 
 /// Prepare a node for maintenance.
 #[derive(Debug, Args)]
@@ -35,15 +34,13 @@ pub struct Clear {
 
 impl Drain {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let NodeAndReason { node, setting: SettingArgs { reason, preview } } = self.of;
-        let role =
-            SeatRequest { node, drained: Some(!self.clear), reason, ..SeatRequest::default() };
+        let role = SeatRequest { drained: Some(!self.clear), ..SeatRequest::default() };
         let next = if self.clear {
             "It can become leader again, and /readyz reports it as ready."
         } else {
             "It gives up leadership and drains its anycast routes; /readyz answers 503. It still answers queries."
         };
-        session.set(&ChangeRequest::NodeRole(role), preview, next).await
+        self.of.set_role(session, role, next).await
     }
 }
 

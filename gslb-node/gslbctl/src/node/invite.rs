@@ -8,7 +8,7 @@ use crate::unsupported::send_change;
 use crate::values::{duration, host_port};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, InviteRequest, Invited, InvitesReply, NodesReply, ReadParams};
+use gslb_api::{ChangeRequest, InviteRequest, Invited, InvitesReply, NodesReply};
 use gslb_identity::{TokenFile, token};
 use gslb_model::digest::hex;
 use std::path::PathBuf;
@@ -64,7 +64,7 @@ impl Invite {
             let message = "already exists: choose another --out";
             return Err(CtlError::File(format!("{} {message}", out.display())));
         }
-        let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
+        let listed: NodesReply = client.get("/v1/nodes", &()).await?;
         refuse_taken_name(&listed.nodes, &name)?;
         let invites: InvitesReply = client.get("/v1/invites", &()).await?;
         let is_first = invites.issuer_ends_s.is_none() && dir.join("ca.key").exists();
@@ -86,8 +86,7 @@ impl Invite {
             token: secret,
             authority: context.ca_pem()?,
         };
-        file.save(&out)
-            .map_err(|error| CtlError::File(format!("cannot write {}: {error}", out.display())))?;
+        file.save(&out).map_err(|error| CtlError::unwritable(&out, error))?;
         session.output.show(&invited, |o| {
             let (shown, until) = (out.display(), utc(invited.expires_ms));
             if is_first {

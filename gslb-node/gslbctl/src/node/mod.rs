@@ -18,7 +18,9 @@ pub(crate) use new_node::add_founders;
 pub use new_node::{NewNode, NodeKind, add, add_founder};
 
 use crate::change::SettingArgs;
+use crate::{Result, Session};
 use clap::Args;
+use gslb_api::{ChangeRequest, SeatRequest};
 
 commands! {
     /// Add, list, replace and remove nodes.
@@ -48,4 +50,12 @@ pub struct NodeAndReason {
     node: String,
     #[command(flatten)]
     setting: SettingArgs,
+}
+
+impl NodeAndReason {
+    /// Applies `role` to the node, and prints the hint `next`.
+    async fn set_role(self, session: &Session, role: SeatRequest, next: &str) -> Result<()> {
+        let role = SeatRequest { node: self.node, reason: self.setting.reason, ..role };
+        session.set(&ChangeRequest::NodeRole(role), self.setting.preview, next).await
+    }
 }

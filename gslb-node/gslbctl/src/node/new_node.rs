@@ -7,7 +7,7 @@ use crate::unsupported::send_change;
 use crate::{CtlError, Result};
 use gslb_api::{
     ChangeRequest, MemberKind, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodeReport,
-    NodesReply, ReadParams, TimerProfile,
+    NodesReply, TimerProfile,
 };
 use gslb_identity::{Authority, ClusterKey, save_founders, save_members};
 use gslb_identity::{Starter, host_of, hosts_of, starter_file};
@@ -89,7 +89,7 @@ pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u6
     // Run the local steps that can fail first, because a node ID is never reused once it is assigned.
     let authority = load_authority(dir, &new.invite_hint())?;
     let client = Client::new(&Context::load(context.unwrap_or(&dir.join(FILE_NAME)))?)?;
-    let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
+    let listed: NodesReply = client.get("/v1/nodes", &()).await?;
     refuse_taken_name(&listed.nodes, &new.name)?;
     let report: NodeReport = client.get("/v1/node", &()).await?;
     let timers = report.settings.map(|settings| settings.timers);
@@ -230,8 +230,7 @@ fn write_config(new: &NewNode, timers: Option<&TimerProfile>, upstreams: &[Strin
         site,
         witness,
     });
-    std::fs::write(&config, text)
-        .map_err(|error| CtlError::File(format!("cannot write {}: {error}", config.display())))
+    std::fs::write(&config, text).map_err(|error| CtlError::unwritable(&config, error))
 }
 
 #[cfg(test)]

@@ -1,10 +1,9 @@
 //! The `gslbctl node promote` and `demote` commands, which set whether a node votes.
 
 use super::NodeAndReason;
-use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, SeatRequest};
+use gslb_api::SeatRequest;
 
 /// Make a learner a voter, as soon as it is caught up and stable.
 #[derive(Debug, Args)]
@@ -34,24 +33,15 @@ pub struct Demote {
 impl Promote {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let next = "It becomes a voter once it has caught up and is stable: see gslbctl node list.";
-        set_standby(self.of, false, next, session).await
+        let role = SeatRequest { standby: Some(false), ..SeatRequest::default() };
+        self.of.set_role(session, role, next).await
     }
 }
 
 impl Demote {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let next = "It keeps answering queries. To make it a voter again: gslbctl node promote.";
-        set_standby(self.of, true, next, session).await
+        let role = SeatRequest { standby: Some(true), ..SeatRequest::default() };
+        self.of.set_role(session, role, next).await
     }
-}
-
-async fn set_standby(
-    NodeAndReason { node, setting }: NodeAndReason,
-    standby: bool,
-    next: &str,
-    session: &Session,
-) -> Result<()> {
-    let SettingArgs { reason, preview } = setting;
-    let role = SeatRequest { node, standby: Some(standby), reason, ..SeatRequest::default() };
-    session.set(&ChangeRequest::NodeRole(role), preview, next).await
 }

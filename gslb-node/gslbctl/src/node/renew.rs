@@ -3,7 +3,7 @@
 use crate::cluster::load_authority;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{MemberKind, NodesReply, ReadParams};
+use gslb_api::{MemberKind, NodesReply};
 use gslb_identity::hosts_of;
 use std::path::PathBuf;
 
@@ -34,7 +34,7 @@ impl Renew {
         let (client, dir) = (session.client()?, session.cluster_dir(dir)?);
         let authority =
             load_authority(&dir, "A node that joined with a token renews its certificate itself.")?;
-        let reply: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
+        let reply: NodesReply = client.get("/v1/nodes", &()).await?;
         let found = reply.nodes.iter().find(|n| n.name == node || n.id.to_string() == node);
         let Some(line) = found else {
             let message = format!("there is no node {node}: see gslbctl node list");

@@ -145,6 +145,18 @@ impl Output {
         self.write(&table.draw(&self.view));
     }
 
+    /// Prints a blank line and a table.
+    pub(crate) fn table_below(self, table: &Table) {
+        self.line("");
+        self.table(table);
+    }
+
+    /// Prints a blank line and the heading of a section.
+    pub(crate) fn heading(self, text: &str) {
+        self.line("");
+        self.styled_line(Tone::Strong, text);
+    }
+
     fn write(self, text: &str) {
         match self.page {
             Some(page) => page.add(text),

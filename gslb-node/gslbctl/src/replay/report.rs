@@ -246,8 +246,7 @@ impl Report {
             let (mut table, all) = (Table::new(headings).at_most(usize::MAX), rows.len());
             rows.take(listed).for_each(|row| table.cells(row));
             if all > 0 {
-                o.line("");
-                o.table(&table);
+                o.table_below(&table);
             }
             if all > listed {
                 o.line(&format!("and {} more: --wide shows them", count(all - listed)));

@@ -26,12 +26,10 @@ impl List {
         session.output.show(&reply, |o| {
             o.table(&settings(&reply));
             if !reply.secondaries.is_empty() {
-                o.line("");
-                o.table(&transfers(&reply));
+                o.table_below(&transfers(&reply));
             }
             if !reply.lags.is_empty() {
-                o.line("");
-                o.table(&lags(&reply));
+                o.table_below(&lags(&reply));
             }
             if reply.transfers.iter().any(|transfer| newer_serial(&reply, transfer).is_some()) {
                 o.line("If a secondary stays behind, gslbctl status shows the cause.");

@@ -1,7 +1,7 @@
 //! The `gslbctl explain` command.
 
 use super::names::{format_rate, format_rcodes};
-use crate::print::{Cell, Table, Tone};
+use crate::print::{Cell, Output, Table, Tone};
 use crate::{Result, Session};
 use clap::Args;
 use geo::Place;
@@ -62,50 +62,42 @@ impl Explain {
             reply.answering_sites().iter().for_each(|sites| o.paragraph(Tone::Plain, sites));
             reply.records.iter().for_each(|record| o.line(&format!("  {record}")));
             if let Some(decision) = &reply.decision {
-                let fails = reply.rcode == Some(rcode::name(rcode::SERVFAIL));
-                let lacks_type = decision.fence.as_ref().is_some_and(|fence| fence.lacks_type);
-                if fails && !lacks_type && decision.all_down != Some(AllDownAction::Servfail) {
-                    o.paragraph(
-                        Tone::Warn,
-                        "the steering below applies only once the SERVFAIL ends",
-                    );
-                }
-                facts(&reply, decision, o.wide()).iter().for_each(|line| o.line(line));
-                for (position, step) in steps(&reply.reasons, decision) {
-                    o.line("");
-                    o.styled_line(Tone::Strong, &heading(position, step, decision));
-                    o.table(&step_table(position, step, decision));
-                    let notes = decision
-                        .steps
-                        .get(position)
-                        .filter(|step| step.filter == StepFilter::Failover);
-                    notes.iter().flat_map(|step| &step.notes).for_each(|note| o.line(note));
-                }
-                o.line("");
-                o.table(&shares(
-                    &decision.regions,
-                    &reply.rtype,
-                    decision.max_answers,
-                    answers_all(decision),
-                ));
-                if let Some(fallback) = &decision.fallback {
-                    o.line("");
-                    let title = match &fallback.pool {
-                        Some(pool) => format!("fallback: pool {pool}"),
-                        None => format!("fallback: {}", fallback.addresses.join(", ")),
-                    };
-                    o.styled_line(Tone::Strong, &title);
-                    if !fallback.regions.is_empty() {
-                        o.table(&shares(
-                            &fallback.regions,
-                            &reply.rtype,
-                            decision.max_answers,
-                            false,
-                        ));
-                    }
-                }
+                print_decision(&reply, decision, o);
             }
         })
+    }
+}
+
+/// Prints the inputs of the steering, each filter step, and the resulting shares.
+fn print_decision(reply: &ExplainReply, decision: &Explanation, o: Output) {
+    let fails = reply.rcode == Some(rcode::name(rcode::SERVFAIL));
+    let lacks_type = decision.fence.as_ref().is_some_and(|fence| fence.lacks_type);
+    if fails && !lacks_type && decision.all_down != Some(AllDownAction::Servfail) {
+        o.paragraph(Tone::Warn, "the steering below applies only once the SERVFAIL ends");
+    }
+    facts(reply, decision, o.wide()).iter().for_each(|line| o.line(line));
+    for (position, step) in steps(&reply.reasons, decision) {
+        o.heading(&heading(position, step, decision));
+        o.table(&step_table(position, step, decision));
+        let notes = decision.steps.get(position).filter(|step| step.filter == StepFilter::Failover);
+        notes.iter().flat_map(|step| &step.notes).for_each(|note| o.line(note));
+    }
+    o.table_below(&shares(
+        &decision.regions,
+        &reply.rtype,
+        decision.max_answers,
+        answers_all(decision),
+    ));
+    if let Some(fallback) = &decision.fallback {
+        o.line("");
+        let title = match &fallback.pool {
+            Some(pool) => format!("fallback: pool {pool}"),
+            None => format!("fallback: {}", fallback.addresses.join(", ")),
+        };
+        o.styled_line(Tone::Strong, &title);
+        if !fallback.regions.is_empty() {
+            o.table(&shares(&fallback.regions, &reply.rtype, decision.max_answers, false));
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use super::watch::Watch;
 use crate::client::Client;
 use crate::print::{Cell, Output, Table, Tone, count};
 use crate::read::{Read, print_staleness};
-use crate::unsupported::explain;
+use crate::unsupported::explained;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
@@ -100,10 +100,8 @@ impl Pools {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply: PoolsReply = match client.get("/v1/pools", &params).await {
-                Ok(reply) => reply,
-                Err(error) => return Err(explain(&client, Some("`pools`"), error).await),
-            };
+            let reply = client.get("/v1/pools", &params).await;
+            let reply: PoolsReply = explained(&client, Some("`pools`"), reply).await?;
             output.show(&reply, |o| {
                 let mut table = table(&["POOL", "NAMES", "UP"]).if_empty("no matching pools");
                 for line in &reply.pools {
@@ -134,10 +132,7 @@ fn print_table(o: Output, table: &Table, is_complete: bool) {
 
 /// Fetches the steered names, and explains the error of a node that is too old to list them.
 pub(crate) async fn fetch_names(client: &Client, params: &NamesParams) -> Result<NamesReply> {
-    match client.get("/v1/names", params).await {
-        Ok(reply) => Ok(reply),
-        Err(error) => Err(explain(client, Some("`names`"), error).await),
-    }
+    explained(client, Some("`names`"), client.get("/v1/names", params).await).await
 }
 
 fn status_cells(status: &AnswerStatus) -> [Cell; 6] {

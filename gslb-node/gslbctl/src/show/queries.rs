@@ -125,8 +125,7 @@ impl Summary {
                 table.row(&[&"others", &count(askers.others as usize), &""]);
             }
             if *askers != Askers::default() {
-                o.line("");
-                o.table(&table);
+                o.table_below(&table);
             }
         }
         let mut nodes_of: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

@@ -87,8 +87,7 @@ fn print_cases(reply: &RegionLossReply, o: Output) {
         let verdict = Cell::new(tone(verdict), verdict.describe(*until_ms));
         table.cells([region.as_str().into(), verdict, cause.as_str().into()]);
     }
-    o.line("");
-    o.table(&table);
+    o.table_below(&table);
 }
 
 fn print_case(loss: &RegionLoss, at_ms: u64, o: Output) {
@@ -96,14 +95,12 @@ fn print_case(loss: &RegionLoss, at_ms: u64, o: Output) {
     let text = format!("Can lose {region}: {} ({cause}).", verdict.describe(*until_ms));
     o.paragraph(tone(verdict), &text);
     if !loss.loads.is_empty() {
-        o.line("");
-        o.table(&loads(loss, at_ms));
+        o.table_below(&loads(loss, at_ms));
     }
     if !loss.unserved.is_empty() {
         let mut table = Table::new(&["NO HEALTHY ENDPOINT", "POOL"]);
         loss.unserved.iter().for_each(|name| table.row(&[&name.to_string(), &name.pool]));
-        o.line("");
-        o.table(&table);
+        o.table_below(&table);
     }
     if loss.unserved_names > loss.unserved.len() {
         o.line(&format!("and {}", plural(loss.unserved_names - loss.unserved.len(), "more name")));
@@ -143,7 +140,6 @@ fn print_exclusions(reply: &RegionLossReply, o: Output) {
     if !reply.single_region_pools.is_empty() {
         let mut table = Table::new(&["SINGLE-REGION POOL", "REGION"]);
         reply.single_region_pools.iter().for_each(|it| table.row(&[&it.pool, &it.region]));
-        o.line("");
-        o.table(&table);
+        o.table_below(&table);
     }
 }

@@ -102,15 +102,12 @@ fn print_status(reply: &StatusReply, o: Output) {
         o.table(&down(&reply.down, reply.now_ms));
     }
     if !reply.regions.is_empty() {
-        o.line("");
-        o.table(&regions(&reply.regions, reply.now_ms));
+        o.table_below(&regions(&reply.regions, reply.now_ms));
     }
     if let Some(table) = balancers(&reply.regions) {
-        o.line("");
-        o.table(&table);
+        o.table_below(&table);
     }
-    o.line("");
-    o.table(&nodes(&reply.nodes));
+    o.table_below(&nodes(&reply.nodes));
     if let Some(note) = CriticalSite::note(&reply.critical_sites) {
         o.paragraph(Tone::Plain, &format!("Note: {note}"));
     }
@@ -118,8 +115,7 @@ fn print_status(reply: &StatusReply, o: Output) {
     let interfaces =
         reports.flat_map(|report| report.xdp.iter().map(|line| (report.name.as_str(), line)));
     if let Some(table) = xdp::table(interfaces) {
-        o.line("");
-        o.table(&table);
+        o.table_below(&table);
     }
     print_staleness(o, reply.revision, &reply.read);
 }
@@ -134,11 +130,13 @@ fn print_notes(reply: &StatusReply, o: Output) {
         .iter()
         .take(listed_max)
         .for_each(|note| o.paragraph(Tone::Plain, &format!("Note: {note}")));
-    if notes.len() > listed_max {
-        o.paragraph(
-            Tone::Faint,
-            &format!("... {} more: --wide shows all", count(notes.len() - listed_max)),
-        );
+    print_omitted(notes.len().saturating_sub(listed_max), "--wide shows all", o);
+}
+
+/// Prints the number of lines that a list omits, if any, and a hint on how to see them.
+fn print_omitted(omitted: usize, hint: &str, o: Output) {
+    if omitted > 0 {
+        o.paragraph(Tone::Faint, &format!("... {} more: {hint}", count(omitted)));
     }
 }
 
@@ -169,15 +167,8 @@ fn print_warnings(reply: &StatusReply, o: Output) {
             &format!("{} {}", target(entry), describe_override(entry, reply.now_ms)),
         );
     }
-    for (all, hint) in [(warnings.len(), "--wide shows all"), (narrower.len(), "gslbctl overrides")]
-    {
-        if shown_count(all) < all {
-            o.paragraph(
-                Tone::Faint,
-                &format!("... {} more: {hint}", count(all - shown_count(all))),
-            );
-        }
-    }
+    print_omitted(warnings.len() - shown_count(warnings.len()), "--wide shows all", o);
+    print_omitted(narrower.len() - shown_count(narrower.len()), "gslbctl overrides", o);
 }
 
 fn headline(reply: &StatusReply) -> String {

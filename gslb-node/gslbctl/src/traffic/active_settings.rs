@@ -2,36 +2,18 @@
 //! them.
 
 use super::overrides::word;
+use crate::CtlError;
 use crate::client::Client;
-use crate::{CtlError, Session};
-use gslb_api::{DrillsReply, NodesReply, OverrideLine, ReadParams, WeightsReply};
+use gslb_api::{DrillsReply, NodesReply, OverrideLine, WeightsReply};
 
 /// An active setting on a target, and the command that clears it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ActiveSetting {
+pub(crate) struct ActiveSetting {
     description: String,
     pub(super) clear_command: String,
 }
 
-/// Adds hints about the target's active settings to a "not found" error. Other errors are returned unchanged.
-pub(super) async fn add_hints_if_not_found(
-    session: &Session,
-    error: CtlError,
-    target: &str,
-) -> CtlError {
-    match session.client() {
-        Ok(client) if error.is_not_found() => {
-            with_hints(error, &active_settings(&client, target).await)
-        }
-        _ => error,
-    }
-}
-
-/// Returns a hint for each active setting on a region or endpoint, as lines to append to an error message.
-pub(crate) async fn active_setting_hints(client: &Client, target: &str) -> Vec<String> {
-    active_settings(client, target).await.iter().map(ActiveSetting::hint).collect()
-}
-
+/// Adds the hints for `settings` to a refusal. Other errors are returned unchanged.
 pub(super) fn with_hints(error: CtlError, settings: &[ActiveSetting]) -> CtlError {
     let CtlError::Refused { status, mut body } = error else { return error };
     for setting in settings {
@@ -43,7 +25,8 @@ pub(super) fn with_hints(error: CtlError, settings: &[ActiveSetting]) -> CtlErro
 }
 
 impl ActiveSetting {
-    fn hint(&self) -> String {
+    /// Returns a line to append to an error message.
+    pub(crate) fn hint(&self) -> String {
         format!("\n{}: `{}` ends it", self.description, self.clear_command)
     }
 }
@@ -58,47 +41,35 @@ fn pool_option(pool: Option<&str>) -> String {
 
 /// Fetches the active settings on the region, endpoint or node called `target`. Failed requests are ignored, because
 /// the result is only a hint.
-pub(super) async fn active_settings(client: &Client, target: &str) -> Vec<ActiveSetting> {
-    let params = ReadParams::default();
-    let overrides: Vec<OverrideLine> =
-        client.get("/v1/overrides", &params).await.unwrap_or_default();
-    let weights: Option<WeightsReply> = client.get("/v1/weights", &params).await.ok();
-    let drills: Option<DrillsReply> = client.get("/v1/drills", &params).await.ok();
-    let nodes: Option<NodesReply> = client.get("/v1/nodes", &params).await.ok();
-    let overrides =
-        overrides.iter().filter(|entry| entry.target == target).map(|entry| ActiveSetting {
-            description: format!(
-                "{} is {}",
-                describe_target(target, entry.pool.as_deref()),
-                word(entry.kind)
-            ),
-            clear_command: format!("gslbctl clear {target}{}", pool_option(entry.pool.as_deref())),
-        });
-    let weights = weights.iter().flat_map(|reply| &reply.weights);
-    let weights = weights.filter(|entry| entry.region == target).map(|entry| ActiveSetting {
-        description: format!(
-            "{} has the runtime weight {}",
-            describe_target(target, entry.pool.as_deref()),
-            entry.runtime.weight
-        ),
-        clear_command: clear_weight_command(target, entry.pool.as_deref()),
-    });
-    let drills = drills.iter().flat_map(|reply| &reply.running);
-    let drills = drills.filter(|drill| drill.region == target).map(|drill| ActiveSetting {
-        description: format!(
-            "drill {} is running on {}",
-            drill.id,
-            describe_target(target, drill.pool.as_deref())
-        ),
-        clear_command: format!("gslbctl drill stop {}", drill.id),
-    });
-    let nodes = nodes.iter().flat_map(|reply| &reply.nodes);
-    let nodes =
-        nodes.filter(|node| node.name == target && node.seat.drained).map(|_| ActiveSetting {
-            description: format!("node {target} is drained"),
-            clear_command: format!("gslbctl node drain {target} --clear"),
-        });
-    overrides.chain(weights).chain(drills).chain(nodes).collect()
+pub(crate) async fn active_settings(client: &Client, target: &str) -> Vec<ActiveSetting> {
+    let overrides: Vec<OverrideLine> = client.get("/v1/overrides", &()).await.unwrap_or_default();
+    let weights: Option<WeightsReply> = client.get("/v1/weights", &()).await.ok();
+    let drills: Option<DrillsReply> = client.get("/v1/drills", &()).await.ok();
+    let nodes: Option<NodesReply> = client.get("/v1/nodes", &()).await.ok();
+    let mut settings = Vec::new();
+    let mut add =
+        |description, clear_command| settings.push(ActiveSetting { description, clear_command });
+    for entry in overrides.iter().filter(|entry| entry.target == target) {
+        let pool = entry.pool.as_deref();
+        let description = format!("{} is {}", describe_target(target, pool), word(entry.kind));
+        add(description, format!("gslbctl clear {target}{}", pool_option(pool)));
+    }
+    for entry in weights.iter().flat_map(|reply| &reply.weights).filter(|it| it.region == target) {
+        let (pool, weight) = (entry.pool.as_deref(), entry.runtime.weight);
+        let subject = describe_target(target, pool);
+        add(
+            format!("{subject} has the runtime weight {weight}"),
+            clear_weight_command(target, pool),
+        );
+    }
+    for drill in drills.iter().flat_map(|reply| &reply.running).filter(|it| it.region == target) {
+        let (id, subject) = (drill.id, describe_target(target, drill.pool.as_deref()));
+        add(format!("drill {id} is running on {subject}"), format!("gslbctl drill stop {id}"));
+    }
+    if nodes.iter().flat_map(|reply| &reply.nodes).any(|it| it.name == target && it.seat.drained) {
+        add(format!("node {target} is drained"), format!("gslbctl node drain {target} --clear"));
+    }
+    settings
 }
 
 fn describe_target(target: &str, pool: Option<&str>) -> String {

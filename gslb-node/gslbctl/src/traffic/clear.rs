@@ -2,8 +2,7 @@
 
 use super::active_settings::{active_settings, clear_weight_command, with_hints};
 use super::set_weight::SetWeight;
-use super::target::Target;
-use crate::change::{Emergency, Expect, PlanOrWait};
+use super::target::{SteeringArgs, Target};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, ClearRequest};
@@ -27,32 +26,23 @@ pub struct Clear {
     /// The reason, for the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(super) reason: String,
-    /// Ignore drills, safety rules and capacity limits (admins only; needs --reason).
-    #[arg(long)]
-    pub(super) override_safety: bool,
     #[command(flatten)]
-    pub(super) emergency: Emergency,
-    #[command(flatten)]
-    pub(super) expect: Expect,
-    #[command(flatten)]
-    pub(super) how: PlanOrWait,
+    pub(super) steering: SteeringArgs,
 }
 
 impl Clear {
     /// Clears an override. If the target has no override but only a runtime weight, clears that weight instead.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { target, reason, override_safety, emergency, expect, how } = self;
-        let Target { target, pool } = target;
-        let clear = ClearRequest {
+        let Self { target: Target { target, pool }, reason, steering } = self;
+        let change = ChangeRequest::Clear(ClearRequest {
             target: target.clone(),
             pool: pool.clone(),
             reason: reason.clone(),
-            expect: expect.expect.clone(),
-            override_safety,
-            emergency: emergency.emergency,
-        };
-        let change = ChangeRequest::Clear(clear);
-        let error = match session.change(&change, &how).await {
+            expect: steering.expect.expect.clone(),
+            override_safety: steering.override_safety,
+            emergency: steering.emergency,
+        });
+        let error = match session.change(&change, &steering.how).await {
             Err(error) if error.is_not_found() => error,
             done => return done,
         };
@@ -62,19 +52,8 @@ impl Clear {
             return Err(with_hints(error, &settings));
         }
         let Ok(region) = target.parse() else { return Err(error) };
-        let (weight, lasts, clear) = (None, None, true);
-        let set = SetWeight {
-            region,
-            weight,
-            lasts,
-            clear,
-            pool,
-            reason,
-            override_safety,
-            emergency,
-            expect,
-            how,
-        };
+        let set =
+            SetWeight { region, weight: None, lasts: None, clear: true, pool, reason, steering };
         set.run(session).await
     }
 }

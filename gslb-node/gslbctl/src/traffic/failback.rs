@@ -1,6 +1,6 @@
 //! The `gslbctl failback` command.
 
-use super::active_settings::add_hints_if_not_found;
+use super::active_settings::{active_settings, with_hints};
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
@@ -42,7 +42,9 @@ impl Failback {
         let target = region.to_string();
         let change = ChangeRequest::Resume(ResumeRequest { region, pool, reason, override_safety });
         match session.change(&change, &how).await {
-            Err(error) => Err(add_hints_if_not_found(session, error, &target).await),
+            Err(error) if error.is_not_found() => {
+                Err(with_hints(error, &active_settings(&session.client()?, &target).await))
+            }
             done => done,
         }
     }

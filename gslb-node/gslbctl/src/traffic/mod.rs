@@ -12,5 +12,5 @@ mod target;
 pub(crate) mod unfreeze;
 pub(crate) mod weights;
 
-pub(crate) use active_settings::active_setting_hints;
+pub(crate) use active_settings::active_settings;
 pub(crate) use overrides::{describe_override, target, word};

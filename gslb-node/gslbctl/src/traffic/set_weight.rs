@@ -1,6 +1,6 @@
 //! The `gslbctl set-weight` command.
 
-use crate::change::{Emergency, Expect, PlanOrWait};
+use super::target::SteeringArgs;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -44,15 +44,8 @@ pub struct SetWeight {
     /// The reason, for the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub reason: String,
-    /// Ignore drills, safety rules and capacity limits (admins only; needs --reason).
-    #[arg(long)]
-    pub override_safety: bool,
     #[command(flatten)]
-    pub emergency: Emergency,
-    #[command(flatten)]
-    pub expect: Expect,
-    #[command(flatten)]
-    pub how: PlanOrWait,
+    pub steering: SteeringArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +74,7 @@ fn weight(text: &str) -> Result<NewWeight, String> {
 
 impl SetWeight {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Emergency { emergency } = self.emergency;
+        let SteeringArgs { override_safety, emergency, expect, how } = self.steering;
         if emergency && !self.clear && self.lasts.is_none() {
             let message = "an emergency weight must expire: add --for, such as --for 4h";
             return Err(CtlError::Usage(message.to_owned()));
@@ -98,11 +91,11 @@ impl SetWeight {
             percent,
             lasts: self.lasts,
             reason: self.reason,
-            expect: self.expect.expect,
-            override_safety: self.override_safety,
+            expect: expect.expect,
+            override_safety,
             emergency,
         });
-        session.change(&change, &self.how).await
+        session.change(&change, &how).await
     }
 }
 

@@ -1,7 +1,7 @@
-//! The arguments that `drain` and `force` share: the target, the duration and the reason.
+//! The arguments that `drain`, `force`, `clear` and `set-weight` share.
 
 use super::clear::Clear;
-use crate::change::{Emergency, Expect, PlanOrWait};
+use crate::change::{Expect, PlanOrWait};
 use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
@@ -46,11 +46,21 @@ pub struct OverrideArgs {
     /// The reason, for `status` and the audit trail.
     #[arg(long, required_unless_present = "clear")]
     pub reason: Option<String>,
+    #[command(flatten)]
+    pub steering: SteeringArgs,
+}
+
+/// The options of every change to an override or a weight.
+#[derive(Debug, Args)]
+#[group(skip)]
+pub struct SteeringArgs {
     /// Ignore drills, safety rules and capacity limits (admins only; needs --reason).
     #[arg(long)]
     pub override_safety: bool,
-    #[command(flatten)]
-    pub emergency: Emergency,
+    /// Without a quorum, serve the change on the reachable nodes and commit it later. Needs --reason and, except to
+    /// clear something, --for of at most 24h.
+    #[arg(long, requires = "reason")]
+    pub emergency: bool,
     #[command(flatten)]
     pub expect: Expect,
     #[command(flatten)]
@@ -65,15 +75,12 @@ impl OverrideArgs {
         target: Target,
         kind: Option<OverrideWord>,
     ) -> Result<()> {
-        let Self { lasts, permanent, clear: _, reason, override_safety, emergency, expect, how } =
-            self;
+        let Self { lasts, permanent, clear: _, reason, steering } = self;
         let reason = reason.unwrap_or_default();
         let Some(kind) = kind else {
-            return Clear { target, reason, override_safety, emergency, expect, how }
-                .run(session)
-                .await;
+            return Clear { target, reason, steering }.run(session).await;
         };
-        let (Target { target, pool }, expect) = (target, expect.expect);
+        let Target { target, pool } = target;
         let change = ChangeRequest::Override(OverrideRequest {
             target,
             pool,
@@ -81,11 +88,11 @@ impl OverrideArgs {
             reason,
             lasts,
             permanent,
-            expect,
-            override_safety,
-            emergency: emergency.emergency,
+            expect: steering.expect.expect,
+            override_safety: steering.override_safety,
+            emergency: steering.emergency,
         });
-        session.change(&change, &how).await
+        session.change(&change, &steering.how).await
     }
 }
 
