@@ -5,7 +5,7 @@ use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, ServfailLine, percent};
 use gslb_data_path::demand::{QueryRates, SERVFAIL_WINDOW_S};
 use gslb_data_path::outlook::shortage::all_down_names;
-use gslb_model::{DnsName, Filter, SteeredName};
+use gslb_model::{DnsName, SteeredName};
 use gslb_state::State;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,10 +93,7 @@ impl ClusterServfail {
     /// Describes the worst failure and the share of all failures in one sentence. Returns `None` if there is none.
     pub(crate) fn summary(&self) -> Option<String> {
         let (first, others) = self.failures.split_first()?;
-        let others = match others.len() {
-            0 => String::new(),
-            _ => " Other names fail too: gslbctl names.".to_owned(),
-        };
+        let others = if others.is_empty() { "" } else { " Other names fail too: gslbctl names." };
         Some(format!(
             "Queries for {} get {}: {} of all queries failed in the last {}.{others}",
             first.subject(),
@@ -152,9 +149,7 @@ impl ClusterFailure {
 /// Returns whether the policy of a name has a `fence` filter.
 pub(crate) fn is_fenced(state: &State, name: &SteeredName) -> bool {
     let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
-    policy.is_some_and(|policy| {
-        policy.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
-    })
+    policy.is_some_and(|policy| policy.has_fence())
 }
 
 /// Returns `SERVFAIL`, followed by the reason in parentheses if there is one.

@@ -82,17 +82,10 @@ async fn start_due_drills(supervisor: &Supervisor<'_>, drills: &Drills) {
         } else {
             "no leader could start it in time".to_owned()
         };
-        skip(supervisor, name, due_ms, reason).await;
+        tracing::warn!(name, reason, "scheduled drill skipped");
+        let skip = SkipSchedule { name: name.clone(), due_ms, reason };
+        supervisor.context.propose_as_leader(Command::SkipSchedule(skip)).await;
     }
-}
-
-async fn skip(supervisor: &Supervisor<'_>, name: &str, due_ms: u64, reason: String) {
-    tracing::warn!(name, reason, "scheduled drill skipped");
-    let name = name.to_owned();
-    supervisor
-        .context
-        .propose_as_leader(Command::SkipSchedule(SkipSchedule { name, due_ms, reason }))
-        .await;
 }
 
 /// Aborts a drill if the traffic shares after its latest step meet its abort condition.
@@ -117,7 +110,7 @@ async fn check_abort_condition(supervisor: &Supervisor<'_>, drill: &Drill) {
 async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some((position, step)) = unrecorded_step(drill) else { return };
     let (served_ms, shares) =
-        tokio::join!(served_ms(supervisor, step), shares_after(supervisor, step));
+        tokio::join!(served_ms(supervisor.context, step), shares_after(supervisor, step));
     // Record the traffic shares only for the drill's latest step. If a later step exists, the current shares already
     // reflect that later step.
     let later = drill.taken.get(position + 1).is_some();
@@ -131,20 +124,19 @@ async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
 }
 
 /// Returns the delay from a drill step until each reachable node served it, in ms by node ID.
-async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u64, u32> {
+async fn served_ms(context: &Context, step: &TakenStep) -> BTreeMap<u64, u32> {
     let since = || {
         let ms = clock::unix_ms().saturating_sub(step.at_ms);
         u32::try_from(ms).unwrap_or(u32::MAX)
     };
     let revision = step.revision;
     let path = format!("/v1/node?at_least={revision}&wait_ms=1000");
-    let state = supervisor.context.cluster.state();
+    let state = context.cluster.state();
     let polls = state.serving_members().map(async |(id, _)| {
-        let serves = if id == supervisor.context.node_id() {
-            serves(supervisor, revision).await
+        let serves = if id == context.node_id() {
+            serves(context, revision).await
         } else {
-            supervisor
-                .context
+            context
                 .fetch_report(id, &path, PEER_TIMEOUT)
                 .await
                 .is_some_and(|report| report.served >= revision)
@@ -156,7 +148,7 @@ async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u6
 
 /// Returns the traffic share of each region once this node serves a step. The result is empty after a timeout.
 async fn shares_after(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<RegionId, u16> {
-    if !serves(supervisor, step.revision).await {
+    if !serves(supervisor.context, step.revision).await {
         return BTreeMap::new();
     }
     let (_, shares) = current_shares(supervisor).await;
@@ -172,8 +164,8 @@ async fn current_shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<Stri
 }
 
 /// Waits briefly for this node to serve a revision, and returns whether it does.
-async fn serves(supervisor: &Supervisor<'_>, revision: Revision) -> bool {
-    let mut served = supervisor.context.served.clone();
+async fn serves(context: &Context, revision: Revision) -> bool {
+    let mut served = context.served.clone();
     timeout(PEER_TIMEOUT, served.wait_for(|served| *served >= revision))
         .await
         .is_ok_and(|s| s.is_ok())

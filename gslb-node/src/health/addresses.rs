@@ -24,20 +24,20 @@ pub(crate) fn lines(state: &State, pool: &Pool, endpoint: &Endpoint) -> Vec<Addr
             (_, Some(AddressVerdict::Up)) => HealthState::Up,
             _ => HealthState::Unknown,
         };
-        let vote = |(node, vote): (&u64, &Vote)| {
-            let Vote { up, since_ms, reason, .. } = vote.clone();
-            VoteLine { node: *node, up, since_ms, reason }
-        };
         AddressHealthLine {
             address: address.to_string(),
             state: address_state,
             excluded: exclusion.is_some() && !state.is_forced_up(pool, endpoint),
             since_ms: health.map(|health| health.since_ms),
             reason: health.and_then(failure_reason).unwrap_or_default().to_owned(),
-            votes: health.into_iter().flat_map(|health| &health.votes).map(vote).collect(),
+            votes: health.into_iter().flat_map(|health| &health.votes).map(vote_line).collect(),
         }
     };
     addresses.into_iter().map(line).collect()
+}
+
+pub(crate) fn vote_line((node, vote): (&u64, &Vote)) -> VoteLine {
+    VoteLine { node: *node, up: vote.up, since_ms: vote.since_ms, reason: vote.reason.clone() }
 }
 
 fn failure_reason(health: &AddressHealth) -> Option<&str> {

@@ -19,7 +19,7 @@ impl<'p> Remarks<'p> {
         Self(by_endpoint)
     }
 
-    fn probes(&self, id: &EndpointId) -> &[&'p ProbeLine] {
+    pub(crate) fn probes(&self, id: &EndpointId) -> &[&'p ProbeLine] {
         self.0.get(id.as_str()).map_or(&[], Vec::as_slice)
     }
 

@@ -56,14 +56,8 @@ pub(crate) async fn heartbeat(
         return Err(ApiError::forbidden(message));
     }
     let own = probes.pushed.beat(&id).then_some(probes.context.node_id());
-    let forwarded = join_all(
-        probes
-            .context
-            .other_serving_members()
-            .into_iter()
-            .map(|node| forward_heartbeat(&probes.context, node, &id)),
-    )
-    .await;
+    let peers = responsive_peers(&probes.context);
+    let forwarded = join_all(peers.map(|node| forward_heartbeat(&probes.context, node, &id))).await;
     let heard_by: Vec<u64> = own.into_iter().chain(forwarded.into_iter().flatten()).collect();
     if heard_by.is_empty() {
         let message = format!("{id} has no push monitor: see `kind = \"push\"`");
@@ -72,11 +66,13 @@ pub(crate) async fn heartbeat(
     Ok(Json(PulseReply { heard_by }))
 }
 
+/// Returns the other serving members, except for the silent ones.
+fn responsive_peers(context: &Context) -> impl Iterator<Item = u64> {
+    context.other_serving_members().into_iter().filter(|node| !context.heartbeats.is_silent(*node))
+}
+
 /// Forwards an endpoint's heartbeat to another node. Returns the ID of that node if it recorded the heartbeat.
 async fn forward_heartbeat(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64> {
-    if context.heartbeats.is_silent(node) {
-        return None;
-    }
     let (peer, path) = (context.cluster.peer(node), format!("/v1/pulses/{endpoint}"));
     let response = timeout(PEER_TIMEOUT, peer.post(&path, "")).await;
     matches!(response, Ok(Ok((200, _)))).then_some(node)
@@ -85,11 +81,7 @@ async fn forward_heartbeat(context: &Context, node: u64, endpoint: &EndpointId) 
 /// Returns the probe measurements of all reachable nodes.
 pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let mut all = probes.lines();
-    let others = probes
-        .context
-        .other_serving_members()
-        .into_iter()
-        .filter(|node| !probes.context.heartbeats.is_silent(*node));
+    let others = responsive_peers(&probes.context);
     let remote = join_all(others.map(|node| fetch_measurements(&probes.context, node))).await;
     all.extend(remote.into_iter().flatten());
     all.sort_by_cached_key(|line| (line.endpoint.clone(), line.monitor.clone(), line.node));

@@ -1,5 +1,6 @@
 //! Notes for the caller that drains, forces or clears an address or prefix.
 
+use super::weights_and_overrides::describe_override;
 use gslb_model::{EndpointId, RegionId};
 use gslb_state::command::{AddressAction, OverrideAddresses};
 use gslb_state::{
@@ -108,8 +109,8 @@ pub(super) fn endpoint_overrides_in(state: &State, region: &RegionId) -> Vec<Str
         };
         let command =
             argument.map_or("overrides".to_owned(), |argument| format!("clear {argument}"));
-        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
-        Some(format!("the {kind} on {subject} remains (by {owner}: {reason}): gslbctl {command}"))
+        let text = describe_override(set, &format!("{subject} remains"));
+        Some(format!("{text}: gslbctl {command}"))
     };
     changes.into_values().filter_map(describe).collect()
 }
@@ -117,7 +118,7 @@ pub(super) fn endpoint_overrides_in(state: &State, region: &RegionId) -> Vec<Str
 /// Returns the range and the pool for which an override was set, as arguments of `gslbctl clear`. Only the audit record
 /// of the change has them.
 fn range_argument(state: &State, set: &Override) -> Option<String> {
-    let record = state.audit.entries.iter().rfind(|entry| entry.revision() == set.changed)?;
+    let record = state.audit.at(set.changed)?;
     let range = record.change.split(' ').find(|word| word.parse::<AddressRange>().is_ok())?;
     let pool = record.change.split_once(" in pool ").and_then(|(_, rest)| rest.split(' ').next());
     Some(pool.map_or(range.to_owned(), |pool| format!("{range} --pool {pool}")))
@@ -152,8 +153,7 @@ fn wider_overrides(state: &State, covered: &[AddressMatch<'_>]) -> Vec<String> {
     });
     let note = |target: OverrideTarget| {
         let set = state.overrides.get(&target).filter(|set| set.kind != OverrideKind::ForceUp)?;
-        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
-        Some(format!("the {kind} on {target} still keeps its endpoints out (by {owner}: {reason})"))
+        Some(describe_override(set, &format!("{target} still keeps its endpoints out")))
     };
     wider.collect::<BTreeSet<_>>().into_iter().filter_map(note).collect()
 }

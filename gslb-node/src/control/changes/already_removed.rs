@@ -6,6 +6,7 @@
 use super::Changes;
 use super::address_overrides::{already_cleared_note, endpoint_overrides_in};
 use super::make::{notes, proposal};
+use super::weights_and_overrides::region_and_pool;
 use crate::context::{ApiError, Result};
 use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
 use gslb_consensus::raft::Cluster;
@@ -198,12 +199,8 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
 }
 
 fn has_weight(state: &State, target: &OverrideTarget) -> bool {
-    let key = match target.clone() {
-        OverrideTarget::Region(region) => (None, region),
-        OverrideTarget::Pool(pool, region) => (Some(pool), region),
-        OverrideTarget::Endpoint(_) => return false,
-    };
-    state.weights.get(&key).is_some()
+    let Some((region, pool)) = region_and_pool(target) else { return false };
+    state.weights.get(&(pool.cloned(), region.clone())).is_some()
 }
 
 /// Returns the newest audit record that matches `predicate`.

@@ -46,11 +46,9 @@ impl Changes {
 /// each setting.
 fn steer_alike(one: &State, other: &State) -> bool {
     let [settings, other_settings] = [one, other].map(|state| {
-        let weights = &state.weights;
         (
             Vec::from_iter(state.overrides.iter().map(|(target, set)| (target, set.kind))),
-            Vec::from_iter(weights.regions.iter().map(|(region, set)| (region, set.weight))),
-            Vec::from_iter(weights.pools.iter().map(|(key, set)| (key, set.weight))),
+            Vec::from_iter(state.weights.iter().map(|(key, set)| (key, set.weight))),
             Vec::from_iter(state.drills.running.values().map(|drill| (&drill.region, drill.keep))),
             Vec::from_iter(state.awaiting_failback.keys()),
         )

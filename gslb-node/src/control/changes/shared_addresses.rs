@@ -1,24 +1,24 @@
 //! Warns about addresses that several regions share, such as the anycast addresses of cloud load balancers. DNS cannot
 //! move the clients of such an address from one region to another.
 
+use super::weights_and_overrides::region_and_pool;
 use gslb_model::{Config, PoolId, RegionId, Target};
 use gslb_state::command::SetWeight;
-use gslb_state::{Command, OverrideKind, OverrideTarget, State};
+use gslb_state::{Command, OverrideKind, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Returns notes for a command that reduces a region's traffic. There is one note for each address that the region
 /// shares with other regions, because such an address keeps routing clients to the region.
 pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
-    let (region, pool) = match command {
-        Command::SetOverride(set) if set.kind != OverrideKind::ForceUp => match &set.target {
-            OverrideTarget::Region(region) => (region, None),
-            OverrideTarget::Pool(pool, region) => (region, Some(pool)),
-            OverrideTarget::Endpoint(_) => return Vec::new(),
-        },
-        Command::SetWeight(set) if is_lower(state, set) => (&set.region, set.pool.as_ref()),
-        _ => return Vec::new(),
+    let reduced = match command {
+        Command::SetOverride(set) if set.kind != OverrideKind::ForceUp => {
+            region_and_pool(&set.target)
+        }
+        Command::SetWeight(set) if is_lower(state, set) => Some((&set.region, set.pool.as_ref())),
+        _ => None,
     };
+    let Some((region, pool)) = reduced else { return Vec::new() };
     let note = |(address, others): (IpAddr, BTreeSet<&RegionId>)| {
         let others = others.into_iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
         format!(

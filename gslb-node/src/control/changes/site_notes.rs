@@ -1,5 +1,6 @@
 //! Notes for a change that reaches only some regions of a site.
 
+use super::weights_and_overrides::{describe_override, is_targeted};
 use gslb_model::RegionId;
 use gslb_state::command::{OverrideAddresses, SetWeight};
 use gslb_state::{Command, OverrideTarget, State};
@@ -32,18 +33,13 @@ fn missed_regions(state: &State, set: &SetWeight) -> Option<String> {
 
 /// Returns a note for each override of a site that still applies to endpoints of a cleared target.
 fn site_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
-    let cleared = state.config.endpoints().filter(|(pool, endpoint)| {
-        endpoint.site.is_some()
-            && OverrideTarget::covering(pool, endpoint).any(|(own, _)| own == *target)
-    });
+    let cleared = state.config.endpoints().filter(|(pool, own)| is_targeted(target, pool, own));
     let sites: BTreeSet<&RegionId> = cleared.filter_map(|(_, own)| own.site.as_ref()).collect();
     let note = |site: &RegionId| {
         let wider = OverrideTarget::Region(site.clone());
         let set = state.overrides.get(&wider).filter(|_| wider != *target)?;
-        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
-        Some(format!(
-            "the {kind} on site {site} still applies (by {owner}: {reason}): gslbctl clear {site}"
-        ))
+        let text = describe_override(set, &format!("site {site} still applies"));
+        Some(format!("{text}: gslbctl clear {site}"))
     };
     sites.into_iter().filter_map(note).collect()
 }

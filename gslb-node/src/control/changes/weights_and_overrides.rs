@@ -6,9 +6,9 @@ use crate::context::text::format_span;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::document::units::format_ms;
-use gslb_model::{Endpoint, Pool};
+use gslb_model::{Endpoint, Pool, PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, SetWeight};
-use gslb_state::{Command, EndpointState, OverrideKind, OverrideTarget, State};
+use gslb_state::{Command, EndpointState, Override, OverrideKind, OverrideTarget, State};
 use std::sync::Arc;
 
 /// Returns notes for a caller that sets a weight. The notes name the runtime weight that is replaced, and anything that
@@ -39,8 +39,7 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
 fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
     let previous = set.current(state)?;
     let since = format_span(now_ms(state).saturating_sub(previous.at_ms) / 1_000);
-    let record =
-        state.audit.entries.iter().rev().find(|entry| entry.revision() == previous.changed);
+    let record = state.audit.at(previous.changed);
     let reason_text = record.map(|entry| entry.reason.as_str()).filter(|reason| !reason.is_empty());
     let reason_suffix = reason_text.map_or_else(String::new, |reason| format!(": {reason}"));
     let (weight, actor) = (previous.weight, &previous.actor);
@@ -134,10 +133,22 @@ pub(crate) fn override_notes(state: &State, command: &Command) -> Vec<String> {
     notes
 }
 
+/// Describes an override and its author. `clause` starts with the target, as in `region fra remains`.
+pub(super) fn describe_override(set: &Override, clause: &str) -> String {
+    format!("the {} on {clause} (by {}: {})", set.kind, set.owner, set.reason)
+}
+
+/// Returns the region of a target, and the pool to which the target is limited. Returns `None` for an endpoint.
+pub(super) fn region_and_pool(target: &OverrideTarget) -> Option<(&RegionId, Option<&PoolId>)> {
+    match target {
+        OverrideTarget::Region(region) => Some((region, None)),
+        OverrideTarget::Pool(pool, region) => Some((region, Some(pool))),
+        OverrideTarget::Endpoint(_) => None,
+    }
+}
+
 fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
-    let (OverrideTarget::Region(region) | OverrideTarget::Pool(_, region)) = target else {
-        return None;
-    };
+    let (region, _) = region_and_pool(target)?;
     state.awaiting_failback.keys().any(|(_, left)| left == region).then(|| {
         format!(
             "{region} failed over and still awaits failback: gslbctl failback {region} --reason \"...\""
@@ -149,31 +160,21 @@ fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
     let OverrideTarget::Region(region) = target else { return Vec::new() };
     let is_in_region = |candidate: &OverrideTarget| matches!(candidate, OverrideTarget::Pool(_, own) if own == region);
     let remaining = state.overrides.iter().filter(|(target, _)| is_in_region(target));
-    let notes = remaining.map(|(target, set)| {
-        format!("the {} on {target} remains (by {}: {})", set.kind, set.owner, set.reason)
-    });
+    let notes = remaining.map(|(target, set)| describe_override(set, &format!("{target} remains")));
     notes.chain(endpoint_overrides_in(state, region)).collect()
 }
 
 /// Returns a note for each runtime weight that remains on a region after its override ends.
 fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String> {
-    let (region, only_pool) = match target {
-        OverrideTarget::Region(region) => (region, None),
-        OverrideTarget::Pool(pool, region) => (region, Some(pool)),
-        OverrideTarget::Endpoint(_) => return Vec::new(),
-    };
-    let own = state.weights.regions.get(region).filter(|_| only_pool.is_none());
-    let own = own.map(|weight| (target.clone(), String::new(), weight));
-    let pools = state.weights.pools.iter();
-    let pools = pools.filter(|((pool, pool_region), _)| {
-        pool_region == region && only_pool.is_none_or(|selected| selected == pool)
+    let Some((region, only_pool)) = region_and_pool(target) else { return Vec::new() };
+    let remaining = state.weights.iter().filter(|((pool, own), _)| {
+        own == region && (only_pool.is_none() || only_pool == pool.as_ref())
     });
-    let pools = pools.map(|((pool, _), weight)| {
-        (OverrideTarget::Pool(pool.clone(), region.clone()), format!(" --pool {pool}"), weight)
-    });
-    let notes = own.into_iter().chain(pools).map(|(target, pool, weight)| {
+    let notes = remaining.map(|((pool, _), weight)| {
+        let flag = pool.as_ref().map_or_else(String::new, |pool| format!(" --pool {pool}"));
+        let target = pool.map_or(target.clone(), |pool| OverrideTarget::Pool(pool, region.clone()));
         format!(
-            "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{pool} ends it",
+            "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{flag} ends it",
             weight.weight, weight.actor
         )
     });
@@ -188,12 +189,9 @@ fn consequence_of_clear(state: &State, target: &OverrideTarget) -> String {
         is_targeted(target, pool, it) && after.endpoint_state(pool, it).0 == EndpointState::Sick
     };
     let served = all_down_names(&after).into_iter().find(|down| {
-        let pool = after
-            .config
-            .pools
-            .get(down.pool)
-            .filter(|_| down.all_down_answer == AllDownAnswer::All);
-        pool.is_some_and(|pool| pool.endpoints.iter().any(|it| is_sick(pool, it)))
+        let pool = after.config.pools.get(down.pool);
+        down.all_down_answer == AllDownAnswer::All
+            && pool.is_some_and(|pool| pool.endpoints.iter().any(|it| is_sick(pool, it)))
     });
     match served.as_ref().and_then(|down| down.names.first()) {
         Some(name) => format!(
@@ -204,7 +202,7 @@ fn consequence_of_clear(state: &State, target: &OverrideTarget) -> String {
     }
 }
 
-fn is_targeted(target: &OverrideTarget, pool: &Pool, endpoint: &Endpoint) -> bool {
+pub(super) fn is_targeted(target: &OverrideTarget, pool: &Pool, endpoint: &Endpoint) -> bool {
     match target {
         OverrideTarget::Region(region) => endpoint.is_in(region),
         OverrideTarget::Pool(pool_id, region) => pool.id == *pool_id && endpoint.is_in(region),
@@ -215,15 +213,10 @@ fn is_targeted(target: &OverrideTarget, pool: &Pool, endpoint: &Endpoint) -> boo
 /// Returns a note if endpoints of an override's target fail their health checks. `consequence` describes the effect on
 /// the answers.
 fn still_down(state: &State, target: &OverrideTarget, consequence: &str) -> Option<String> {
-    let targeted: Vec<&Endpoint> = state
-        .config
-        .endpoints()
-        .filter(|(pool, e)| is_targeted(target, pool, e))
-        .map(|(_, e)| e)
-        .collect();
-    let down = targeted.iter().filter(|endpoint| !state.health.is_up(&endpoint.id)).count();
+    let targeted = || state.config.endpoints().filter(|(pool, it)| is_targeted(target, pool, it));
+    let down = targeted().filter(|(_, endpoint)| !state.health.is_up(&endpoint.id)).count();
     (down > 0)
-        .then(|| format!("{down} of its {} endpoints are down: {consequence}", targeted.len()))
+        .then(|| format!("{down} of its {} endpoints are down: {consequence}", targeted().count()))
 }
 
 /// Returns a note if a forced-up target stays out of service because a wider override, on its region or pool, takes
@@ -240,15 +233,14 @@ fn wider_override(state: &State, target: &OverrideTarget) -> Option<String> {
     let mut overrides =
         wider.iter().filter_map(|target| Some((target, state.overrides.get(target)?)));
     let (target, set) = overrides.find(|(_, candidate)| candidate.kind != OverrideKind::ForceUp)?;
-    let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
-    Some(format!("it stays out: the {kind} on {target} takes precedence (by {owner}: {reason})"))
+    Some(format!("it stays out: {}", describe_override(set, &format!("{target} takes precedence"))))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
-    use gslb_state::{Health, Override};
+    use gslb_state::Health;
     use gslb_test_traffic::TrafficFile;
 
     fn traffic_file(all_down: &str) -> String {

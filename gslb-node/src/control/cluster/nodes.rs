@@ -23,12 +23,8 @@ pub(crate) async fn list(
     let mut nodes = member_lines(&state, &raft);
     if reports.context.cluster.is_observer() {
         // An observer lists only itself among the observers, because it has no records of the others.
-        nodes.extend(
-            state
-                .observers
-                .contains_key(&reports.context.node_id())
-                .then(|| own_observer_line(&reports)),
-        );
+        let is_registered = state.observers.contains_key(&reports.context.node_id());
+        nodes.extend(is_registered.then(|| own_observer_line(&reports)));
     } else {
         nodes.extend(state.observers.iter().map(|(id, record)| observer_line(*id, record)));
     }

@@ -114,11 +114,10 @@ fn differing_lines(old: &str, new: &str) -> Vec<String> {
     let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
     old.lines().for_each(|line| *counts.entry(line).or_default() -= 1);
     new.lines().for_each(|line| *counts.entry(line).or_default() += 1);
-    let mut remaining = counts.clone();
     let mut lines = Vec::new();
     for (text, sign, step) in [(old, '-', 1), (new, '+', -1)] {
         for line in text.lines().filter(|l| !l.is_empty()) {
-            let count = remaining.entry(line).or_default();
+            let count = counts.entry(line).or_default();
             if *count * step < 0 {
                 *count += step;
                 lines.push(format!("{sign} {line}"));

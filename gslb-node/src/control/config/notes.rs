@@ -1,7 +1,7 @@
 //! Notes on a new configuration: problems that already exist, and runtime settings that stay or end.
 
 use gslb_model::document::ToleratedErrors;
-use gslb_model::{Config, Fault, Faults, RegionId};
+use gslb_model::{Config, Fault, Faults};
 use gslb_state::{RuntimeWeight, State};
 
 /// Turns diagnostics that the current configuration also has into notes, so that an existing problem does not block
@@ -23,11 +23,11 @@ pub(super) fn existing_problem_notes(
 /// Returns a note for each runtime weight that states whether the weight stays in effect under the configuration
 /// `next`. Also returns a note for each override that `next` ends.
 pub(super) fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
-    let note = |region: &RegionId, runtime: &RuntimeWeight, pool: String| {
-        let flag = if pool.is_empty() { String::new() } else { format!(" --pool {pool}") };
-        let scope = if pool.is_empty() { String::new() } else { format!(" in pool {pool}") };
+    let weights = state.weights.iter().map(|((pool, region), runtime)| {
+        let flag = pool.as_ref().map_or_else(String::new, |pool| format!(" --pool {pool}"));
+        let scope = pool.map_or_else(String::new, |pool| format!(" in pool {pool}"));
         let RuntimeWeight { weight, actor, .. } = runtime;
-        match next.regions.get(region).map(|region| region.weight) {
+        match next.regions.get(&region).map(|region| region.weight) {
             Some(declared) if declared == runtime.declared => format!(
                 "region {region}{scope} has the runtime weight {weight} (by {actor}) instead of the declared \
                  {declared}; to clear it: gslbctl set-weight {region} --clear{flag}"
@@ -39,13 +39,11 @@ pub(super) fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
                 "the runtime weight {weight} of region {region}{scope} ends, because the region is removed"
             ),
         }
-    };
-    let regions = state.weights.regions.iter().map(|(r, w)| note(r, w, String::new()));
-    let pools = state.weights.pools.iter().map(|((p, r), w)| note(r, w, p.to_string()));
+    });
     let lost = state.overrides.iter().filter(|(target, _)| !target.exists(next));
     let lost = lost.map(|(target, set)| {
         let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
         format!("the {kind} on {target} (by {owner}: {reason}) ends, because {target} is no longer declared")
     });
-    regions.chain(pools).chain(lost).collect()
+    weights.chain(lost).collect()
 }

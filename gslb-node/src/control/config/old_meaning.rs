@@ -40,12 +40,8 @@ pub(super) fn meaning_notes(
         )
     });
     let restored = OldMeaning::new(&after.without(&before), next).unwrap_or_default();
-    pools
-        .into_iter()
-        .chain(regions)
-        .chain(host_names)
-        .chain(restored.describe(LISTED_MAX))
-        .collect()
+    let switched = [pools, regions, host_names].into_iter().flatten();
+    switched.chain(restored.describe(LISTED_MAX)).collect()
 }
 
 #[cfg(test)]

@@ -261,7 +261,7 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
         let changed = reply.changes.iter().map(|change| change.path.clone()).collect();
         match reverted_changes(&before, &actor, exported.as_deref(), &changed) {
             Ok(takes_back) => reply.takes_back = takes_back,
-            Err(reason) => reply.notes.push(reason),
+            Err(error) => reply.notes.push(error.to_string()),
         }
         reply
     }

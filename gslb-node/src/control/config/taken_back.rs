@@ -5,10 +5,35 @@ use gslb_api::TakenBack;
 use gslb_state::history::AppliedConfig;
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 /// The check for reverted changes is skipped if more than this many configurations were applied since the file was
 /// exported.
 const STEPS_MAX: usize = 100;
+
+/// The reason why the reverted changes cannot be determined.
+#[derive(Debug)]
+pub(crate) enum HistoryError {
+    InvalidRevision { text: String, reason: &'static str },
+    TooManySteps { since: Revision, steps: usize },
+    ConfigUnavailable { since: Revision, reason: String },
+}
+
+impl fmt::Display for HistoryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (since, reason) = match self {
+            Self::InvalidRevision { text, reason } => return write!(f, "{text}: {reason}"),
+            Self::TooManySteps { since, steps } => {
+                (since, format!("{steps} configurations were applied since"))
+            }
+            Self::ConfigUnavailable { since, reason } => (since, reason.clone()),
+        };
+        write!(
+            f,
+            "the file was exported from {since}, and later changes by other users cannot be determined: {reason}"
+        )
+    }
+}
 
 /// Returns the changes by other users that applying a file would revert. An object in `changed` is reported if its last
 /// change came after the revision `exported` and was not made by `actor`.
@@ -17,32 +42,23 @@ pub(crate) fn reverted_changes(
     actor: &str,
     exported: Option<&str>,
     changed: &BTreeSet<String>,
-) -> Result<Vec<TakenBack>, String> {
+) -> Result<Vec<TakenBack>, HistoryError> {
     let Some(exported) = exported else { return Ok(Vec::new()) };
-    let since: Revision = exported.parse().map_err(|reason| format!("{exported}: {reason}"))?;
-    find(state, actor, since, changed).map_err(|reason| {
-        format!("the file was exported from {since}, and later changes by other users cannot be determined: {reason}")
-    })
-}
-
-fn find(
-    state: &State,
-    actor: &str,
-    since: Revision,
-    changed: &BTreeSet<String>,
-) -> Result<Vec<TakenBack>, String> {
+    let invalid = |reason| HistoryError::InvalidRevision { text: exported.to_owned(), reason };
+    let since: Revision = exported.parse().map_err(invalid)?;
     let steps: Vec<&AppliedConfig> =
         state.applied.iter().filter(|applied| applied.revision > since).collect();
     if changed.is_empty() || steps.iter().all(|applied| applied.actor == actor) {
         return Ok(Vec::new());
     }
     if steps.len() > STEPS_MAX {
-        return Err(format!("{} configurations were applied since", steps.len()));
+        return Err(HistoryError::TooManySteps { since, steps: steps.len() });
     }
     let mut last: BTreeMap<String, TakenBack> = BTreeMap::new();
-    let mut before = state.config_at(since)?;
+    let unavailable = |reason| HistoryError::ConfigUnavailable { since, reason };
+    let mut before = state.config_at(since).map_err(unavailable)?;
     for applied in steps {
-        let after = state.config_at(applied.revision)?;
+        let after = state.config_at(applied.revision).map_err(unavailable)?;
         for path in diff(&before, &after).into_iter().map(|change| change.path) {
             // Only the last change of an object counts, because its author has seen the earlier changes.
             last.remove(&path);

@@ -73,31 +73,9 @@ struct Inputs {
     servfail: BTreeSet<DnsName>,
 }
 
-/// Cache of the last result, because console pages, terminals and Prometheus request it at the same time.
-#[derive(Default)]
-pub(crate) struct LastAnswers(Mutex<Option<(Inputs, Arc<CurrentAnswers>)>>);
-
-impl LastAnswers {
-    fn get(&self, inputs: &Inputs) -> Option<Arc<CurrentAnswers>> {
-        let last = self.0.lock().ignore_poison();
-        last.as_ref()
-            .filter(|(cached, _)| cached.is_same_as(inputs))
-            .map(|(_, answers)| Arc::clone(answers))
-    }
-
-    fn store(&self, inputs: Inputs, answers: &Arc<CurrentAnswers>) {
-        let mut last = self.0.lock().ignore_poison();
-        *last = Some((inputs, Arc::clone(answers)));
-    }
-}
-
 impl Inputs {
     fn is_same_as(&self, other: &Self) -> bool {
-        let same_cells = match (&self.cells, &other.cells) {
-            (Some(one), Some(other)) => Arc::ptr_eq(one, other),
-            (one, other) => one.is_none() && other.is_none(),
-        };
-        same_cells
+        self.cells.as_ref().map(Arc::as_ptr) == other.cells.as_ref().map(Arc::as_ptr)
             && Arc::ptr_eq(&self.committed, &other.committed)
             && (&self.subtracted, &self.own_verdicts) == (&other.subtracted, &other.own_verdicts)
             && self.servfail == other.servfail
@@ -130,18 +108,19 @@ impl Inputs {
 /// Computes the answers that clients get now, and caches the last result.
 pub(crate) struct Clients {
     features: Arc<Features>,
-    last_answers: LastAnswers,
+    /// The last result, because console pages, terminals and Prometheus request it at the same time.
+    last_answers: Mutex<Option<(Inputs, Arc<CurrentAnswers>)>>,
     pub(crate) recent_changes: Arc<Mutex<RecentChanges>>,
 }
 
 impl Clients {
     pub(crate) fn new(features: Arc<Features>) -> Self {
-        Self { features, last_answers: LastAnswers::default(), recent_changes: Arc::default() }
+        Self { features, last_answers: Mutex::default(), recent_changes: Arc::default() }
     }
 
     /// Returns the client shares that were computed last, for a metrics scrape.
     pub(crate) fn last_clients(&self) -> Option<ClientsNow> {
-        let last = self.last_answers.0.lock().ignore_poison();
+        let last = self.last_answers.lock().ignore_poison();
         last.as_ref()?.1.clients.clone()
     }
 
@@ -169,14 +148,16 @@ impl Clients {
             tally,
             servfail,
         };
-        if let Some(last) = self.last_answers.get(&inputs) {
-            return last;
+        if let Some((cached, answers)) = &*self.last_answers.lock().ignore_poison()
+            && cached.is_same_as(&inputs)
+        {
+            return Arc::clone(answers);
         }
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
         // The computation is slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
             let answers = Arc::new(inputs.answers(|state| uniform.cells(state)));
-            clients.last_answers.store(inputs, &answers);
+            *clients.last_answers.lock().ignore_poison() = Some((inputs, Arc::clone(&answers)));
             answers
         };
         // If the computation panics, return the replicated state with empty results.

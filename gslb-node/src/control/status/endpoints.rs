@@ -10,10 +10,9 @@ use axum::Json;
 use gslb_api::{
     DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
     OverrideLine, OverrideScope, ProbeLine, ProbePhase, ReadParams, Recovery, VantageLine,
-    VoteLine,
 };
 use gslb_model::{Endpoint, EndpointId, Pool};
-use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource, Vote};
+use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -57,9 +56,7 @@ pub(crate) async fn health(
         };
         // If no node has voted, show the warning that explains why this node's probes have no result.
         if line.votes.is_empty() && line.reason.is_empty() {
-            line.reason = warnings
-                .get(line.id.as_str())
-                .map_or_else(String::new, |warning| (*warning).clone());
+            line.reason = warnings.get(line.id.as_str()).copied().cloned().unwrap_or_default();
         }
         let fails = answers.checks.result(pool, declared) == CheckResult::Failing;
         if filter.matches_state(line.state, fails) {
@@ -119,10 +116,6 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
     let forced_since =
         drill.and_then(|drill| drill.taken.last()).map(|step| step.at_ms).or(override_since);
     let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
-    let vote = |(node, vote): (&u64, &Vote)| {
-        let Vote { up, since_ms, reason, .. } = vote.clone();
-        VoteLine { node: *node, up, since_ms, reason }
-    };
     EndpointHealth {
         id: endpoint.id.to_string(),
         pool: pool.id.to_string(),
@@ -134,7 +127,7 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
         agreed_up: committed.map(|h| h.up),
         since_ms: forced_since.or(committed.map(|health| health.since_ms)),
         reason: failure_reason(state, &endpoint.id),
-        votes: votes.map(vote).collect(),
+        votes: votes.map(addresses::vote_line).collect(),
         addresses: addresses::lines(state, pool, endpoint),
     }
 }
@@ -144,13 +137,9 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
 /// `own` holds this node's probes, which show whether an endpoint is recovering.
 pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec<DownEndpoint> {
     let state = &*answers.state;
-    let mut probes: BTreeMap<&str, Vec<&ProbeLine>> = BTreeMap::new();
-    for probe in own {
-        probes.entry(&probe.endpoint).or_default().push(probe);
-    }
     let remarks = Remarks::new(own);
     let reason = |id: &EndpointId| {
-        let probes = probes.get(id.as_str()).map_or(&[][..], Vec::as_slice);
+        let probes = remarks.probes(id);
         let recovery = Recovery::from_phases(probes.iter().map(|probe| Some(&probe.phase)));
         match failure_reason(state, id) {
             // No down vote has been committed yet, so use the reason from this node's probes.

@@ -1,7 +1,7 @@
 //! Explains why a client gets a particular DNS answer.
 
 use super::explain_hidden::replace_if_hidden;
-use super::explain_reasons;
+use super::explain_reasons::step_reasons;
 use super::explain_response::add_rcode;
 use super::explain_summary::{has_type, summary};
 use crate::anycast::arrivals::sites_reached;
@@ -58,9 +58,11 @@ pub(crate) async fn explain(
     let demand = timeout(DEMAND_TIMEOUT, features.capacity.demand()).await.ok();
     let work = move || {
         let explained = explained_state(&features, without.as_ref());
-        let asked = (client, subnet);
         let mut reply =
-            build_reply(&features, &explained, name.clone(), asked, resolver, rtype, without);
+            build_reply(&features, &explained, &name, (client, subnet), resolver, rtype);
+        if let Some(region) = without.filter(|_| reply.decision.is_some()) {
+            reply.summary = format!("if {region} was down, {}", reply.summary);
+        }
         replace_if_hidden(&mut reply, &explained, &name);
         let is_address = ["A", "AAAA"].contains(&reply.rtype.as_str());
         let state = served_state(&features);
@@ -87,11 +89,8 @@ fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> Arc<
     let served = served_state(features);
     let served = Arc::new(State { config: served.served_config(), ..(*served).clone() });
     let state = without(&served, &features.serving.subtracted());
-    assumed_down.map_or_else(|| Arc::clone(&state), |region| with_down(&state, region))
-}
-
-/// Returns a copy of the state in which a region is forced down, regardless of its probes and its region override.
-fn with_down(state: &State, region: &RegionId) -> Arc<State> {
+    let Some(region) = assumed_down else { return state };
+    // This replaces any override of the region, and takes precedence over its probes.
     let assumed = Override {
         kind: OverrideKind::ForceDown,
         reason: "assumed".to_owned(),
@@ -100,7 +99,7 @@ fn with_down(state: &State, region: &RegionId) -> Arc<State> {
         expires_ms: None,
         changed: state.revision(),
     };
-    let mut state = state.clone();
+    let mut state = Arc::unwrap_or_clone(state);
     Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), assumed);
     Arc::new(state)
 }
@@ -165,16 +164,14 @@ fn chain_summary(
 fn build_reply(
     features: &Features,
     state: &State,
-    mut name: DnsName,
+    alias: &DnsName,
     (client, subnet): (IpAddr, Asker),
     resolver: Option<IpAddr>,
     rtype: String,
-    assumed_down: Option<RegionId>,
 ) -> ExplainReply {
     let table = features.geoip.table();
     // A CNAME that points to a steered name is explained as that steered name.
-    let end = steered_target(&state.config, &name);
-    let alias = std::mem::replace(&mut name, end);
+    let name = steered_target(&state.config, alias);
     let zone = state.config.zone_of(&name).cloned();
     let asker = resolver.map_or(subnet, Asker::Source);
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
@@ -196,25 +193,21 @@ fn build_reply(
     let with_subnet = with_subnet.and_then(|_| would_be(subnet));
     let is_by_client = decided_by == DecidedBy::Client;
     let from_own_address = is_by_client.then(|| would_be(Asker::Source(client))).flatten();
-    let (kind, records) = match (&decision, &zone) {
-        (Some(_), _) => (AnswerKind::Steered, Vec::new()),
+    let (kind, mut summary, records) = match (&decision, &zone) {
+        (Some(decision), _) => (AnswerKind::Steered, describe(decision, asker), Vec::new()),
         (None, Some(zone)) => {
-            (AnswerKind::Static, zone.records_of(&name).map(record_line).collect())
+            let records = Vec::from_iter(zone.records_of(&name).map(record_line));
+            (AnswerKind::Static, static_summary(zone, &name, &records), records)
         }
-        (None, None) => (AnswerKind::Outside, Vec::new()),
-    };
-    let mut summary = match (&decision, &zone) {
-        (Some(decision), _) => describe(decision, asker),
-        (None, Some(zone)) => static_summary(zone, &name, &records),
-        (None, None) => format!("{name} is in no zone of this cluster: the nodes answer REFUSED"),
+        (None, None) => {
+            let summary = format!("{name} is in no zone of this cluster: the nodes answer REFUSED");
+            (AnswerKind::Outside, summary, Vec::new())
+        }
     };
     let [with_subnet, from_own_address] =
         [with_subnet, from_own_address].map(|other| other.filter(|other| *other != summary));
-    if alias != name {
+    if *alias != name {
         summary = format!("{alias} is an alias (CNAME) of {name}; {summary}");
-    }
-    if let Some(region) = assumed_down.filter(|_| decision.is_some()) {
-        summary = format!("if {region} was down, {summary}");
     }
     ExplainReply {
         with_subnet,
@@ -230,10 +223,7 @@ fn build_reply(
         zone: zone.map(|z| z.name.to_string()),
         kind,
         places: features.geoip.edition(),
-        reasons: decision
-            .as_ref()
-            .map(|d| explain_reasons::step_reasons(state, d))
-            .unwrap_or_default(),
+        reasons: decision.as_ref().map_or_else(Vec::new, |it| step_reasons(state, it)),
         decision,
         records,
         sites: Vec::new(),

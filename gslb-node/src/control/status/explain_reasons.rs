@@ -1,7 +1,7 @@
 //! Describes why each filter of a policy ranked each region as it did.
 
 use gslb_api::{ExplainedRegion, ExplainedStep, Explanation, RegionReason, StepReasons};
-use gslb_model::{Failover, Filter, Region};
+use gslb_model::{Filter, Region};
 use gslb_state::{Dial, State};
 
 /// Returns the reasons for each step of a steering decision, with one entry per region.
@@ -34,8 +34,8 @@ fn region_reason(
     region: &Region,
 ) -> String {
     match by_filter {
-        Some((Filter::Failover(failover), reason)) => {
-            reason + failback_reason(failover, explained.left)
+        Some((Filter::Failover(failover), reason)) if failover.is_manual() && explained.left => {
+            reason + "; it failed over and awaits failback (gslbctl failback)"
         }
         Some((_, reason)) => reason,
         None => {
@@ -45,14 +45,6 @@ fn region_reason(
             let dial = in_pool.map_or_else(String::new, |in_pool| dial_reason(in_pool.dial));
             weight + &dial + &drill_reason(explained.drill, explained.kept_per_mille)
         }
-    }
-}
-
-fn failback_reason(failover: &Failover, awaits_failback: bool) -> &'static str {
-    if failover.is_manual() && awaits_failback {
-        "; it failed over and awaits failback (gslbctl failback)"
-    } else {
-        ""
     }
 }
 

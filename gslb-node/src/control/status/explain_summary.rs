@@ -61,13 +61,11 @@ pub(super) fn summary(state: &State, decision: &Explanation, rtype: &str) -> Str
     if let Some(text) = fallback_summary(decision, &reason) {
         return text;
     }
-    if by_fence.is_some() {
+    let is_all_down = matches!(decision.basis, DecisionBasis::AllSick | DecisionBasis::AllOut);
+    if by_fence.is_some() || (is_all_down && decision.sticky.is_some()) {
         return format!("{reason}: this client is still sent to {regions}");
     }
     match decision.basis {
-        DecisionBasis::AllSick | DecisionBasis::AllOut if decision.sticky.is_some() => {
-            format!("{reason}: this client is still sent to {regions}")
-        }
         _ if decision.all_down == Some(AllDownAction::LastGood) => {
             format!(
                 "all endpoints are down: this client gets the endpoints of {regions} that were up last"
@@ -109,16 +107,9 @@ fn unresolved_host(state: &State, name: &DnsName, pool: &Pool) -> Option<DnsName
     if !state.config.resolves_aliases(name, pool) {
         return None;
     }
-    let hosts: Option<Vec<DnsName>> = state
-        .with_addresses(pool)
-        .endpoints
-        .iter()
-        .map(|endpoint| match &endpoint.target {
-            Target::Alias(host) => Some(host.clone()),
-            Target::Address(_) => None,
-        })
-        .collect();
-    hosts?.into_iter().next()
+    let resolved = state.with_addresses(pool);
+    let Target::Alias(first) = &resolved.endpoints.first()?.target else { return None };
+    resolved.endpoints.iter().all(|it| matches!(it.target, Target::Alias(_))).then(|| first.clone())
 }
 
 /// Describes the answer for a client that is not routed to any region of the pool. Returns `None` if the client does

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use super::clients::Clients;
 use super::traffic_metrics;
+use crate::context::now_ms;
 use crate::control::admission::alarm;
 use crate::features::Features;
 use crate::telemetry::{Exposition, Source, by};
 use crate::{capacity, certificates, dns, drills, emergency, health, members, rollback, takeover};
-use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 
 pub(crate) struct FeatureMetrics {
@@ -87,7 +87,7 @@ impl FeatureMetrics {
             crate::serving::subjects(&self.features.serving.subtracted(), false).len() as f64,
         )?;
         traffic_metrics::write(&state, out)?;
-        traffic_metrics::write_drains(&self.features.context.cluster.effective_state(), out)?;
+        traffic_metrics::write_drains(&state, out)?;
         let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];
         let count_kind = |kind| state.overrides.values().filter(|set| set.kind == kind).count();
         let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));
@@ -95,7 +95,7 @@ impl FeatureMetrics {
         drills::write_metrics(&state, out)?;
         emergency::lines::write_metrics(&self.features.context, out)?;
         rollback::write_metrics(&state, out)?;
-        let now_ms = clock::unix_ms().max(state.time_ms);
+        let now_ms = now_ms(&state);
         let forgotten = state.overrides.values().filter(|set| set.is_forgotten(now_ms)).count();
         let help = "Overrides without an expiry time that are older than 72 h";
         out.gauge("overrides_forgotten", help, forgotten as f64)?;

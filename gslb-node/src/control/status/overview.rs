@@ -16,15 +16,14 @@ use crate::health::remarks::Remarks;
 use crate::health::routes::covering_measurements;
 use crate::hosts::peers::collect_lookups;
 use crate::members::quorum::critical_sites;
-use crate::{drills, emergency, hosts, latency};
+use crate::{drills, emergency, latency};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, OldMeaning, ProbeLine, ReadLabel, ReadParams, RollbackLine,
-    StatusReply, WeightLine, WeightsReply,
+    ClientsNow, ClientsState, OldMeaning, ReadLabel, ReadParams, RollbackLine, StatusReply,
+    WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
-use gslb_state::{Revision, WeightKey};
 use std::sync::Arc;
 
 /// `GET /v1/status`: returns the warnings, regions and nodes of the cluster. Requests a fresh report from every node
@@ -35,7 +34,11 @@ pub(crate) async fn status(
     clients: Arc<Clients>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<StatusReply>> {
-    let (at, lookups, measurements) = poll_members(&features).await;
+    let (at, lookups, measurements) = tokio::join!(
+        refresh_reports(&features.context),
+        collect_lookups(&features.context, &features.host_names),
+        covering_measurements(&features.probes)
+    );
     let (effective, read) = features.context.read_effective(params.consistency).await?;
     let raft = features.context.cluster.status();
     let (members, observers) = known_nodes(&reports, &effective, &raft).await;
@@ -132,39 +135,22 @@ fn clients_now(inputs: &SummaryInputs<'_>) -> Option<ClientsNow> {
     })
 }
 
-/// Requests fresh reports from the members. Returns the revision at that time, the members' lookups of host names, and
-/// the probe measurements.
-async fn poll_members(features: &Features) -> (Revision, hosts::Reports, Vec<ProbeLine>) {
-    tokio::join!(
-        refresh_reports(&features.context),
-        collect_lookups(&features.context, &features.host_names),
-        covering_measurements(&features.probes)
-    )
-}
-
 /// `GET /v1/weights`: lists the runtime weights.
 pub(crate) async fn weights(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<WeightsReply>> {
     let (state, read) = context.read_effective(params.consistency).await?;
-    let line = |key: WeightKey| {
+    let lines = state.weights.iter().filter_map(|(key, set)| {
         Some(WeightLine {
             region: key.1.to_string(),
             pool: key.0.as_ref().map(ToString::to_string),
-            declared: state.weights.get(&key)?.declared,
+            declared: set.declared,
             runtime: runtime_weight_line(&state, &key)?,
         })
-    };
-    let regions = state.weights.regions.keys().map(|region| (None, region.clone()));
-    let pools = state.weights.pools.keys();
-    let pools = pools.map(|(pool, region)| (Some(pool.clone()), region.clone()));
-    Ok(Json(WeightsReply {
-        revision: state.revision(),
-        read,
-        now_ms: now_ms(&state),
-        weights: regions.chain(pools).filter_map(line).collect(),
-    }))
+    });
+    let weights = lines.collect();
+    Ok(Json(WeightsReply { revision: state.revision(), read, now_ms: now_ms(&state), weights }))
 }
 
 /// Returns the reason if this node's state is too stale to show which answers clients get.

@@ -14,11 +14,12 @@ use gslb_consensus::raft::Role;
 use gslb_state::Generation;
 
 pub(crate) fn own_report(features: &Features) -> NodeReport {
-    let raft = features.context.cluster.status();
-    let (state, local) = (features.context.cluster.state(), features.serving.subtracted());
+    let Features { context, audit, .. } = features;
+    let raft = context.cluster.status();
+    let (state, local) = (context.cluster.state(), features.serving.subtracted());
     NodeReport {
-        id: features.context.node_id(),
-        name: features.context.identity.name.clone(),
+        id: context.node_id(),
+        name: context.identity.name.clone(),
         version: version::NUMBER.to_owned(),
         commit: version::commit().map(str::to_owned),
         role: node_role(raft.role),
@@ -31,42 +32,39 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         lost_entries: raft.lost_entries.clone(),
         space: raft.space,
         disk: raft.disk,
-        ways: features.context.direct_links(),
+        ways: context.direct_links(),
         subtracted: subjects(&local, false),
         rescued: subjects(&local, true),
         uplink: features.probes.uplink.borrow().clone(),
         backup_failed: features.backups.failure(),
-        audit_missing: features
-            .audit
+        audit_missing: audit
             .repair
             .unrepaired_gap()
             .filter(|gap| gap.needs_warning)
             .map(|gap| gap.message),
-        sealed: decryption_error(&features.context, &state),
+        sealed: decryption_error(context, &state),
         certificate: features.certificates.borrow().clone(),
         clocks_apart_s: raft.clocks_apart_s.clone(),
         reads_generation: Generation::NEWEST,
         revision: state.revision(),
-        served: features.context.served(),
-        pending: pending_change(&features.context),
-        places: match features.context.identity.witness {
+        served: context.served(),
+        pending: pending_change(context),
+        places: match context.identity.witness {
             true => PlaceEdition::default(),
             false => features.geoip.edition(),
         },
-        building: (!features.context.identity.witness).then(|| PendingBuilds {
+        building: (!context.identity.witness).then(|| PendingBuilds {
             latency_ms: features.latency.builds.building_ms(&state),
             geoip_ms: features.geoip.building_ms(),
         }),
-        uptime_ms: u64::try_from(features.context.started.elapsed().as_millis())
-            .unwrap_or(u64::MAX),
+        uptime_ms: u64::try_from(context.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         answers: features.dns.answer_rates(),
         cut_networks: features.dns.cut_networks(),
         servfail: features.dns.servfail(),
         recent_queries: Some(features.dns.recent_queries()),
         dns: features.dns.addresses().to_vec(),
         xdp: xdp::lines(&features.dns),
-        every_ms: features
-            .context
+        every_ms: context
             .cluster
             .is_observer()
             .then_some(OBSERVER_REPORT_INTERVAL.as_millis() as u64),
@@ -74,9 +72,9 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         anycast: features.anycast.report(),
         signing: features.dnssec.keys.report(),
         zones_without_key: features.dnssec.zones_without_key(&state),
-        budget: Some(own_budget(&features.context.budget)),
+        budget: Some(own_budget(&context.budget)),
         refused_changes: features.trial_runner.refused_changes(),
-        settings: Some(features.context.settings.clone()),
+        settings: Some(context.settings.clone()),
     }
 }
 

@@ -16,8 +16,8 @@ use gslb_api::{
     ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, RollbackLine, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
+use gslb_data_path::outlook::moved;
 use gslb_data_path::outlook::shortage::{all_down_names, fenced_clients};
-use gslb_data_path::outlook::{Moved, moved};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::{OverrideKind, OverrideTarget, StateSource};
 use std::collections::BTreeSet;
@@ -92,14 +92,10 @@ impl SummaryInputs<'_> {
         };
         let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
         let since = since.unwrap_or_default();
+        let refusal = format!("No quorum{since}: changes are refused without --emergency");
         match impact {
-            Some(impact) => {
-                format!("No quorum{since}: changes are refused without --emergency. {impact}")
-            }
-            None => format!(
-                "No quorum{since}: changes are refused without --emergency; {}.",
-                when_stale.describe()
-            ),
+            Some(impact) => format!("{refusal}. {impact}"),
+            None => format!("{refusal}; {}.", when_stale.describe()),
         }
     }
 
@@ -218,14 +214,11 @@ impl SummaryInputs<'_> {
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
         let names = down.iter().flat_map(|group| group.names.iter().copied());
         let names = busiest_first(names.map(|name| &name.name), &self.answers.rates);
-        let config = &self.answers.state.config;
-        let pools: BTreeSet<_> =
-            names.iter().filter_map(|name| Some(&config.names.get(*name)?.pool)).collect();
-        let pools = pools.into_iter().filter_map(|id| config.pools.get(id));
-        let affected: BTreeSet<&str> = pools
-            .flat_map(|pool| &pool.endpoints)
-            .map(|endpoint| endpoint.region.as_str())
-            .collect();
+        let pools: BTreeSet<&PoolId> =
+            down.iter().flat_map(|it| &it.names).map(|it| &it.pool).collect();
+        let pools = pools.into_iter().filter_map(|id| self.answers.state.config.pools.get(id));
+        let affected: BTreeSet<&str> =
+            pools.flat_map(|pool| pool.regions()).map(RegionId::as_str).collect();
         let regions = self.regions.iter().filter(|region| affected.contains(region.id.as_str()));
         // Name only the regions that an operator or a drill took out of service. The other affected regions need no
         // mention, because failed health checks are the obvious cause.
@@ -240,7 +233,7 @@ impl SummaryInputs<'_> {
             .map(|region| format!("{} is {}", region.id, region.state))
             .collect();
         let taken_out = if taken_out.is_empty() {
-            taken_out.concat()
+            String::new()
         } else {
             format!(" ({})", taken_out.join(", "))
         };
@@ -292,25 +285,19 @@ impl SummaryInputs<'_> {
             pool.endpoints.iter().any(|endpoint| failing.contains(&endpoint.id))
         });
         let first = failing.first().filter(|_| !names.is_empty())?;
-        let forced = state
-            .config
-            .endpoint(first)
-            .and_then(|(pool, endpoint)| state.override_for(pool, endpoint));
-        let reason = match forced.filter(|(set, _)| set.kind == OverrideKind::ForceUp) {
-            Some((set, cause)) => {
-                let (ago, by) = (self.ago(set.since_ms), set_by(set));
-                let endpoint = state.config.endpoint(first).map(|(_, endpoint)| endpoint);
-                let target = match cause {
-                    StateSource::OwnOverride => first.to_string(),
-                    StateSource::SiteOverride | StateSource::SitePoolOverride => {
-                        endpoint.map(|own| own.physical_region().to_string()).unwrap_or_default()
-                    }
-                    _ => endpoint.map(|own| own.region.to_string()).unwrap_or_default(),
-                };
-                format!("{target} was forced up {ago}{by}")
-            }
-            None => "they stay in the answers".to_owned(),
-        };
+        let forced = state.config.endpoint(first).and_then(|(pool, endpoint)| {
+            let (set, source) = state.override_for(pool, endpoint)?;
+            let target = match source {
+                _ if set.kind != OverrideKind::ForceUp => return None,
+                StateSource::OwnOverride => first.as_str(),
+                StateSource::SiteOverride | StateSource::SitePoolOverride => {
+                    endpoint.physical_region().as_str()
+                }
+                _ => endpoint.region.as_str(),
+            };
+            Some(format!("{target} was forced up {}{}", self.ago(set.since_ms), set_by(set)))
+        });
+        let reason = forced.as_deref().unwrap_or("they stay in the answers");
         let listed = format_leading(&names);
         let sentence = format!(
             "Some clients of {listed} get endpoints that fail their health checks: {reason}."
@@ -337,7 +324,7 @@ impl SummaryInputs<'_> {
             some => format_regions(some, "or"),
         };
         let reasons: Vec<String> =
-            moved.iter().take(LISTED_REGIONS_MAX).map(|entry| self.move_reason(entry)).collect();
+            away.iter().take(LISTED_REGIONS_MAX).map(|region| self.move_reason(region)).collect();
         let keeps_some = |id: &&RegionId| {
             let region = self.regions.iter().find(|region| region.id == id.as_str());
             region.and_then(|region| region.kept_per_mille).is_some_and(|kept| kept > 0)
@@ -353,12 +340,12 @@ impl SummaryInputs<'_> {
     }
 
     /// Describes why a region does not get its usual clients.
-    fn move_reason(&self, Moved { region, .. }: &Moved<'_>) -> String {
+    fn move_reason(&self, region: &RegionId) -> String {
         let state = &*self.answers.state;
         let since = |ms: u64| format_span(self.now_ms.saturating_sub(ms) / 1_000);
         let status = self.regions.iter().find(|status| status.id == region.as_str());
         let health_state = status.map(|status| status.state).unwrap_or_default();
-        let region_override = state.overrides.get(&OverrideTarget::Region((*region).clone()));
+        let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
         match (health_state, region_override) {
             (_, Some(set)) if set.kind != OverrideKind::ForceUp => {
                 let drained = set.kind == OverrideKind::Drain;
@@ -372,7 +359,7 @@ impl SummaryInputs<'_> {
             (HealthState::Drill, _) => format!("{region} is out of service for a drill"),
             (HealthState::Down | HealthState::Partial, _) => {
                 let endpoints =
-                    state.config.endpoints().filter(|(_, endpoint)| endpoint.region == **region);
+                    state.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
                 let committed =
                     endpoints.filter_map(|(_, endpoint)| state.health.agreed.get(&endpoint.id));
                 // The region has been down since the most recent failure of one of its endpoints.
@@ -394,19 +381,16 @@ impl SummaryInputs<'_> {
                     None => format!("{region} is down{pools}"),
                 }
             }
-            _ if state.awaiting_failback.keys().any(|(_, awaiting)| awaiting == *region) => {
+            _ if state.awaiting_failback.keys().any(|(_, awaiting)| awaiting == region) => {
                 format!("{region} has recovered and awaits failback (gslbctl failback)")
             }
-            _ if state.load_shedding.contains_key(*region) => {
+            _ if state.load_shedding.contains_key(region) => {
                 format!("{region} is at its capacity or limits")
             }
-            _ => match state.weights.regions.get(*region).filter(|set| set.weight == 0) {
-                Some(set) if set.actor.is_empty() => {
-                    format!("the weight of {region} was set to 0 {}", self.ago(set.at_ms))
-                }
+            _ => match state.weights.regions.get(region).filter(|set| set.weight == 0) {
                 Some(set) => {
-                    let (ago, by) = (self.ago(set.at_ms), &set.actor);
-                    format!("the weight of {region} was set to 0 {ago} by {by}")
+                    let by = if set.actor.is_empty() { "" } else { &format!(" by {}", set.actor) };
+                    format!("the weight of {region} was set to 0 {}{by}", self.ago(set.at_ms))
                 }
                 None => format!("{region} is ramping up or down"),
             },

@@ -6,7 +6,7 @@ use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::{FencedClients, fenced_clients};
 use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 /// Returns a warning for each pool and policy with a fence in which no region is up.
 pub(crate) fn warnings(state: &State) -> Vec<String> {
@@ -58,10 +58,7 @@ pub(crate) fn describe(fenced: &[FencedClients<'_>], names: &str) -> String {
 }
 
 fn distinct(texts: impl Iterator<Item = String>) -> Vec<String> {
-    let mut texts: Vec<String> = texts.collect();
-    texts.sort();
-    texts.dedup();
-    texts
+    BTreeSet::from_iter(texts).into_iter().collect()
 }
 
 #[cfg(test)]
