@@ -28,7 +28,7 @@ struct Lab {
     cluster: Cluster,
     edge: Node,
     servers: [Endpoint; 3],
-    /// The `gslbctl` of the old release. It makes all changes, as a pipeline would that nobody has upgraded.
+    /// The `gslbctl` of the old release. It stands for a pipeline that has not been upgraded.
     old_ctl: Operator,
     new_ctl: Operator,
     /// The number of acknowledged records.
@@ -93,6 +93,17 @@ impl Lab {
     fn work_through_an_outage(&mut self) {
         self.cluster.apply(&traffic::file(&self.servers).replace("192.0.2.80", "192.0.2.81"));
         self.old_ctl.run("set-weight iad 20 --for 1h --wait --timeout 30s", &[]);
+        // The old release must be able to replay a change with an accepted finding.
+        self.old_ctl.run("rule add slowly --reason x", &["max-weight-step 20"]);
+        let refusal = self.new_ctl.attempt("set-weight sin 50 --reason x", &[]).err;
+        let (_, command) = refusal.trim().rsplit_once("gslbctl ").unwrap();
+        assert!(
+            command.ends_with("set-weight sin 50 --reason x --accept max-weight-step"),
+            "{refusal}"
+        );
+        self.new_ctl.run("set-weight sin 50 --reason x --accept max-weight-step", &[]);
+        self.old_ctl.run("rule remove slowly --reason x", &[]);
+        wait_for_sync(&self.cluster);
         self.cluster.nodes[..2].iter_mut().for_each(Node::kill);
         let survivor = only(&self.cluster, 2);
         survivor.retry("drain sin --emergency --for 1h --reason INC-1", &[]);

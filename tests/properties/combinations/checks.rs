@@ -7,7 +7,7 @@ use super::wire::{NOERROR, Query, Response, SERVFAIL, address_in};
 use geo::{PlaceTable, Prefix};
 use gslb_data_path::answer::Worker;
 use gslb_data_path::compile::pool_view::Kind;
-use gslb_data_path::compile::{AllDownAnswer, Published, names_with_groups};
+use gslb_data_path::compile::{Published, names_with_groups};
 use gslb_data_path::outlook::Outlook;
 use gslb_model::{DnsName, Target};
 use gslb_state::State;

@@ -3,7 +3,7 @@
 use super::projector::Projector;
 use super::shift::{Shift, Shifts};
 use super::tally::Tally;
-use crate::compile::{Group, names_by_group};
+use crate::compile::{Group, changed_pools, names_by_group};
 use crate::outlook::Outlooks;
 use crate::steer::{MapKey, MapKeys, Ranks};
 use gslb_model::{PolicyId, PoolId, RegionId};
@@ -177,11 +177,15 @@ impl Cells {
         shifts
     }
 
-    /// Returns the cells of the names for which `measured` has no queries.
-    pub fn missing_in(&self, measured: &Self) -> Self {
-        let mut rest = self.clone();
-        rest.groups.retain(|key, _| !measured.groups.contains_key(key));
-        rest
+    /// Returns the cells of the pools that a change touches, for the names that have no queries in `measured`.
+    pub fn missing_in(&self, measured: &Self, now: &State, after: &State) -> Self {
+        let pools = changed_pools(now, after);
+        let is_wanted = |key: &GroupKey| {
+            !measured.groups.contains_key(key)
+                && pools.as_ref().is_none_or(|all| all.contains(&key.0))
+        };
+        let groups = self.groups.iter().filter(|(key, _)| is_wanted(key));
+        Self { groups: groups.map(|(key, cells)| (key.clone(), cells.clone())).collect(), ..*self }
     }
 }
 

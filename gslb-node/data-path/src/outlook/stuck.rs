@@ -23,7 +23,13 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
     Arc::make_mut(&mut state.drills).running.values_mut().for_each(|drill| drill.keep = 0);
     let mut found: BTreeMap<_, Vec<&SteeredName>> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
-        let Some(outlook) = Outlook::eligible(&state, group) else { continue };
+        let is_touched = |pool: &&Arc<Pool>| {
+            pool.endpoints.iter().any(|it| taken_out(&state, pool, it).is_some())
+        };
+        let touched = state.config.pools.get(group.pool).filter(is_touched);
+        let Some(outlook) = touched.and_then(|_| Outlook::eligible(&state, group)) else {
+            continue;
+        };
         let mut fences: BTreeMap<_, Vec<String>> = BTreeMap::new();
         for client in SampleClient::by_fence(&outlook) {
             for key in stuck_regions(&state, &outlook, &outlook.ranks(&client)) {

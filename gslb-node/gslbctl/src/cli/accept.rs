@@ -1,8 +1,9 @@
 //! The option `--accept`, which all commands with safety checks share.
 
+use crate::Session;
 use crate::change::quoted;
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use gslb_api::{Accepted, SafetyFinding};
+use gslb_api::{Accepted, ErrorBody, ErrorCode, SafetyFinding};
 use std::ffi::OsString;
 
 /// The flags of earlier releases that `--accept` replaces. They keep working.
@@ -42,8 +43,19 @@ pub(super) fn read(matches: &ArgMatches) -> Option<Accepted> {
     }
 }
 
+/// Completes a refusal with the command that accepts its findings.
+pub(super) fn advise(session: &Session, refusal: &mut ErrorBody) {
+    let is_for_safety = matches!(refusal.code, ErrorCode::SafetyRule | ErrorCode::Overload);
+    let has_accepted = session.accepted.as_ref().is_some_and(|accepted| !accepted.risks.is_empty());
+    if let Some(command) = command_line(&session.args, &refusal.findings) {
+        refusal.message += &format!(":\n  {command}");
+    } else if is_for_safety && has_accepted && refusal.findings.is_empty() {
+        refusal.message += "\nA node older than 0.5 ignores --accept.";
+    }
+}
+
 /// Returns the command line that also accepts `findings`, or `None` if one of them cannot be accepted.
-pub(super) fn command_line(args: &[OsString], findings: &[SafetyFinding]) -> Option<String> {
+fn command_line(args: &[OsString], findings: &[SafetyFinding]) -> Option<String> {
     let codes: Vec<&str> = findings.iter().map(|it| it.accept.as_deref()).collect::<Option<_>>()?;
     let accepted = codes.join(",").parse::<Accepted>().ok().filter(|it| !it.risks.is_empty())?;
     let mut words = Vec::from_iter(args.iter().skip(1).map(|arg| quoted(&arg.to_string_lossy())));

@@ -198,10 +198,8 @@ pub fn run(mut args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     };
     result.map_or_else(
         |mut error| {
-            if let CtlError::Refused { body, .. } = &mut error
-                && let Some(command) = accept::command_line(&session.args, &body.findings)
-            {
-                body.message += &format!(":\n  {command}");
+            if let CtlError::Refused { body, .. } = &mut error {
+                accept::advise(&session, body);
             }
             output.error(&error);
             ExitCode::from(error.exit_code())

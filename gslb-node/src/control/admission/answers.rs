@@ -137,11 +137,13 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
     };
     let undone =
         before.applied.iter().find(|applied| *past == RevertTarget::Undo(applied.revision));
+    let is_recent = undone.is_some_and(|it| now_ms(before) < it.at_ms + RECENT_APPLY_MS);
+    // The node never served a configuration that crashed it.
+    let is_unserved = changes.context.pending.borrow().failed.contains(&ServingPart::Configuration);
     // One undo too many must not remove the last zone.
-    (undone.is_some_and(|it| now_ms(before) < it.at_ms + RECENT_APPLY_MS) && !config.zones.is_empty())
-|| before.rule(&Rule::MaxRemoval).is_none()
-// The node never served a configuration that crashed it.
-|| changes.context.pending.borrow().failed.contains(&ServingPart::Configuration)
+    (is_recent && !config.zones.is_empty())
+        || is_unserved
+        || before.rule(&Rule::MaxRemoval).is_none()
 }
 
 /// Finds the drains and failovers that a configuration would end.

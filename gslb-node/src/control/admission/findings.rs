@@ -4,10 +4,10 @@ use super::Case;
 use crate::context::{ApiError, Result};
 use gslb_api::{Accepted, SafetyFinding};
 use gslb_state::safety::{Risk, Rule};
-use gslb_state::{Role, SafetyRule};
+use gslb_state::{Feature, Role, SafetyRule};
 use std::collections::BTreeSet;
 
-/// Maximum number of findings with one code. A drain can have the same finding for thousands of pools.
+/// Maximum number of listed findings with one code. A drain can have the same finding for thousands of pools.
 const PER_CODE_MAX: usize = 5;
 
 pub(crate) struct Finding {
@@ -44,6 +44,11 @@ impl Case {
         }
     }
 
+    fn needs_admin(&self, risk: Risk) -> bool {
+        risk.role() == Role::Admin
+            || (risk == Risk::StandbyOnly && !self.before.has(Feature::Acceptance))
+    }
+
     fn removed_names(&self) -> usize {
         self.report.removal.as_ref().map_or(0, |removal| removal.names)
     }
@@ -55,8 +60,7 @@ impl Case {
 
     /// Adds a finding, unless the caller accepts it.
     pub(super) fn flag(&mut self, risk: Risk, problem: String) {
-        let mut same = self.findings.iter_mut().filter(|finding| finding.risk == Some(risk));
-        if same.nth(PER_CODE_MAX - 1).is_none() && !self.accepts(risk) {
+        if !self.accepts(risk) {
             let error = ApiError::refused(risk.refusal_code(), problem);
             self.findings.push(Finding { error, risk: Some(risk), is_replicated: false });
         }
@@ -82,9 +86,16 @@ impl Case {
             code: risk.map_or(error.body.code.as_str(), |risk| risk.code()).to_owned(),
             message: error.message().to_owned(),
             accept: risk.map(|risk| self.acceptance([risk].into())),
-            needs_admin: risk.is_some_and(|risk| risk.role() == Role::Admin),
+            needs_admin: risk.is_some_and(|risk| self.needs_admin(risk)),
         };
-        self.findings.iter().map(line).collect()
+        let mut listed: Vec<SafetyFinding> = Vec::new();
+        for same in self.findings.chunk_by(|one, next| one.risk == next.risk) {
+            listed.extend(same.iter().take(PER_CODE_MAX).map(line));
+            if let Some(last) = listed.last_mut().filter(|_| same.len() > PER_CODE_MAX) {
+                last.message += &format!(" (and {} more like this)", same.len() - PER_CODE_MAX);
+            }
+        }
+        listed
     }
 
     /// Refuses the change with all its findings, if one of them `is_decisive`.
@@ -93,7 +104,7 @@ impl Case {
             return Ok(());
         };
         let mut error = first.error.clone();
-        let lines = self.findings.iter().map(|finding| finding.error.message().to_owned());
+        let lines = self.findings().into_iter().map(|finding| finding.message);
         error.body.message = Vec::from_iter(lines.chain(self.advice())).join("\n");
         error.body.findings = self.findings();
         Err(error)
@@ -124,12 +135,14 @@ impl Case {
                 "--confirm-losses".to_owned()
             }
             Risk::FailingEndpoints => "--no-probe".to_owned(),
-            Risk::StandbyOnly => format!("--accept {}", risk.code()),
+            Risk::StandbyOnly => {
+                format!("--accept {} (gslbctl 0.5), or as an admin --override-safety", risk.code())
+            }
             _ => "--override-safety".to_owned(),
         };
         let mut released = Vec::from_iter(risks.iter().map(released_flag));
         released.dedup();
-        let needs_admin = risks.iter().any(|risk| risk.role() == Role::Admin);
+        let needs_admin = risks.iter().any(|risk| self.needs_admin(*risk));
         let flags = match self.operator.accepted {
             Some(_) => format!("--accept {}", self.acceptance(risks)),
             None => released.join(" "),

@@ -134,9 +134,20 @@ impl Case {
     /// Runs all checks, and then commits the change. Returns its revision and the ID that it assigned, if any.
     pub(crate) async fn commit(&mut self, changes: &Changes) -> Result<(Revision, Option<u64>)> {
         self.admit(changes).await?;
+        let cluster = &changes.context.cluster;
+        // A node that lags may not have seen the change that makes this one possible.
+        if self.put().is_none()
+            && !self.findings.is_empty()
+            && !has_lost_quorum(&cluster.status())
+            && let Ok(now) = cluster.linearizable().await
+            && now.revision() > self.before.revision()
+        {
+            (self.before, self.after, self.findings) = (now, None, Vec::new());
+            self.admit(changes).await?;
+        }
         let mut proposal = self.proposal.clone();
         if self.before.has(Feature::Acceptance) || proposal.details.accepted.is_empty() {
-            // Leave the verdict to `State::apply` if it has one. This node may lag, and drills record refusals.
+            // Leave the verdict to `State::apply` if it has one. Its state is the newest, and drills record refusals.
             self.refuse_if(|finding| !finding.is_replicated)?;
         } else {
             self.refuse_if(|_| true)?;
@@ -250,7 +261,8 @@ impl Case {
         };
         let earlier = self.findings.len();
         match self.compute(rehearse).await? {
-            Ok((after, violations)) => {
+            Ok((after, mut violations)) => {
+                violations.sort_by_key(|found| found.risk);
                 if self.put().is_none() || after.config_index != self.before.config_index {
                     violations.into_iter().for_each(|found| self.flag(found.risk, found.problem));
                 } else {

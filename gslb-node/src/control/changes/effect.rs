@@ -153,7 +153,10 @@ fn describe(
     let mut summary = if moved < NEGLIGIBLE_SHARE && at_site.is_some() {
         "no traffic moves between regions".to_owned()
     } else if moved < NEGLIGIBLE_SHARE {
-        format!("no traffic moves: {}", no_effect_reason(before, after, region, command, &shares))
+        format!(
+            "no traffic moves: {}",
+            no_effect_reason(before, after, region, command, &shares, keeps_clients)
+        )
     } else {
         let shares = at_site.as_ref().map_or_else(|| shares.clone(), |site| site.merge(&shares));
         let own = shares.get(region).copied().unwrap_or_default();
@@ -195,8 +198,9 @@ impl Movement {
         let all = seen.as_ref().map(|seen| seen.all.clone());
         let seen = seen.filter(|seen| !seen.names.is_empty());
         let is_assumed = seen.is_none();
-        let shifts = seen.unwrap_or_else(|| {
-            uniform.cells(now).missing_in(&measured.unwrap_or_default()).shift(now, after)
+        let shifts = seen.unwrap_or_else(|| match &measured {
+            Some(measured) => uniform.cells(now).missing_in(measured, now, after).shift(now, after),
+            None => uniform.cells(now).shift(now, after),
         });
         let all = all.unwrap_or(shifts.all);
         let touched = if shifts.names.is_empty() { all.clone() } else { shifts.touched };
@@ -356,6 +360,7 @@ fn no_effect_reason(
     region: &RegionId,
     command: &Command,
     shares: &BTreeMap<RegionId, RegionShare>,
+    keeps_clients: bool,
 ) -> String {
     let pools = || before.config.pools.values().filter(|pool| pool.reaches(region));
     let is_up = |state: &State, pool: &Arc<Pool>| {
@@ -386,6 +391,7 @@ fn no_effect_reason(
         Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => {
             format!("{region} is the only region that is up for its clients")
         }
+        _ if keeps_clients => format!("{region} keeps the clients that no other region can take"),
         Some(own) if own.after >= NEGLIGIBLE_SHARE => {
             format!("{region} keeps its {}", percent(own.after))
         }
