@@ -8,7 +8,7 @@ use crate::outlook::Outlooks;
 use crate::steer::{MapKey, MapKeys, Ranks};
 use gslb_model::{PolicyId, PoolId, RegionId};
 use gslb_state::{Revision, State};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Maximum number of cells that [`Cells::largest`] keeps.
 const LARGEST_CELLS_MAX: usize = 4_096;
@@ -157,7 +157,8 @@ impl Cells {
     /// Returns how the demand moves between regions when `now` changes to `after`: all of it, and only that of the names
     /// with clients that move. Both states must have the same configuration.
     pub fn shift(&self, now: &State, after: &State) -> Shifts {
-        let (mut shifts, names) = (Shifts::default(), names_by_group(&now.config));
+        let (mut shifts, mut touched, names) =
+            (Shifts::default(), BTreeSet::new(), &now.config.names);
         let (mut now, mut after) = (Outlooks::new(now), Outlooks::new(after));
         for (group, cells) in self.classes() {
             let (Some(before), Some(later)) = (now.get(group), after.get(group)) else { continue };
@@ -169,12 +170,11 @@ impl Cells {
             };
             if count(&mut shifts.all) > 0.0 {
                 count(&mut shifts.touched);
-                shifts
-                    .names
-                    .extend(names.get(&group).into_iter().flatten().map(|it| it.name.clone()));
+                touched.insert((group.pool, group.policy));
             }
         }
-        shifts
+        let names = names.values().filter(|it| touched.contains(&(&it.pool, it.policy.as_ref())));
+        Shifts { names: names.map(|it| it.name.clone()).collect(), ..shifts }
     }
 
     /// Returns the cells of the pools that a change touches, for the names that have no queries in `measured`.
