@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-const SEEDS: u64 = 4;
+/// The default of `GSLB_TEST_SEEDS`.
+const SEEDS: &str = "0..6";
 const STEPS: usize = 150;
 
 struct Dice(u64);
@@ -125,7 +126,9 @@ fn assert_served(forecast: &Value, state: &State, context: &str) {
 #[tokio::test]
 async fn preview_and_commit_agree() {
     let mut seen = BTreeSet::new();
-    for seed in 0..SEEDS {
+    let seeds = std::env::var("GSLB_TEST_SEEDS").unwrap_or_else(|_| SEEDS.to_owned());
+    let (first, end) = seeds.split_once("..").unwrap();
+    for seed in first.parse().unwrap()..end.parse().unwrap() {
         let (node, mut dice) = (TestNode::start().await, Dice(seed));
         node.request_ok(
             "PUT",
