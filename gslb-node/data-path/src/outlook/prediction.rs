@@ -72,7 +72,7 @@ impl Outlook {
     }
 
     /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
-    /// could prefer. [`SampleClient::by_fence`] then covers all clients.
+    /// could prefer. `SampleClient::by_fence` then covers all clients.
     pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
         let mut source = AnswerSource::for_group(state, group)?;
         if let Some(policy) = &mut source.policy {

@@ -59,7 +59,10 @@ pub(crate) fn updated() -> Published {
     });
     let published = signed_after(Signed::Plainly, |mut state| {
         std::sync::Arc::make_mut(&mut state.serials).insert(name("z.example"), 1);
-        State { generation: Generation::NEWEST, ..state }.dry_run(update).unwrap()
+        // Keep the generation, because new rules for dynamic records recompile the whole zone.
+        let generation = state.generation;
+        let updated = State { generation: Generation::NEWEST, ..state }.dry_run(update).unwrap();
+        State { generation, ..updated }
     });
     assert!(published.names.has_overlay());
     published
