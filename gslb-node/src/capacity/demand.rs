@@ -62,7 +62,7 @@ pub(crate) struct ClusterDemand {
     pub(crate) observers: usize,
     /// Number of observers that have not reported recently but may still be answering queries.
     pub(crate) missing_observers: usize,
-    /// Whether an earlier report stands in for a member.
+    /// Whether a member did not respond, so that its cached report is used.
     is_fading: bool,
 }
 

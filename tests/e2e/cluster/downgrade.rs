@@ -28,7 +28,7 @@ struct Lab {
     cluster: Cluster,
     edge: Node,
     servers: [Endpoint; 3],
-    /// The `gslbctl` of the old release. It stands for a pipeline that has not been upgraded.
+    /// The `gslbctl` of the old release, as in a pipeline that has not been upgraded.
     old_ctl: Operator,
     new_ctl: Operator,
     /// The number of acknowledged records.

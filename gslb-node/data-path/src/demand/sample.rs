@@ -76,8 +76,8 @@ impl Sample {
 
     /// Records the TTLs of the samples that were added last. `shortened` has the share of its TTL that each name lacks.
     ///
-    /// Busy resolvers query three times as often at a third of the TTL, and quiet resolvers do not. To find the mix, this
-    /// assumes that the clients stay the same in the first two minutes of a short TTL.
+    /// Busy resolvers query three times as often at a third of the TTL, and quiet resolvers do not. To find the mix,
+    /// this assumes that the clients stay the same in the first two minutes of a short TTL.
     pub fn note_short_ttls(&mut self, shortened: &HashMap<u64, f32>) {
         if shortened.is_empty() {
             return;

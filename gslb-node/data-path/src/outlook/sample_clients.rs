@@ -1,4 +1,4 @@
-//! Clients that stand for the rules of a policy, whether or not they have sent queries.
+//! Example clients that match the rules of a policy, for predictions that need no measured queries.
 
 use super::Outlook;
 use geo::{Place, Prefix, Selector};
@@ -13,7 +13,7 @@ const RULES_MAX: usize = 8;
 pub struct SampleClient<'p> {
     place: Place,
     network: Option<Prefix>,
-    /// The locations of the `fence` rules that this client stands for.
+    /// The locations whose `fence` rules allow the same regions as for this client.
     pub fenced: Vec<&'p Selector>,
 }
 
@@ -37,8 +37,8 @@ impl<'p> SampleClient<'p> {
         [Self::default()].into_iter().chain(all.into_values()).collect()
     }
 
-    /// Returns clients that may prefer a region, in one list for each filter and fence. The most typical client of a list
-    /// is first.
+    /// Returns clients that may prefer a region, in one list for each filter and fence. The most typical client of a
+    /// list is first.
     pub(super) fn of_region(outlook: &'p Outlook, region: &Region) -> Vec<Vec<Self>> {
         let (id, mut here) = (&region.id, Self::default());
         here.place.location = region.location;

@@ -1,4 +1,5 @@
-//! Decides whether a change may be made. Previews, commits, undos, scheduled drills and emergency changes all pass here.
+//! Decides whether a change may be made. Previews, commits, undos, scheduled drills and emergency changes all pass
+//! here.
 //!
 //! ```text
 //! Case -> admit: each check in CHECKS -> findings that the caller has not accepted -> preview, refusal or commit
@@ -43,7 +44,8 @@ enum Check {
     Budget,
 }
 
-/// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that state.
+/// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
+/// state.
 const CHECKS: [Check; 10] = [
     Check::Rights,
     Check::Quorum,
@@ -63,12 +65,13 @@ pub(crate) struct Case {
     pub(crate) before: Arc<State>,
     /// The proposal for the Raft log. The checks fill in its `details`.
     pub(crate) proposal: Proposal,
-    /// The change that an undo stands for, or else the command of `proposal`.
+    /// The command of `proposal`. For an undo, this is the command that reverses the earlier change.
     pub(crate) command: Command,
     /// The options of the request. Changes other than configurations and undos set only `plan`.
     pub(crate) params: ConfigParams,
     pub(crate) is_emergency: bool,
-    /// The caller's turn for a whole configuration. It ends before the first check that waits for the network or a trial.
+    /// The caller's turn for a whole configuration. It ends before the first check that waits for the network or a
+    /// trial.
     pub(crate) turn: Option<Turn>,
     /// The resulting state, if the change can be applied.
     pub(crate) after: Option<State>,

@@ -1,6 +1,6 @@
 //! Summarizes in one sentence how a change moves traffic between regions.
 //!
-//! Like a plan, the summary is based on the queries of the last minutes. If no steered name has been queried, it
+//! Like a plan, the summary is based on the queries of the last minute. If no steered name has been queried, it
 //! assumes equal traffic from every country and notes this assumption.
 
 use super::Changes;

@@ -1,5 +1,5 @@
-//! Turns a request into a command, and commits it or serves it as an emergency change. The reply describes the effect and
-//! includes notes for the caller.
+//! Turns a request into a command, and commits it or serves it as an emergency change. The reply describes the effect
+//! and includes notes for the caller.
 
 use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};

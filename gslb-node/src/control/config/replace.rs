@@ -40,8 +40,8 @@ pub(super) enum Source {
     Revert(RevertTarget),
 }
 
-/// Commits or previews a change. A configuration replaces only the one that it was checked against, so the change starts
-/// again if another one is committed first.
+/// Commits or previews a change. A configuration replaces only the one that it was checked against, so the change
+/// starts again if another one is committed first.
 pub(super) async fn replace(
     changes: &Changes,
     mut operator: Operator,
@@ -241,8 +241,8 @@ async fn describe(case: &mut Case) -> Result<()> {
     Ok(())
 }
 
-/// Returns the slow work that completes a report: the names that stay on a region that is out of service, and the changes
-/// by other users that are reverted.
+/// Returns the slow work that completes a report: the names that stay on a region that is out of service, and the
+/// changes by other users that are reverted.
 fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
     let (before, after, command) =
         (Arc::clone(&case.before), case.after.clone(), case.command.clone());

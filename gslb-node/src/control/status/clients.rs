@@ -2,13 +2,13 @@
 //!
 //! The result holds the share of queries that get each kind of answer, and the failing endpoints that are still in
 //! answers. It is based on the committed health results, and also on this node's own results if the node is a member
-//! without a quorum. The shares come from the queries of the last minutes. If there were none, equal demand from every
+//! without a quorum. The shares come from the queries of the last minute. If there were none, equal demand from every
 //! country is assumed.
 //!
 //! ```text
 //! replicated state, minus endpoints that local probes exclude --------+
 //! health check results: committed, or local without a quorum ---------+--> shares of the queries, failing endpoints
-//! queries of the last minutes, or else equal demand per country ------+
+//! queries of the last minute, or else equal demand per country -------+
 //! ```
 
 use crate::capacity::loads::DEMAND_TIMEOUT;
