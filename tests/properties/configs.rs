@@ -91,6 +91,11 @@ fn monitor(tape: &mut Tape, number: usize) -> Monitor {
     monitor.fall = tape.count(1, 20) as u8;
     monitor.cooldown_ms = tape.number(60_000);
     monitor.hold_ms = monitor.cooldown_ms + tape.number(600_000);
+    if monitor.check != Check::Push && tape.one_in(8) {
+        let share = tape.one_in(2).then(|| (tape.count(1, 100) as u8).try_into().unwrap());
+        monitor.degrade.bad_probes = share;
+        monitor.degrade.response_time_ms = Some(1 + tape.number(monitor.timeout_ms - 2) as u32);
+    }
     monitor.allow.extend(tape.one_in(4).then_some(Allowed::LinkLocal));
     monitor
 }

@@ -18,6 +18,8 @@ pub struct Endpoint {
 #[derive(Debug)]
 struct Shared {
     status: AtomicU16,
+    /// Whether every second response has status 500.
+    alternates: AtomicBool,
     /// The only path that exists. `None` if every path exists.
     path: Mutex<Option<&'static str>>,
     requests: AtomicU64,
@@ -36,6 +38,7 @@ impl Endpoint {
         let address = listener.local_addr().expect("a bound socket has an address");
         let shared = Arc::new(Shared {
             status: AtomicU16::new(200),
+            alternates: AtomicBool::new(false),
             path: Mutex::default(),
             requests: AtomicU64::new(0),
             failed: Mutex::default(),
@@ -63,6 +66,11 @@ impl Endpoint {
         self.shared.status.store(status, Ordering::Relaxed);
     }
 
+    /// Starts or stops answering every second request with status 500.
+    pub fn fail_every_second_request(&self, fails: bool) {
+        self.shared.alternates.store(fails, Ordering::Relaxed);
+    }
+
     /// Makes the server respond with status 404 to requests for any other path.
     pub fn serve_only(&self, path: &'static str) {
         *self.shared.path.lock().ignore_poison() = Some(path);
@@ -86,10 +94,11 @@ impl Shared {
         if !(request.is_empty() || lines.any(|line| line.is_empty())) {
             return;
         }
-        self.requests.fetch_add(1, Ordering::Relaxed);
+        let is_odd = self.requests.fetch_add(1, Ordering::Relaxed) % 2 == 1;
         let only = *self.path.lock().ignore_poison();
         let exists = only.is_none() || request.split(' ').nth(1) == only;
         let status = if exists { self.status.load(Ordering::Relaxed) } else { 404 };
+        let status = if is_odd && self.alternates.load(Ordering::Relaxed) { 500 } else { status };
         if status != 0 {
             let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\n");
             let _ =

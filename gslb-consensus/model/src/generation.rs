@@ -91,6 +91,8 @@ generations! {
         RememberedFailovers: "Manual failback also applies after a failover without a quorum, and after a drained \
             site fails. If the quorum survives the loss of any site, an isolated node does not switch such names.",
         NamesBesideWildcards: "A dynamic record takes its own name from a steered wildcard.",
+        DegradedState: "An endpoint that fails a fifth of its probes, or is in its cooldown, is degraded: clients get \
+            it only if no healthy endpoint can take them. Answers use `ttl_min` for a minute after a failure.",
         Acceptance: "Operators can drain a site whose alternatives have weight 0, with `--accept standby-only`.",
         Uplinks: "Regions can set `uplink`.",
     ]

@@ -81,8 +81,9 @@ pub use drill::{Drill, Drills};
 pub use formats::{NewerContent, UnknownFormat};
 pub use gslb_model::{Feature, Generation};
 pub use health::{
-    Brake, Brakes, CheckResult, Checks, Health, HealthTable, HealthTransition, HealthTransitions,
-    ProbePause, ProbingNode, ProbingNodes, Report, Unsettled, Vote,
+    AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, Health,
+    HealthTable, HealthTransition, HealthTransitions, ProbePause, ProbingNode, ProbingNodes,
+    Report, Unsettled, Vote,
 };
 pub use history::Revert;
 pub use hosts::Hosts;

@@ -80,6 +80,8 @@ state! {
         /// The endpoints that a node without a quorum has returned to its answers, each with the time until which its
         /// drains count as expired. Always empty in the committed state.
         62 rescued: Arc<BTreeMap<EndpointId, u64>>, derived;
+        /// The endpoints with a recent failure, each with the time until which answers have the short TTL.
+        65 settling: Arc<BTreeMap<EndpointId, u64>>, derived;
     }
     control {
         23 history: u32, keep;

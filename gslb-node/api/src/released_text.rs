@@ -115,6 +115,7 @@ mod tests {
     #[test]
     fn reads_released_endpoint_state() {
         let endpoint = |state: &str| ExplainedEndpoint {
+            degraded: None,
             id: "web-fra-1".to_owned(),
             target: "192.0.2.1".to_owned(),
             weight: 1,

@@ -119,6 +119,10 @@ mod tests {
 
     #[test]
     fn codes_serialize_to_released_strings() {
+        assert_released(
+            crate::DegradedCause::KNOWN,
+            "failed_probes, slow_probes, failed_requests, cooldown",
+        );
         assert_released(crate::Uplink::KNOWN, "up, down, unknown");
         assert_released(crate::FindingSeverity::KNOWN, "note, warning, critical");
         assert_released(
@@ -126,8 +130,8 @@ mod tests {
             "emergency, emergency_dropped, node, unconfirmed_loss, all_down, fence_down, servfail, \
              build_failed, secondary_zone, transfer_held, transfer_loss, steered_hidden, records_hidden, \
              host_names, parent_ds, \
-             verdicts_frozen, suspect_change, region_out, names_stay, family_out, address_down, \
-             partial_weight, probe, region_left, tier_short, \
+             verdicts_frozen, suspect_change, region_out, degraded, degraded_served, names_stay, family_out, \
+             address_down, partial_weight, probe, region_left, tier_short, \
              capacity, rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \

@@ -62,7 +62,7 @@ pub(crate) fn compiled(state: &State) -> Published {
 /// Sets the committed probe verdict of these endpoints to up or down.
 pub(crate) fn set_health(state: &mut State, endpoints: &[&str], up: bool) {
     let agreed = &mut Arc::make_mut(&mut state.health).agreed;
-    agreed.extend(endpoints.iter().map(|id| (id.parse().unwrap(), Health { up, since_ms: 1 })));
+    agreed.extend(endpoints.iter().map(|id| (id.parse().unwrap(), Health::new(up, 1))));
 }
 
 /// Returns the state with an override, such as a drain, on a region or endpoint.

@@ -90,7 +90,7 @@ impl Imported {
             let up = !pool.is_monitored(endpoint)
                 || !down.contains(&endpoint.target.to_string().trim_end_matches('.'));
             let committed = &mut Arc::make_mut(&mut state.health).agreed;
-            committed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
+            committed.insert(endpoint.id.clone(), Health::new(up, 1));
         }
         state
     }

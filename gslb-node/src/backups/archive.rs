@@ -153,9 +153,7 @@ mod tests {
         let mut state = State { generation: Generation::FIFTEENTH, ..State::default() };
         let endpoint = || "web-1".parse().unwrap();
         Arc::make_mut(&mut state.audit).add(AuditEntry::default());
-        Arc::make_mut(&mut state.health)
-            .agreed
-            .insert(endpoint(), Health { up: false, since_ms: 1 });
+        Arc::make_mut(&mut state.health).agreed.insert(endpoint(), Health::new(false, 1));
         state.awaiting_verdict = Arc::new([endpoint()].into());
         for from in [Generation::THIRTEENTH, Generation::FOURTEENTH, Generation::FIFTEENTH] {
             assert_eq!(generation(&state, Some(from)), from.number());

@@ -30,7 +30,7 @@ fn without_f2(index: u64) -> State {
 }
 
 fn down(mut state: State, endpoint: &str) -> Arc<State> {
-    let health = Health { up: false, since_ms: 1 };
+    let health = Health::new(false, 1);
     Arc::make_mut(&mut state.health).agreed.insert(endpoint.parse().unwrap(), health);
     Arc::new(state)
 }

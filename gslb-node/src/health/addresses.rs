@@ -37,7 +37,13 @@ pub(crate) fn lines(state: &State, pool: &Pool, endpoint: &Endpoint) -> Vec<Addr
 }
 
 pub(crate) fn vote_line((node, vote): (&u64, &Vote)) -> VoteLine {
-    VoteLine { node: *node, up: vote.up, since_ms: vote.since_ms, reason: vote.reason.clone() }
+    VoteLine {
+        node: *node,
+        up: vote.up,
+        degraded: vote.degraded.map(Into::into),
+        since_ms: vote.since_ms,
+        reason: vote.reason.clone(),
+    }
 }
 
 fn failure_reason(health: &AddressHealth) -> Option<&str> {

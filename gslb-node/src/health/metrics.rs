@@ -3,8 +3,9 @@
 use super::Probes;
 use crate::probe::{Measured, Target, TargetId, targets};
 use crate::telemetry::{Exposition, Labels, Metrics, by};
+use gslb_api::DegradedCause;
 use gslb_model::limits::TIMEOUT_MS_MAX;
-use gslb_model::{Endpoint, EndpointId, MonitorId};
+use gslb_model::{Endpoint, EndpointId, MonitorId, Pool};
 use gslb_state::{CheckResult, Checks, ProbingNodes, State};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -63,12 +64,24 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
          regardless of overrides";
     out.gauges("region_up", help, regions)?;
     let endpoints = state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
-    let endpoints = endpoints.map(|(pool, endpoint)| {
+    let labels = |pool: &Pool, endpoint: &Endpoint| {
         let (id, region) = (endpoint.id.to_string(), endpoint.region.to_string());
-        let labels = vec![("endpoint", id), ("pool", pool.id.to_string()), ("region", region)];
-        (labels, f64::from(state.health.is_up(&endpoint.id)))
+        vec![("endpoint", id), ("pool", pool.id.to_string()), ("region", region)]
+    };
+    let endpoints =
+        endpoints.map(|(pool, it)| (labels(pool, it), f64::from(state.health.is_up(&it.id))));
+    out.gauges("endpoint_up", "Committed health of an endpoint: 1 up, 0 down", endpoints)?;
+    let degraded = state.config.endpoints().filter_map(|(pool, endpoint)| {
+        let cause = DegradedCause::from(state.degraded(pool, endpoint)?.cause);
+        let mut labels = labels(pool, endpoint);
+        labels.push(("cause", cause.to_string()));
+        Some((labels, 1.0))
     });
-    out.gauges("endpoint_up", "Committed health of an endpoint: 1 up, 0 down", endpoints)
+    out.gauges(
+        "endpoint_degraded",
+        "1 while an endpoint is up but degraded; other endpoints have no series",
+        degraded,
+    )
 }
 
 /// Removes the probe metrics of endpoints that this node no longer probes. Runs until the node stops.

@@ -8,6 +8,7 @@
 //! ```
 
 pub(crate) mod addresses;
+pub(crate) mod degraded;
 mod isolation;
 pub(crate) mod metrics;
 pub(crate) mod own_probes;

@@ -147,6 +147,29 @@ impl OwnProbes {
         self.evaluate(findings)
     }
 
+    /// Applies the cooldown after an uncommitted failure, which the committed health cannot do. The endpoint stays down
+    /// in `own` while it is degraded and another endpoint in service is healthy.
+    fn keep_cooling_out(&self, state: &State, findings: &Findings, own: &mut OwnVerdicts) {
+        if findings.0.is_empty() {
+            return;
+        }
+        let all = self.board.all();
+        let is_degraded = |id: &EndpointId| all.get(id).map(|it| (it.up, it.degraded.is_some()));
+        let mut has_healthy: BTreeMap<&PoolId, bool> = BTreeMap::new();
+        for id in findings.0.keys().filter(|it| it.address.is_none()).map(|it| &it.endpoint) {
+            let Some((pool, _)) = state.config.endpoint(id) else { continue };
+            let find = || {
+                let in_service = state.split_by_service(pool).0;
+                in_service.iter().any(|other| is_degraded(&other.id) == Some((true, false)))
+            };
+            if is_degraded(id) == Some((true, true))
+                && *has_healthy.entry(&pool.id).or_insert_with(find)
+            {
+                own.insert(id.into(), false);
+            }
+        }
+    }
+
     /// Returns the verdicts that apply if the network works, and the time of the next evaluation.
     fn evaluate(&mut self, findings: &mut Findings) -> (OwnVerdicts, Option<Instant>) {
         let lost = *self.lost.borrow_and_update();
@@ -154,8 +177,10 @@ impl OwnProbes {
         self.remembered.retain(|subject, _| !own.contains_key(subject));
         own.extend(self.remembered.clone());
         let state = Arc::clone(&self.states.borrow_and_update());
-        let is_committed =
-            |id: &Subject| !lost && state.vote_on(id, self.node).is_some_and(|vote| !vote.up);
+        self.keep_cooling_out(&state, findings, &mut own);
+        let is_committed = |id: &Subject| {
+            !lost && state.vote_on(id, self.node).is_some_and(|vote| !vote.is_healthy())
+        };
         let down = own.iter().filter(|(id, up)| !**up && !state.is_committed_down(id));
         let down = down.map(|(id, _)| (id.clone(), is_committed(id))).collect();
         let (term, now) = (self.cluster.term(), Instant::now());
@@ -445,6 +470,7 @@ mod tests {
                     reason: "x".into(),
                     is_confirmed: false,
                     is_old: false,
+                    degraded: None,
                 };
                 health.probing_nodes.insert(
                     1,

@@ -169,6 +169,7 @@ mod tests {
             reason: "refused".into(),
             is_confirmed: true,
             is_old: false,
+            degraded: None,
         };
         Arc::make_mut(&mut state.health).votes.insert(id.clone(), [(1, vote)].into());
         assert_eq!(

@@ -25,6 +25,7 @@ pub(crate) async fn transitions(
         endpoint: transition.endpoint.to_string(),
         up: transition.up && !transition.is_held(),
         failing: transition.is_held(),
+        degraded: transition.degraded.map(Into::into),
         ups: transition.votes.0,
         downs: transition.votes.1,
         reason: transition.reason.clone(),

@@ -149,7 +149,17 @@ mod tests {
                 let reason = if node == 3 { "no route to host" } else { "200" };
                 let since_ms = if node == 3 { since * MINUTE } else { 0 };
                 let (reason, is_confirmed) = (reason.to_owned(), false);
-                (node, Vote { up: node < 3, since_ms, reason, is_confirmed, is_old: false })
+                (
+                    node,
+                    Vote {
+                        up: node < 3,
+                        since_ms,
+                        reason,
+                        is_confirmed,
+                        is_old: false,
+                        degraded: None,
+                    },
+                )
             };
             let id: EndpointId = id.parse().unwrap();
             health.votes.insert(id.clone(), (1..=3).map(vote).collect());

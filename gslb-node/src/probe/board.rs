@@ -3,7 +3,7 @@
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
 use gslb_state::hosts::PreviousTargets;
-use gslb_state::{Revision, State, Subject};
+use gslb_state::{Degradation, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -20,6 +20,8 @@ pub struct OwnVerdict {
     pub reason: String,
     /// The strongest evidence among the failures since the endpoint went down. Only meaningful while it is down.
     pub evidence: Evidence,
+    /// The cause, if the endpoint is up but degraded.
+    pub degraded: Option<Degradation>,
 }
 
 /// The rule that combines the verdicts of an endpoint's probes into one verdict.
@@ -63,16 +65,21 @@ impl Rule {
             !up && !self.invert && decides(others.count()) == Some(false)
         };
         let evidence = [Evidence::Refusal, Evidence::Silence].into_iter().find(is_down_by);
+        // The endpoint is degraded if it would be down without its degraded probes.
+        let causes = probes.values().filter_map(|verdict| verdict.degraded);
+        let needs_degraded =
+            up && !self.invert && decides(ups - causes.clone().count()) == Some(false);
+        let degraded = causes.max().filter(|_| needs_degraded);
         let downs: Vec<String> = probes
             .iter()
-            .filter(|(_, verdict)| !verdict.up)
+            .filter(|(_, verdict)| !verdict.up || verdict.degraded.is_some())
             .map(|(monitor, verdict)| format!("{monitor}: {}", verdict.reason))
             .collect();
         let mut reason = format!("{ups} of {} up", self.total);
         if !downs.is_empty() {
             reason = format!("{reason}; {}", downs.join("; "));
         }
-        Some(OwnVerdict { up, reason, evidence: evidence.unwrap_or_default() })
+        Some(OwnVerdict { up, reason, evidence: evidence.unwrap_or_default(), degraded })
     }
 }
 
@@ -270,8 +277,12 @@ mod tests {
     impl Board {
         /// Sets the verdict of a probe, with inconclusive evidence.
         pub fn set(&self, endpoint: &EndpointId, monitor: &MonitorId, up: bool, reason: &str) {
-            let verdict =
-                OwnVerdict { up, reason: reason.to_owned(), evidence: Evidence::Doubtful };
+            let verdict = OwnVerdict {
+                up,
+                reason: reason.to_owned(),
+                evidence: Evidence::Doubtful,
+                degraded: None,
+            };
             self.set_verdict(endpoint, monitor, verdict);
         }
     }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A **target** is an endpoint together with a monitor that probes it. A **verdict** is this node's view of a target
-//! after the rise and fall thresholds. The **board** holds this node's verdicts. The **reporter** keeps the node's
+//! after the rise and fall thresholds; its **symptoms** decide whether a target that is up is degraded. The **board** holds this node's verdicts. The **reporter** keeps the node's
 //! committed votes in line with the board, despite errors, expiry or configuration changes.
 //!
 //! If answers contain the addresses behind an endpoint's host name, each address has a task and a verdict of its own, in
@@ -34,10 +34,13 @@ mod reporter;
 #[cfg(test)]
 mod reporter_tests;
 mod scheduler;
+mod symptoms;
 mod target;
 mod task;
 mod tls;
 mod verdict;
+#[cfg(test)]
+mod verdict_tests;
 
 pub use board::{Board, Rule};
 pub use check::{Checker, Prober, query_soa};

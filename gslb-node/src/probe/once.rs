@@ -144,7 +144,10 @@ fn combine(job: &Job, observations: Vec<Observation>) -> Outcome {
     for (target, observation) in job.targets.iter().zip(observations) {
         let Observation { ok, reason, evidence, took, .. } = observation;
         if ok || (evidence >= weakest && took <= target.timeout() + STALL_THRESHOLD) {
-            verdicts.insert(target.monitor.id.clone(), OwnVerdict { up: ok, reason, evidence });
+            verdicts.insert(
+                target.monitor.id.clone(),
+                OwnVerdict { up: ok, reason, evidence, degraded: None },
+            );
         } else if job.lacks_secrets {
             inconclusive = format!("{reason}; probed without the secret headers");
         } else {

@@ -31,6 +31,11 @@ impl Pace {
         sleep_until(at).await;
     }
 
+    /// Returns whether a start would have to wait.
+    pub(super) fn is_busy(&self) -> bool {
+        self.next.lock().ignore_poison().is_some_and(|next| next > Instant::now())
+    }
+
     /// Reserves the next slot and returns its time.
     fn reserve(&self, now: Instant) -> Instant {
         let mut next = self.next.lock().ignore_poison();

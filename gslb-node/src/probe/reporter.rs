@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{ExpireProbingNode, ReportFailures, ReportProbes};
-use gslb_state::{Command, Feature, ProbingNode, Report, Revision, State};
+use gslb_state::{Command, Degradation, Feature, ProbingNode, Report, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -121,7 +121,8 @@ impl Reporter {
             }
             let sent = Instant::now();
             self.seq += 1;
-            let report = self.report(&state, changes.unwrap_or_default(), &confirmed, addresses);
+            let report =
+                self.report(&state, &own, changes.unwrap_or_default(), &confirmed, addresses);
             match (self.sink)(self.seq, report).await {
                 Ok(revision) => {
                     pause = RETRY_FIRST;
@@ -173,6 +174,7 @@ impl Reporter {
     fn report(
         &self,
         state: &State,
+        own: &BTreeMap<EndpointId, OwnVerdict>,
         mut changes: Vec<Verdict>,
         confirmed: &[(&EndpointId, &OwnVerdict)],
         addresses: Vec<AddressReport>,
@@ -185,7 +187,10 @@ impl Reporter {
         let report = Report { node, incarnation, seq, changes };
         let confirmed: BTreeSet<_> = confirmed.iter().map(|(id, _)| (*id).clone()).collect();
         if state.has(Feature::AddressHealth) {
-            return Command::ReportProbes(ReportProbes::new(state, report, confirmed, addresses));
+            let cause = |id: &EndpointId| Some((id.clone(), degradation(state, own.get(id)?)?));
+            let degraded = known.iter().filter_map(cause).collect();
+            let report = ReportProbes::new(state, report, confirmed, addresses);
+            return Command::ReportProbes(ReportProbes { degraded, ..report });
         }
         if confirmed.is_empty() {
             return Command::ReportHealth(report);
@@ -329,6 +334,11 @@ fn unconfirmed_failures<'o>(
     down.filter(|(id, _)| changes.contains(id) || is_in_frozen_pool(id)).collect()
 }
 
+/// Returns the degradation that a vote can carry. A verdict may outlive a switch to a cluster of an older generation.
+fn degradation(state: &State, verdict: &OwnVerdict) -> Option<Degradation> {
+    verdict.degraded.filter(|_| state.has(Feature::DegradedState))
+}
+
 /// Returns the verdicts that differ from this node's committed votes, or `None` if no report is needed.
 fn difference(
     state: &State,
@@ -346,11 +356,13 @@ fn difference(
             .get(id)
             .and_then(|votes| votes.get(&node))
             .filter(|vote| !vote.is_old)
-            .map(|vote| vote.up)
+            .map(|vote| (vote.up, vote.degraded))
     };
     let mut changes: Vec<_> = own
         .iter()
-        .filter(|(id, verdict)| !counts || committed_vote(id) != Some(verdict.up))
+        .filter(|(id, verdict)| {
+            !counts || committed_vote(id) != Some((verdict.up, degradation(state, verdict)))
+        })
         .map(|(id, verdict)| (id.clone(), verdict.up, verdict.reason.clone()))
         .collect();
     if !changes.is_empty() {

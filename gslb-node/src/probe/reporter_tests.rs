@@ -327,7 +327,12 @@ async fn verdict_on_an_address_is_reported_once() {
     let board = start(&cluster);
     let [known, gone] = [7, 8].map(|last| Subject::at(&id("a"), [192, 0, 2, last].into()));
     for subject in [known.clone(), gone] {
-        let verdict = OwnVerdict { up: false, reason: "x".into(), evidence: Evidence::Refusal };
+        let verdict = OwnVerdict {
+            up: false,
+            reason: "x".into(),
+            evidence: Evidence::Refusal,
+            degraded: None,
+        };
         board.set_verdict(subject, &m(), verdict);
     }
     let mut states = cluster.state.subscribe();

@@ -3,6 +3,7 @@
 use gslb_model::{Check, Config, EndpointId, Monitor, MonitorId, RegionId};
 use gslb_state::addresses::Exclusions;
 use gslb_state::{Generation, Hosts, ProbePause, ProbingNodes, State, Subject};
+use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
 use std::net::IpAddr;
@@ -158,7 +159,9 @@ impl Scheduler {
     ) -> Self {
         let (permits, hung) = (Semaphore::new(CONCURRENT_MAX), Semaphore::new(HUNG_MAX));
         let pace = Pace::new(rates.node);
-        let shared = Arc::new(Shared { seed: node, outlets, tls, checker, permits, hung, pace });
+        let state = Default::default();
+        let shared =
+            Arc::new(Shared { seed: node, outlets, tls, checker, permits, hung, pace, state });
         let (running, paces) = (BTreeMap::new(), BTreeMap::new());
         Self { shared, running, paces, rates, node, last_inputs: None }
     }
@@ -196,6 +199,7 @@ impl Scheduler {
 
     /// Starts, updates and stops probes to match the targets that `state` assigns to this node.
     pub fn reconcile(&mut self, state: &State) {
+        *self.shared.state.lock().ignore_poison() = Arc::new(state.clone());
         let (config, inputs) = (&state.config, TargetInputs::new(state));
         if self.last_inputs.as_ref().is_some_and(|last| last.is_same_as(&inputs)) {
             return;
@@ -468,7 +472,7 @@ mod tests {
         let board = Arc::new(Board::default());
         let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
         let mut known = state(monitored(text));
-        let up = Health { up: true, since_ms: 1 };
+        let up = Health::new(true, 1);
         Arc::make_mut(&mut known.health).agreed.insert("a".parse().unwrap(), up);
         let start = Instant::now();
         scheduler.reconcile(&known);

@@ -130,6 +130,11 @@ impl Target {
         Duration::from_millis(self.monitor.timeout_ms)
     }
 
+    /// Returns the interval between the probes of a suspect endpoint.
+    pub(super) fn recheck(&self) -> Duration {
+        Duration::from_millis(self.monitor.recheck_ms)
+    }
+
     /// Returns the interval between probes, or between the expected heartbeats of a push monitor.
     pub fn interval(&self) -> Duration {
         Duration::from_millis(self.monitor.interval_ms)

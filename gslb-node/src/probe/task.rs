@@ -1,8 +1,9 @@
 //! The task of one target. It probes repeatedly or waits for heartbeats, and publishes each result.
 
 use gslb_model::document::units::format_ms;
-use gslb_state::Subject;
-use std::sync::Arc;
+use gslb_state::{Degradation, Feature, State, Subject};
+use gslb_sync::IgnorePoison;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -17,7 +18,7 @@ use super::pace::Pace;
 use super::scheduler::Outlets;
 use super::target::Target;
 use super::tls::{TlsSettings, system_bundle};
-use super::verdict::Verdict;
+use super::verdict::{Surroundings, Verdict};
 use gslb_clock as clock;
 
 /// The margin by which a probe may exceed its timeout. A longer delay means that this node was stalled, so the result
@@ -35,6 +36,8 @@ pub(super) struct Shared {
     pub(super) permits: Semaphore,
     pub(super) hung: Semaphore,
     pub(super) pace: Pace,
+    /// The latest committed state.
+    pub(super) state: Mutex<Arc<State>>,
 }
 
 impl Shared {
@@ -43,6 +46,19 @@ impl Shared {
             Some(checker) => Prober::simulated(target, checker),
             None => Prober::new(target, &self.tls),
         })
+    }
+
+    /// Looks up the facts that a verdict needs for its next result, and skips the others.
+    fn surroundings(&self, subject: &Subject, verdict: &Verdict, ok: bool) -> Surroundings {
+        let (state, id) = (Arc::clone(&self.state.lock().ignore_poison()), &subject.endpoint);
+        let can_degrade = subject.address.is_none() && state.has(Feature::DegradedState);
+        let is_rising = can_degrade && ok && verdict.phase().up() == Some(false);
+        let is_ignored = verdict.degradation() == Some(Degradation::RequestErrors)
+            && state.config.endpoint(id).is_some_and(|(pool, endpoint)| {
+                state.degraded(pool, endpoint).is_some() && !state.avoided(pool).contains_key(id)
+            });
+        let has_region_stayed_up = is_rising && state.has_region_stayed_up(id);
+        Surroundings { can_degrade, has_region_stayed_up, is_ignored }
     }
 
     /// Updates the verdict with a probe result, and passes the result to the board, the measurements and the watcher.
@@ -54,13 +70,15 @@ impl Shared {
         verdict: &mut Verdict,
         observation: &Observation,
     ) {
-        let changed = verdict.observe(observation.ok, &target.monitor, clock::now());
+        let around = self.surroundings(subject, verdict, observation.ok);
+        let changed = verdict.observe(observation, &target.monitor, around, clock::now());
         let Outlets { board, measures, watcher, .. } = &self.outlets;
         let (endpoint, monitor) = (&target.endpoint, &target.monitor.id);
         match changed {
             Some(up) => {
-                let (reason, evidence) = (observation.reason.clone(), observation.evidence);
-                board.set_verdict(subject.clone(), monitor, OwnVerdict { up, reason, evidence });
+                let (reason, evidence) = (verdict.reason(observation), observation.evidence);
+                let own = OwnVerdict { up, reason, evidence, degraded: verdict.degradation() };
+                board.set_verdict(subject.clone(), monitor, own);
             }
             None if !observation.ok && subject.address.is_none() => {
                 board.confirm_failure(endpoint, monitor, observation.evidence)
@@ -87,6 +105,8 @@ pub(super) async fn run_probes(
     let mut bundle = system_bundle();
     let first = target.interval().min(Duration::from_millis(FIRST_PROBE_MAX_DELAY_MS));
     let mut due = Instant::now() + jitter.within(first);
+    // The time of the next probe if there are no extra probes.
+    let mut regular = due;
     let (mut hangs, mut has_passed, mut last) = (false, false, None::<Instant>);
     loop {
         tokio::select! {
@@ -98,8 +118,14 @@ pub(super) async fn run_probes(
                 target = targets.borrow_and_update().clone();
                 addresses = shared.addresses(&target);
                 due = due.min(Instant::now() + jitter.shorten(verdict.pause(&target.monitor)));
+                regular = due;
                 continue;
             }
+        }
+        // Extra probes use only spare slots, so that they never delay the detection of another failure.
+        if Instant::now() < regular && (pace.is_busy() || shared.pace.is_busy()) {
+            due = regular.min(Instant::now() + target.recheck());
+            continue;
         }
         pace.wait_for_slot().await;
         shared.pace.wait_for_slot().await;
@@ -114,12 +140,7 @@ pub(super) async fn run_probes(
             due = Instant::now();
             continue;
         }
-        let counts = match observation.evidence {
-            _ if observation.ok => true,
-            Evidence::NotTried => false,
-            Evidence::NoRoute | Evidence::Unable => has_passed,
-            _ => true,
-        };
+        let counts = is_conclusive(&observation, has_passed);
         has_passed |= observation.ok;
         if !counts {
             if subject.address.is_none() {
@@ -132,17 +153,34 @@ pub(super) async fn run_probes(
         // limits the rate per address.
         let is_early = since.is_some_and(|since| since < target.interval() / 2);
         if is_early && observation.evidence == Evidence::TooSoon {
+            verdict.respect_rate_limit();
             due = started + jitter.shorten(target.interval());
             continue;
         }
         shared.record(&subject, &target, &mut verdict, &observation);
-        due = started + jitter.shorten(verdict.pause(&target.monitor));
+        regular = started + jitter.shorten(verdict.pause(&target.monitor));
+        let is_extra = verdict.wants_extra_probe(clock::now());
+        due = if is_extra {
+            regular.min(started + jitter.shorten(target.recheck()))
+        } else {
+            regular
+        };
         // After a failure, reload the system's CA bundle if it has changed. The new bundle may contain the CA that the
         // probe lacked.
         if !observation.ok && bundle != system_bundle() {
             bundle = system_bundle();
             addresses = shared.addresses(&target);
         }
+    }
+}
+
+/// Returns whether a result shows the state of the endpoint, and not a limitation of this node.
+fn is_conclusive(observation: &Observation, has_passed: bool) -> bool {
+    match observation.evidence {
+        _ if observation.ok => true,
+        Evidence::NotTried => false,
+        Evidence::NoRoute | Evidence::Unable => has_passed,
+        _ => true,
     }
 }
 

@@ -1,7 +1,12 @@
 //! One node's verdict on one endpoint, after applying the rise and fall thresholds and the cooldown.
 
+use super::failure::Evidence;
+use super::observation::Observation;
+use super::symptoms::Symptoms;
 use gslb_api::ProbePhase;
 use gslb_model::Monitor;
+use gslb_state::Degradation;
+use gslb_state::health::SETTLING_MS;
 use std::time::{Duration, Instant};
 
 /// The state of a verdict. In the diagram, `ok` is a successful probe, `fail` is a failed probe, and `fail * fall`
@@ -23,9 +28,9 @@ use std::time::{Duration, Instant};
 /// `fall` or `rise` is 1, the state `Falling` or `Rising` is skipped. An endpoint without a verdict is up after one
 /// success.
 ///
-/// Going down starts a cooldown. An endpoint that recovers during the cooldown stays down, in the state `Held`, until
-/// the cooldown ends. The cooldown doubles each time that the endpoint goes down again soon after recovering. It only
-/// delays recovery, never a failure.
+/// A failure or degradation starts a cooldown, which doubles each time that the endpoint fails again soon after it
+/// became healthy. An endpoint that recovers during the cooldown is `Up` but degraded. `Held` is used only where there
+/// is no degraded state: for single addresses, and before format generation 16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No verdict yet, with the number of consecutive failures. The endpoint keeps its previously committed state.
@@ -40,37 +45,124 @@ pub enum Phase {
     Held,
 }
 
+/// The facts about the cluster on which a verdict depends.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Surroundings {
+    pub(super) can_degrade: bool,
+    /// Whether the endpoint is down, and its region has been up without it.
+    pub(super) has_region_stayed_up: bool,
+    /// Whether the endpoint is degraded, but answers do not avoid it.
+    pub(super) is_ignored: bool,
+}
+
 #[derive(Clone, Debug)]
 pub struct Verdict {
     phase: Phase,
+    /// Set only while the verdict is up.
+    degradation: Option<Degradation>,
     since: Instant,
-    /// Number of times that the verdict went down since it was last stable.
+    /// Number of times that the verdict stopped being healthy since it was last stable.
     flaps: u32,
-    /// End of the cooldown. `None` if the verdict has never been down.
+    /// End of the cooldown. `None` if there has been no failure.
     held_until: Option<Instant>,
+    /// End of the frequent probes that follow a failure.
+    watched_until: Option<Instant>,
+    /// Whether the endpoint has answered HTTP 429 since its last bad probe.
+    is_rate_limited: bool,
+    symptoms: Symptoms,
 }
 
 impl Verdict {
     pub fn new(now: Instant) -> Self {
-        Self { phase: Phase::default(), since: now, flaps: 0, held_until: None }
+        Self {
+            phase: Phase::default(),
+            degradation: None,
+            since: now,
+            flaps: 0,
+            held_until: None,
+            watched_until: None,
+            is_rate_limited: false,
+            symptoms: Symptoms::default(),
+        }
     }
 
-    /// Records a probe result. Returns `Some(up)` if this changed the verdict or produced the first verdict.
-    pub fn observe(&mut self, ok: bool, monitor: &Monitor, now: Instant) -> Option<bool> {
+    /// Records a probe result. Returns `Some(up)` if this changed the verdict or its degradation, or produced the first
+    /// verdict.
+    pub(super) fn observe(
+        &mut self,
+        probe: &Observation,
+        monitor: &Monitor,
+        around: Surroundings,
+        now: Instant,
+    ) -> Option<bool> {
         self.reset_flaps_if_stable(monitor, now);
+        let (was_up, was_degraded) = (self.phase.up(), self.degradation);
+        let had_symptoms = self.symptoms.degradation().is_some();
+        if !around.can_degrade {
+            self.symptoms = Symptoms::default();
+        } else if probe.ok || self.phase != Phase::Down {
+            // The probes during an outage are left out, because they show nothing about the time after it.
+            self.symptoms.record(probe, monitor, around.is_ignored, now);
+        }
+        if !probe.ok {
+            self.is_rate_limited = probe.evidence == Evidence::TooSoon;
+        }
+        // A restarted server must be back before the next server of its region restarts.
+        if around.has_region_stayed_up
+            && self.flaps == 1
+            && monitor.cooldown_ms == Monitor::COOLDOWN_MS
+        {
+            self.held_until = None;
+        }
         let held = self.held_until.is_some_and(|until| now < until);
-        let next = self.phase.after(ok, monitor.rise, monitor.fall, held);
-        let (was, is) = (self.phase.up(), next.up());
-        self.phase = next;
-        if was == is {
+        self.phase =
+            self.phase.after(probe.ok, monitor.rise, monitor.fall, held && !around.can_degrade);
+        let (up, symptom) = (self.phase.up(), self.symptoms.degradation());
+        let has_fallen = up == Some(false) && was_up != up;
+        let was_healthy = was_up != Some(false) && was_degraded.is_none();
+        if has_fallen || (symptom.is_some() && !had_symptoms) {
+            self.flaps = self.flaps.saturating_add(was_healthy.into());
+            self.held_until = now.checked_add(self.hold(monitor));
+        }
+        if has_fallen && around.can_degrade {
+            // A flapping endpoint waits for the next interval, which limits the rate of log entries.
+            self.watched_until =
+                now.checked_add(Duration::from_millis(SETTLING_MS)).filter(|_| was_healthy);
+        }
+        let cooldown = held.then_some(was_degraded.unwrap_or(Degradation::Cooldown));
+        self.degradation = symptom.or(cooldown).filter(|_| around.can_degrade && up == Some(true));
+        if (was_up, was_degraded) == (up, self.degradation) {
             return None;
         }
         self.since = now;
-        if is == Some(false) {
-            self.flaps = self.flaps.saturating_add(1);
-            self.held_until = now.checked_add(self.hold(monitor));
+        up
+    }
+
+    /// Ends the extra probes until the next failure, after the endpoint has answered one with HTTP 429.
+    pub(super) fn respect_rate_limit(&mut self) {
+        self.is_rate_limited = true;
+    }
+
+    /// Returns whether the next probe should follow after `recheck`, although the phase does not need it.
+    pub(super) fn wants_extra_probe(&self, now: Instant) -> bool {
+        let is_watched = self.watched_until.is_some_and(|until| now < until);
+        let is_suspect = self.phase == Phase::Up && self.symptoms.is_suspect();
+        matches!(self.phase, Phase::Up | Phase::Down)
+            && !self.is_rate_limited
+            && (is_watched || is_suspect)
+    }
+
+    pub(super) fn degradation(&self) -> Option<Degradation> {
+        self.degradation
+    }
+
+    /// Returns the reason for a verdict that `probe` has just changed.
+    pub(super) fn reason(&self, probe: &Observation) -> String {
+        match (self.degradation, self.symptoms.reason()) {
+            (None, _) => probe.reason.clone(),
+            (Some(_), Some(reason)) => reason.clone(),
+            (Some(_), None) => "has recovered, and is in its cooldown".to_owned(),
         }
-        is
     }
 
     /// Returns the cooldown for a verdict that has just gone down.
@@ -79,17 +171,17 @@ impl Verdict {
         Duration::from_millis(monitor.cooldown_ms.saturating_mul(doubled).min(monitor.hold_ms))
     }
 
-    /// Resets the flap count once the endpoint has been up for the maximum cooldown.
+    /// Resets the flap count once the endpoint has been healthy for the maximum cooldown.
     fn reset_flaps_if_stable(&mut self, monitor: &Monitor, now: Instant) {
-        let is_up = self.phase.up() == Some(true);
-        if is_up
+        let is_healthy = self.phase.up() == Some(true) && self.degradation.is_none();
+        if is_healthy
             && now.saturating_duration_since(self.since) >= Duration::from_millis(monitor.hold_ms)
         {
             self.flaps = 0;
         }
     }
 
-    /// Returns the delay from the start of the last probe to the next probe, before jitter.
+    /// Returns the delay from the start of the last probe to the next regular probe, before jitter.
     pub fn pause(&self, monitor: &Monitor) -> Duration {
         Duration::from_millis(match self.phase {
             Phase::Unknown(0) | Phase::Up | Phase::Down | Phase::Held => monitor.interval_ms,
@@ -202,6 +294,14 @@ mod tests {
         (Phase::Held, false, false, Phase::Down, None, INTERVAL),
     ];
 
+    impl Verdict {
+        /// Records a result where there is no degraded state.
+        fn step(&mut self, ok: bool, monitor: &Monitor, now: Instant) -> Option<bool> {
+            let probe = Observation { ok, ..Observation::failed("x", Duration::ZERO) };
+            self.observe(&probe, monitor, Surroundings::default(), now)
+        }
+    }
+
     /// Builds a monitor with the given thresholds, and the test's interval, recheck, cooldown and hold times.
     fn monitor(rise: u8, fall: u8) -> Monitor {
         let mut monitor = Monitor::new("m".parse().unwrap(), Check::Icmp);
@@ -217,9 +317,10 @@ mod tests {
         let later = start + RECHECK;
         for (before, ok, held, after, edge, pause) in TABLE {
             let held_until = Some(if *held { later + RECHECK } else { later });
-            let mut verdict = Verdict { phase: *before, since: start, flaps: 1, held_until };
+            let mut verdict =
+                Verdict { phase: *before, flaps: 1, held_until, ..Verdict::new(start) };
             let cell = format!("{before:?}, {ok} and held {held}");
-            assert_eq!(verdict.observe(*ok, &monitor(2, 3), later), *edge, "{cell}");
+            assert_eq!(verdict.step(*ok, &monitor(2, 3), later), *edge, "{cell}");
             assert_eq!(verdict.phase(), *after, "{cell}");
             assert_eq!(verdict.pause(&monitor(2, 3)), *pause, "{cell}");
             let since = if edge.is_some() { later } else { start };
@@ -234,24 +335,24 @@ mod tests {
         let mut verdict = Verdict::new(now);
         let at_once = Monitor { cooldown_ms: 0, ..monitor(1, 1) };
         assert_eq!(verdict.pause(&at_once), INTERVAL);
-        assert_eq!(verdict.observe(false, &at_once, now), Some(false));
-        assert_eq!(verdict.observe(true, &at_once, now), Some(true));
-        assert_eq!(verdict.observe(false, &at_once, now), Some(false));
+        assert_eq!(verdict.step(false, &at_once, now), Some(false));
+        assert_eq!(verdict.step(true, &at_once, now), Some(true));
+        assert_eq!(verdict.step(false, &at_once, now), Some(false));
     }
 
     #[test]
     fn lowered_threshold_applies_at_next_result() {
         let now = gslb_clock::now();
         let mut verdict = Verdict { phase: Phase::Falling(5), ..Verdict::new(now) };
-        assert_eq!(verdict.observe(false, &monitor(2, 2), now), Some(false));
+        assert_eq!(verdict.step(false, &monitor(2, 2), now), Some(false));
     }
 
     /// Takes the verdict down at `now`, and returns how long it is held down.
     fn hold_after_a_fall(verdict: &mut Verdict, now: &mut Instant) -> Duration {
         let one = monitor(1, 1);
-        assert_eq!(verdict.observe(false, &one, *now), Some(false));
+        assert_eq!(verdict.step(false, &one, *now), Some(false));
         let down = *now;
-        while verdict.observe(true, &one, *now).is_none() {
+        while verdict.step(true, &one, *now).is_none() {
             *now += RECHECK;
         }
         *now - down
@@ -261,14 +362,14 @@ mod tests {
     fn cooldown_doubles_per_flap_up_to_limit() {
         let mut now = gslb_clock::now();
         let mut verdict = Verdict::new(now);
-        verdict.observe(true, &monitor(1, 1), now);
+        verdict.step(true, &monitor(1, 1), now);
         let held: Vec<u64> =
             (0..6).map(|_| hold_after_a_fall(&mut verdict, &mut now).as_secs()).collect();
         assert_eq!(held, [30, 60, 120, 240, 300, 300]);
         assert_eq!(verdict.flaps(), 6);
         // After the endpoint has been up for the maximum cooldown, the cooldown is back at its initial value.
         now += HOLD;
-        assert_eq!(verdict.observe(true, &monitor(1, 1), now), None);
+        assert_eq!(verdict.step(true, &monitor(1, 1), now), None);
         assert_eq!(hold_after_a_fall(&mut verdict, &mut now), COOLDOWN);
     }
 
@@ -277,7 +378,7 @@ mod tests {
         let now = gslb_clock::now();
         let one = monitor(1, 1);
         let mut verdict = Verdict { phase: Phase::Up, flaps: 40, ..Verdict::new(now) };
-        assert_eq!(verdict.observe(false, &one, now), Some(false));
+        assert_eq!(verdict.step(false, &one, now), Some(false));
         assert_eq!(verdict.held_until, Some(now + HOLD));
     }
 }

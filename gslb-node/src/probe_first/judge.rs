@@ -76,7 +76,7 @@ impl Observed {
             let agreed = &mut Arc::make_mut(&mut next.health).agreed;
             match service {
                 Service::Unknown => agreed.remove(id),
-                _ => agreed.insert(id.clone(), Health { up: service.may_work(), since_ms: 0 }),
+                _ => agreed.insert(id.clone(), Health::new(service.may_work(), 0)),
             };
         }
         next

@@ -60,7 +60,7 @@ fn serving(text: &str, down: &[&str]) -> State {
     let mut state =
         State { generation: Generation::NEWEST, config: Arc::clone(&config), ..State::default() };
     for (_, endpoint) in config.endpoints().filter(|(pool, _)| pool.monitor.is_some()) {
-        let health = Health { up: !down.contains(&endpoint.id.as_str()), since_ms: 1 };
+        let health = Health::new(!down.contains(&endpoint.id.as_str()), 1);
         Arc::make_mut(&mut state.health).agreed.insert(endpoint.id.clone(), health);
     }
     state
@@ -296,6 +296,7 @@ fn missing_route_fails_a_new_address_of_a_reached_family() {
         reason: "200".to_owned(),
         is_confirmed: false,
         is_old: false,
+        degraded: None,
     };
     health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into());
     let no_route = || Outcome::NoRoute("Network is unreachable".to_owned());

@@ -308,35 +308,3 @@ fn heartbeats_to_any_node_keep_endpoint_up() {
     });
     assert!(beat(0, "nobody").contains("\"not_found\""), "{}", beat(0, "nobody"));
 }
-
-#[test]
-fn flapping_endpoint_is_held_down_longer() {
-    let web = Endpoint::start(loopback::fresh());
-    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    let mut file = base_file();
-    add_server(&mut file, "web", web.address(), "http", "hold = \"1h\"");
-    let text = file.finish().replace("cooldown = \"0ms\"", "cooldown = \"2s\"");
-    cluster.apply(&text.replace("timeout = \"500ms\"", "timeout = \"5s\""));
-    wait_for(&cluster, "web", true, "HTTP 200");
-    let probe_field = |key: &str| cluster.operator.json("health")["probes"][0][key].clone();
-    // Each flap doubles the cooldown: 2, 4 and 8 s.
-    for flaps in 1..=3 {
-        web.answer_with(503);
-        wait_for(&cluster, "web", false, "503");
-        assert_eq!(probe_field("flaps"), flaps);
-        web.answer_with(200);
-        let label = "the recovered endpoint to be held down";
-        wait::until_matches(label, || probe_field("phase"), |phase| phase == "held");
-        wait_for(&cluster, "web", true, "HTTP 200");
-    }
-    let history = cluster.operator.json("health --history");
-    let transitions = list(&history["turns"]).iter().rev();
-    let times: Vec<u64> =
-        transitions.map(|transition| transition["at_ms"].as_u64().unwrap()).collect();
-    // The endpoint first comes up, and then goes down and up three times.
-    let [_, d1, u1, d2, u2, d3, u3] = times[..] else { panic!("{history}") };
-    let held = [u1 - d1, u2 - d2, u3 - d3];
-    // The endpoint must stay down for each cooldown. Allow 1 s less, because the timestamps show when the transitions
-    // were reported and not when they happened.
-    assert!(held[0] >= 1_000 && held[1] >= 3_000 && held[2] >= 7_000, "{held:?}");
-}

@@ -5,6 +5,7 @@
 mod addresses;
 mod balancers;
 pub(crate) mod checks;
+mod degraded;
 mod endpoint_monitors;
 mod endpoint_sites;
 mod endpoints;

@@ -7,7 +7,9 @@ use gslb_state::addresses::AddressReport;
 use gslb_state::command::{ClearOverride, PutConfig, ReportProbes, SetOverride, SetWeight};
 use gslb_state::health::PutServerShares;
 use gslb_state::hosts::PutHosts;
-use gslb_state::{Command, Generation, OverrideKind, OverrideTarget, Proposal, Report, State};
+use gslb_state::{
+    Command, Degradation, Generation, OverrideKind, OverrideTarget, Proposal, Report, State,
+};
 use gslb_tests::load::random::Random;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,7 +48,7 @@ impl Cluster {
     pub(super) fn change(&mut self, random: &mut Random) {
         let region = random.below(self.scenario.regions.len());
         let endpoint = random.below(self.scenario.endpoints.len());
-        let change = match random.below(18) {
+        let change = match random.below(23) {
             0..=2 => self.turn_dial(random, region),
             3 => self.toggle_region_drain(region),
             4 => self.toggle_endpoint_drain(endpoint),
@@ -56,6 +58,8 @@ impl Cluster {
             11..=13 => self.change_addresses(random),
             14 => self.set_health(None, false),
             15 => self.set_health(None, true),
+            16..=18 => self.toggle_degraded(|at, _| at == endpoint),
+            19 | 20 => self.toggle_degraded(|_, own| own == region),
             _ => self.edit_file(random, endpoint),
         };
         self.changes.push(change);
@@ -110,6 +114,18 @@ impl Cluster {
         self.scenario.endpoints[index].is_healthy ^= true;
         self.report(index);
         format!("e{index} healthy: {}", self.scenario.endpoints[index].is_healthy)
+    }
+
+    /// Toggles the degradation of the endpoints that `is_chosen` selects by their index and region.
+    fn toggle_degraded(&mut self, is_chosen: impl Fn(usize, usize) -> bool) -> String {
+        let all = 0..self.scenario.endpoints.len();
+        let chosen =
+            Vec::from_iter(all.filter(|at| is_chosen(*at, self.scenario.endpoints[*at].region)));
+        for index in &chosen {
+            self.scenario.endpoints[*index].is_degraded ^= true;
+            self.report(*index);
+        }
+        format!("degradation of the endpoints {chosen:?} toggled")
     }
 
     /// Sets the health of all endpoints of a region, or with `None` of the whole pool.
@@ -215,7 +231,11 @@ impl Cluster {
         let changes =
             vec![(endpoint_id(index).parse().unwrap(), endpoint.is_healthy, REASON.to_owned())];
         let report = Report { node: 1, incarnation: 1, seq: self.reports, changes };
-        let report = ReportProbes::new(self.state(), report, BTreeSet::new(), addresses.collect());
+        let mut report =
+            ReportProbes::new(self.state(), report, BTreeSet::new(), addresses.collect());
+        if endpoint.is_degraded {
+            report.degraded.insert(endpoint_id(index).parse().unwrap(), Degradation::FailedProbes);
+        }
         self.fixture.apply_ok(Command::ReportProbes(report));
     }
 }

@@ -1,4 +1,5 @@
-//! The expected answers, derived from docs/steering.md and docs/host-names.md. This module uses no steering code.
+//! The expected answers, derived from docs/steering.md, docs/health-checks.md and docs/host-names.md. This module uses
+//! no steering code.
 
 use super::scenario::{
     AllDown, Clients, Draw, Endpoint, FALLBACK, Family, PLACES, Ranking, Scenario,
@@ -52,7 +53,13 @@ pub(super) fn expected(scenario: &Scenario, location: Location, family: Family) 
     if serving.is_empty() {
         return last_resort(scenario, location, family);
     }
-    let regions = region_shares(scenario, location, &serving);
+    let is_healthy = |region: &usize| {
+        has_enough_healthy(scenario, *region)
+            && healthy_endpoints(scenario, *region).any(|it| !live(it, family).is_empty())
+    };
+    let healthy: Vec<usize> = serving.iter().copied().filter(is_healthy).collect();
+    let can_avoid = healthy.iter().any(|region| turned(scenario, *region) > 0.0);
+    let regions = region_shares(scenario, location, if can_avoid { &healthy } else { &serving });
     let mut addresses = BTreeMap::new();
     for (region, share) in &regions {
         let live = live_addresses(scenario, *region, family);
@@ -120,23 +127,49 @@ fn up_endpoints(scenario: &Scenario, region: usize) -> impl Iterator<Item = &End
     endpoints_in(scenario, region).filter(|e| e.is_healthy && !is_drained(scenario, e))
 }
 
+fn needed(scenario: &Scenario, region: usize) -> usize {
+    if scenario.needs_half { endpoints_in(scenario, region).count().div_ceil(2) } else { 1 }
+}
+
 fn is_up(scenario: &Scenario, region: usize) -> bool {
-    let half = endpoints_in(scenario, region).count().div_ceil(2);
-    up_endpoints(scenario, region).count() >= if scenario.needs_half { half } else { 1 }
+    up_endpoints(scenario, region).count() >= needed(scenario, region)
+}
+
+/// Returns the endpoints that are up and not degraded. A degradation of most working endpoints is ignored.
+fn healthy_endpoints(scenario: &Scenario, region: usize) -> impl Iterator<Item = &Endpoint> {
+    let working = || (0..scenario.regions.len()).flat_map(|region| up_endpoints(scenario, region));
+    let is_ignored = working().filter(|it| it.is_degraded).count() * 2 > working().count();
+    up_endpoints(scenario, region).filter(move |it| is_ignored || !it.is_degraded)
+}
+
+fn has_enough_healthy(scenario: &Scenario, region: usize) -> bool {
+    healthy_endpoints(scenario, region).count() >= needed(scenario, region)
+}
+
+/// Returns the endpoints that a region serves: the healthy ones if there are enough, otherwise all that are up.
+fn used_endpoints(scenario: &Scenario, region: usize) -> Vec<&Endpoint> {
+    match has_enough_healthy(scenario, region) {
+        true => healthy_endpoints(scenario, region).collect(),
+        false => up_endpoints(scenario, region).collect(),
+    }
+}
+
+fn live(endpoint: &Endpoint, family: Family) -> Vec<IpAddr> {
+    let of_family = endpoint.addresses.iter().copied().filter(|it| Family::of(*it) == family);
+    of_family.filter(|address| !endpoint.dead.contains(address)).collect()
 }
 
 /// Returns the addresses of a family that a region can answer with, and their weights. The live addresses behind a host
 /// name share the weight of its endpoint. Endpoints of weight 0 are used only if there are no others.
 fn live_addresses(scenario: &Scenario, region: usize, family: Family) -> Vec<(IpAddr, f64)> {
-    let live = |endpoint: &Endpoint| -> Vec<IpAddr> {
-        let of_family = endpoint.addresses.iter().copied().filter(|it| Family::of(*it) == family);
-        of_family.filter(|address| !endpoint.dead.contains(address)).collect()
-    };
-    let has_weights =
-        up_endpoints(scenario, region).any(|it| it.weight > 0 && !live(it).is_empty());
+    let mut used = used_endpoints(scenario, region);
+    if used.iter().all(|it| live(it, family).is_empty()) {
+        used = up_endpoints(scenario, region).collect();
+    }
+    let has_weights = used.iter().any(|it| it.weight > 0 && !live(it, family).is_empty());
     let mut all = Vec::new();
-    for endpoint in up_endpoints(scenario, region).filter(|it| it.weight > 0 || !has_weights) {
-        let addresses = live(endpoint);
+    for endpoint in used.into_iter().filter(|it| it.weight > 0 || !has_weights) {
+        let addresses = live(endpoint, family);
         let weight = f64::from(endpoint.weight.max(1)) / addresses.len() as f64;
         all.extend(addresses.into_iter().map(|address| (address, weight)));
     }
@@ -199,7 +232,9 @@ fn partial(scenario: &Scenario, region: usize) -> f64 {
     }
     let has_weights = endpoints_in(scenario, region).any(|endpoint| endpoint.weight > 0);
     let weight = |endpoint: &Endpoint| if has_weights { f64::from(endpoint.weight) } else { 1.0 };
-    let up = up_endpoints(scenario, region).map(|e| weight(e) * f64::from(e.servers) / 100.0);
+    let up = used_endpoints(scenario, region)
+        .into_iter()
+        .map(|e| weight(e) * f64::from(e.servers) / 100.0);
     // A region that is up never loses its weight entirely.
     (up.sum::<f64>() / endpoints_in(scenario, region).map(weight).sum::<f64>()).max(1e-6)
 }

@@ -78,6 +78,8 @@ pub(super) struct Endpoint {
     /// The addresses behind the host name that fail their probes. At least one address is not in this set.
     pub dead: BTreeSet<IpAddr>,
     pub is_healthy: bool,
+    /// Whether the endpoint fails some of its probes while it is up.
+    pub is_degraded: bool,
     pub is_drained: bool,
     /// The percentage of the servers behind the endpoint that are up.
     pub servers: u8,
@@ -208,6 +210,7 @@ impl Scenario {
                 addresses,
                 dead: BTreeSet::new(),
                 is_healthy: true,
+                is_degraded: false,
                 is_drained: false,
                 servers: 100,
             }

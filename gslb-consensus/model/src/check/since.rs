@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 14] = [
+const FEATURES: [(Feature, Find); 15] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -106,6 +106,13 @@ const FEATURES: [(Feature, Find); 14] = [
                 let message = "`frontend` is possible once every node runs the new version";
                 errors.add(format!("monitors[{}].frontend", monitor.id), message);
             }
+        }
+    }),
+    (Feature::DegradedState, |config, errors| {
+        for monitor in config.monitors.values().filter(|monitor| !monitor.degrade.is_default()) {
+            let message = "`degrade`, `max_response_time` and `max_errors` are possible after \
+                gslbctl cluster finish-upgrade";
+            errors.add(format!("monitors[{}]", monitor.id), message);
         }
     }),
     (Feature::Uplinks, |config, errors| {

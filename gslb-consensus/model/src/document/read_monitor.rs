@@ -4,11 +4,22 @@ use super::input::Fields;
 use super::read::Sources;
 use crate::id::MonitorId;
 use crate::limits;
-use crate::monitor::{Check, Monitor, Quorum};
+use crate::monitor::{Check, DegradeLimits, Monitor, Quorum};
 
 /// Fields that only probing monitors have. They are not allowed in a calculated monitor.
-const PROBE_FIELDS: &[&str] =
-    &["interval", "timeout", "recheck", "rise", "fall", "cooldown", "hold", "allow"];
+const PROBE_FIELDS: &[&str] = &[
+    "interval",
+    "timeout",
+    "recheck",
+    "rise",
+    "fall",
+    "cooldown",
+    "hold",
+    "allow",
+    "degrade",
+    "max_response_time",
+    "max_errors",
+];
 
 pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Monitor> {
     let id: Option<MonitorId> = fields.required("id");
@@ -49,6 +60,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
     let (invert, allow) =
         (fields.flag("invert", false), fields.list("allow").into_iter().collect());
     let quorum = quorum(fields, vantages);
+    let degrade = DegradeLimits::read(fields, check.as_ref(), timeout_ms);
     Some(Monitor {
         id: id?,
         check: check?,
@@ -63,6 +75,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
         allow,
         vantages,
         quorum,
+        degrade,
     })
 }
 

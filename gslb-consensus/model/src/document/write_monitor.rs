@@ -39,6 +39,7 @@ fn thresholds(out: &mut String, monitor: &Monitor) {
     let _ = writeln!(out, "rise = {}\nfall = {}", monitor.rise, monitor.fall);
     field(out, "cooldown", &format_ms(monitor.cooldown_ms));
     field(out, "hold", &format_ms(monitor.hold_ms));
+    monitor.degrade.write(out);
     if !monitor.allow.is_empty() {
         list(out, "allow", monitor.allow.iter());
     }

@@ -40,7 +40,7 @@ impl BalancerKind {
 
     /// Returns the URL path at which the load balancer lists its backends, as a hint for messages. Returns `None` if
     /// the default statistics page already lists the backends.
-    fn path_of_backends(self) -> Option<&'static str> {
+    pub(super) fn path_of_backends(self) -> Option<&'static str> {
         match self {
             Self::Haproxy => None,
             Self::Nginx => Some("\"/api/9/http/upstreams\" of NGINX Plus"),
@@ -56,6 +56,12 @@ impl BalancerKind {
             Self::Nginx => (80, "/nginx_status"),
             Self::Envoy => (9901, "/ready"),
         }
+    }
+}
+
+impl BalancerCheck {
+    pub(super) fn reads_default_page(&self) -> bool {
+        self.http.path == self.program.default_location().1
     }
 }
 

@@ -1,5 +1,6 @@
 //! The configuration of a monitor, which checks the endpoints of a pool.
 
+use super::degrade::DegradeLimits;
 use super::quorum::Quorum;
 use super::table::Check;
 use crate::document::input::choice;
@@ -28,15 +29,17 @@ pub struct Monitor {
     pub rise: u8,
     /// Number of consecutive failures after which an endpoint is down.
     pub fall: u8,
-    /// Minimum time for which an endpoint stays down, in ms.
+    /// Minimum time for which a failed or degraded endpoint is avoided, in ms.
     pub cooldown_ms: u64,
-    /// Maximum time for which a flapping endpoint is held down, in ms. Each flap doubles the cooldown up to this limit.
+    /// Maximum time for which a flapping endpoint is avoided, in ms. Each flap doubles the cooldown up to this limit.
     pub hold_ms: u64,
     /// The restricted address classes that this monitor may probe.
     pub allow: BTreeSet<Allowed>,
     /// Number of nodes that probe each endpoint. `None` means all nodes.
     pub vantages: Option<u16>,
     pub quorum: Quorum,
+    #[serde(default, skip_serializing_if = "DegradeLimits::is_default")]
+    pub degrade: DegradeLimits,
 }
 
 /// A class of addresses that a monitor may probe only if it explicitly allows the class. This keeps the author of a
@@ -119,6 +122,7 @@ impl Monitor {
             allow: BTreeSet::new(),
             vantages: None,
             quorum: Quorum::default(),
+            degrade: DegradeLimits::default(),
         }
     }
 

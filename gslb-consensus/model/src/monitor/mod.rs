@@ -6,6 +6,7 @@
 //!    |          \------ Push                               the endpoint sends heartbeats
 //!    |          \------ Calculated                         from the verdicts of other monitors
 //!    |-- rise, fall, recheck, cooldown, hold               a node's verdict from its probe results
+//!    |-- degrade, max_response_time, max_errors            whether an endpoint that is up is degraded
 //!    \-- quorum, vantages                                  the cluster's verdict from the nodes' verdicts
 //! ```
 //!
@@ -15,6 +16,7 @@ mod agent;
 mod balancer;
 mod calculated;
 mod declared;
+mod degrade;
 mod dns;
 pub(super) mod fields;
 mod grpc;
@@ -31,6 +33,7 @@ pub use agent::AgentCheck;
 pub use balancer::{BalancerCheck, BalancerKind};
 pub use calculated::{Calculated, Need};
 pub use declared::{Allowed, Monitor};
+pub use degrade::DegradeLimits;
 pub use dns::DnsCheck;
 pub use grpc::GrpcCheck;
 pub use handshake::{StartTls, TlsCheck};

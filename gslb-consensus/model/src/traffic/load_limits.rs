@@ -45,10 +45,8 @@ impl LoadLimits {
         let connections = self.connections.map(|max| format!("connections = {max}"));
         let time = self.response_time_ms.map(|max| format_ms(max.into()));
         let time = time.map(|time| format!("response_time = \"{time}\""));
-        let errors = self.errors_per_mille.map(|max| match (max / 10, max % 10) {
-            (whole, 0) => format!("errors = \"{whole}%\""),
-            (whole, tenth) => format!("errors = \"{whole}.{tenth}%\""),
-        });
+        let errors = self.errors_per_mille.map(share::write_per_mille);
+        let errors = errors.map(|max| format!("errors = \"{max}\""));
         let all: Vec<String> = [connections, time, errors].into_iter().flatten().collect();
         format!("limits = {{ {} }}\n", all.join(", "))
     }

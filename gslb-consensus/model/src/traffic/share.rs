@@ -10,6 +10,7 @@ use std::str::FromStr;
 pub struct Share(u8);
 
 impl Share {
+    pub const FIFTH: Self = Self(20);
     pub const HALF: Self = Self(50);
     pub const WHOLE: Self = Self(100);
 
@@ -103,6 +104,11 @@ pub fn per_mille(text: &str) -> Result<u16, &'static str> {
     };
     let found = percent(text).ok().map(|percent| u16::from(percent) * 10).or_else(|| tenths(text));
     found.filter(|found| *found > 0).ok_or(expected)
+}
+
+/// Formats a number of thousandths in the form that [`per_mille`] reads.
+pub fn write_per_mille(per_mille: u16) -> String {
+    format!("{}%", f64::from(per_mille) / 10.0)
 }
 
 #[cfg(test)]

@@ -86,6 +86,7 @@ impl State {
                 reason: reason.clone(),
                 is_confirmed: false,
                 is_old: false,
+                degraded: None,
             };
             health.votes.insert(node, vote);
         }

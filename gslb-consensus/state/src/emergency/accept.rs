@@ -166,7 +166,7 @@ impl State {
     fn with_failures(mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Self {
         let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
         for (subject, _) in down {
-            let health = Health { up: false, since_ms: self.time_ms };
+            let health = Health::new(false, self.time_ms);
             Arc::make_mut(&mut self.health).agreed.insert(subject.endpoint.clone(), health);
         }
         self

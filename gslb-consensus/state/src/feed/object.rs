@@ -99,6 +99,8 @@ pub enum Object {
     Generation(Generation),
     /// A region whose uplink has failed. Requires feed version 7.
     Offline(RegionId),
+    /// An endpoint with a recent failure, and the end of its short TTL. Requires feed version 7.
+    Settling(EndpointId, u64),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -136,6 +138,7 @@ pub enum Key {
     TargetHistory(EmergencyTarget),
     Generation,
     Offline(RegionId),
+    Settling(EndpointId),
 }
 
 impl Object {
@@ -161,6 +164,7 @@ impl Object {
             Self::SlowStart(pool, region, _) => Key::SlowStart(pool.clone(), region.clone()),
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
+            Self::Settling(id, _) => Key::Settling(id.clone()),
             Self::Offline(id) => Key::Offline(id.clone()),
             Self::Generation(_) => Key::Generation,
             Self::Sticky(_) => Key::Sticky,
@@ -247,6 +251,7 @@ impl Object {
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
+            Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
             Key::ExcludedAddresses(id) => {
@@ -314,6 +319,7 @@ impl Object {
             }
             Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
+            Self::Settling(id, ends_ms) => put(&mut state.settling, id, ends_ms),
             Self::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).insert(id)),
             Self::Generation(generation) => state.generation = generation,
             Self::Sticky(seeds) => state.sticky = seeds,
@@ -378,6 +384,7 @@ impl Object {
             Key::OldSettings => state.legacy = Arc::default(),
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
+            Key::Settling(id) => remove(&mut state.settling, id),
             Key::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).remove(id)),
             Key::Generation => state.generation = Generation::default(),
             Key::Sticky => state.sticky = Arc::default(),
@@ -441,12 +448,14 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         excluded_addresses,
         server_shares,
         offline_regions,
+        settling,
         // Observers derive this field from the probe results of their upstream node.
         rescued: _,
         // The committed health already includes the effect of the brakes.
         brakes: _,
     } = new.traffic();
     diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
+    diff_arc_maps(&old.settling, settling, |id, ms| Object::Settling(id.clone(), *ms), emit);
     if !Arc::ptr_eq(&old.weights, weights) {
         diff_weights(&old.weights, weights, emit);
     }

@@ -111,7 +111,7 @@ fn feed_omits_data_that_answers_do_not_need() {
     let mut state = state(1, &[1]);
     let vote = crate::ProbingNode { incarnation: 1, seq: 1, live: true, is_silent: false };
     Arc::make_mut(&mut state.health).probing_nodes.insert(1, vote);
-    let up = Health { up: false, since_ms: 5 };
+    let up = Health::new(false, 5);
     Arc::make_mut(&mut state.health).agreed.insert("web-1".parse().unwrap(), up);
     let over = Override {
         kind: OverrideKind::Drain,

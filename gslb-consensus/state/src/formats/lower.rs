@@ -85,6 +85,9 @@ impl State {
             self.mark_votes(|_| Some(false));
             self.settled_failovers = Arc::default();
         }
+        if !self.has(Feature::DegradedState) {
+            self.forget_degradations();
+        }
         if !self.has(Feature::ConfirmedFailures) {
             Arc::make_mut(&mut self.health).forget_votes();
         }

@@ -6,12 +6,19 @@ use gslb_model::{EndpointId, Pool, PoolId, RegionId};
 use std::fmt;
 use std::sync::Arc;
 
+/// Minimum time for which answers have the short TTL after a failure, in ms.
+pub const SETTLING_MS: u64 = 60_000;
+/// The end of that time is rounded up to a multiple of this value, so that one log entry ends it for many endpoints.
+const SETTLING_STEP_MS: u64 = 5_000;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsettled {
     /// The pool's health is frozen, because too many endpoints failed at once.
     Frozen(PoolId),
     /// A probing node's vote on an endpoint differs from the committed health.
     Disputed(EndpointId),
+    /// An endpoint has failed or become degraded in the last minute.
+    RecentFailure(EndpointId),
     /// A region's traffic is ramping down or up because of a drill or a slow start.
     Ramping(RegionId),
 }
@@ -21,6 +28,9 @@ impl fmt::Display for Unsettled {
         match self {
             Self::Frozen(pool) => write!(f, "the verdicts of pool {pool} are frozen by the brake"),
             Self::Disputed(endpoint) => write!(f, "the probing nodes do not agree on {endpoint}"),
+            Self::RecentFailure(endpoint) => {
+                write!(f, "{endpoint} had a failure in the last minute")
+            }
             Self::Ramping(region) => write!(f, "{region} gets more or fewer answers step by step"),
         }
     }
@@ -42,7 +52,12 @@ impl State {
         }
         // Observers receive the disputed endpoints but not the state of the mass-failure brake. For a frozen pool, they
         // therefore report a dispute as the reason.
-        let endpoint = self.disputes(pool).next()?;
+        let Some(endpoint) = self.disputes(pool).next() else {
+            let endpoints = if self.settling.is_empty() { &[] } else { &*pool.endpoints };
+            let mut recent = endpoints.iter().filter(|it| self.settling.contains_key(&it.id));
+            let endpoint = recent.find(|it| self.endpoint_state(pool, it).1 == StateSource::Probes);
+            return endpoint.map(|it| Unsettled::RecentFailure(it.id.clone()));
+        };
         Some(match self.brakes.since(&pool.id) {
             Some(_) => Unsettled::Frozen(pool.id.clone()),
             None => Unsettled::Disputed(endpoint.clone()),
@@ -76,6 +91,23 @@ impl State {
             disputed.insert(endpoint.clone());
         } else {
             disputed.remove(endpoint);
+        }
+    }
+
+    /// Shortens the TTL after a failure, because the endpoint often returns soon, or its neighbour fails next.
+    pub(super) fn start_settling(&mut self, endpoint: &EndpointId) {
+        if self.has(Feature::DegradedState) {
+            let ends_ms = self.time_ms.saturating_add(SETTLING_MS).div_ceil(SETTLING_STEP_MS);
+            let ends_ms = ends_ms.saturating_mul(SETTLING_STEP_MS);
+            Arc::make_mut(&mut self.settling).insert(endpoint.clone(), ends_ms);
+        }
+    }
+
+    /// Restores the normal TTL of the endpoints whose last failure is long enough ago.
+    pub(crate) fn finish_settling(&mut self) {
+        let now_ms = self.time_ms;
+        if self.settling.values().any(|ends_ms| *ends_ms <= now_ms) {
+            Arc::make_mut(&mut self.settling).retain(|_, ends_ms| *ends_ms > now_ms);
         }
     }
 

@@ -173,6 +173,7 @@ impl State {
                         reason: reason.clone(),
                         is_confirmed: false,
                         is_old: false,
+                        degraded: None,
                     },
                 );
             }
@@ -207,7 +208,7 @@ impl State {
         let can_be_spared = |it: &&Endpoint| is_unknown(it) && covered.contains(&group(it));
         let waiting: Vec<&Endpoint> = pool.endpoints.iter().filter(can_be_spared).collect();
         for endpoint in waiting {
-            let health = Health { up: false, since_ms: self.time_ms };
+            let health = Health::new(false, self.time_ms);
             Arc::make_mut(&mut self.health).agreed.insert(endpoint.id.clone(), health);
             Arc::make_mut(&mut self.awaiting_verdict).insert(endpoint.id.clone());
         }

@@ -71,7 +71,7 @@ mod tests {
         let mut state = State::default();
         let agreed = &mut Arc::make_mut(&mut state.health).agreed;
         for (id, since_ms) in fell {
-            agreed.insert(id.parse().unwrap(), Health { up: false, since_ms: *since_ms });
+            agreed.insert(id.parse().unwrap(), Health::new(false, *since_ms));
         }
         for id in drained {
             let drain = Override {

@@ -17,6 +17,7 @@ pub(crate) mod votes;
 
 mod accept_brake;
 mod checks;
+mod degraded;
 mod expire_probing_node;
 mod first_verdicts;
 mod last_good;
@@ -26,6 +27,8 @@ mod report_failures;
 mod report_health;
 mod report_probes;
 
+#[cfg(test)]
+mod degraded_tests;
 #[cfg(test)]
 mod endpoint_monitor_tests;
 #[cfg(test)]
@@ -38,7 +41,8 @@ pub(crate) mod verdict_tests;
 pub use accept_brake::AcceptBrake;
 pub use brake::{Brake, Brakes};
 pub use checks::{CheckResult, Checks};
-pub use disputed::Unsettled;
+pub use degraded::{AvoidedEndpoints, Degradation, Degraded};
+pub use disputed::{SETTLING_MS, Unsettled};
 pub use expire_probing_node::ExpireProbingNode;
 pub use first_verdicts::{FirstProbes, FirstVerdict, FirstVotes};
 pub use pause_probes::{PauseProbes, ProbePause};

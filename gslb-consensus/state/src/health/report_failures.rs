@@ -27,7 +27,7 @@ impl Change for ReportFailures {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        state.report_health(&self.report, &self.confirmed)?;
+        state.report_health(&self.report, &self.confirmed, &Default::default())?;
         Ok(None)
     }
 }

@@ -1,11 +1,11 @@
 //! A node reports probe results that changed.
 
-use super::{ProbingNode, ProbingNodes, Vote};
+use super::{Degradation, ProbingNode, ProbingNodes, Vote};
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ impl Change for Report {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        state.report_health(self, &BTreeSet::new())?;
+        state.report_health(self, &BTreeSet::new(), &BTreeMap::new())?;
         Ok(None)
     }
 }
@@ -42,6 +42,7 @@ impl State {
         &mut self,
         report: &Report,
         confirmed: &BTreeSet<EndpointId>,
+        degraded: &BTreeMap<EndpointId, Degradation>,
     ) -> Result<(), Reply> {
         if !self.nodes.contains_key(&report.node) {
             refuse!(NotFound, "there is no node {}", report.node);
@@ -83,12 +84,13 @@ impl State {
                 continue;
             }
             let votes = table.votes.entry(endpoint.clone()).or_default();
-            let since_ms =
-                votes.get(&report.node).filter(|v| v.up == *up).map_or(now_ms, |v| v.since_ms);
+            let degraded = degraded.get(endpoint).copied().filter(|_| *up);
+            let same = votes.get(&report.node).filter(|v| (v.up, v.degraded) == (*up, degraded));
+            let since_ms = same.map_or(now_ms, |v| v.since_ms);
             let (reason, is_confirmed) = (reason.clone(), !up && confirmed.contains(endpoint));
             votes.insert(
                 report.node,
-                Vote { up: *up, since_ms, reason, is_confirmed, is_old: false },
+                Vote { up: *up, since_ms, reason, is_confirmed, is_old: false, degraded },
             );
             touched.insert(endpoint.clone());
         }

@@ -1,8 +1,9 @@
 //! A node reports changed probe results on endpoints and their addresses, together with the targets that it probed.
 
-use super::Report;
+use super::{Degradation, Report};
 use crate::addresses::AddressReport;
 use crate::command::change::{Change, Sender};
+use crate::formats::optional;
 use crate::{Generation, Reply, State};
 use gslb_model::{EndpointId, Monitor, MonitorId, Target};
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,9 @@ pub struct ReportProbes {
     pub addresses: Vec<AddressReport>,
     /// The probed target of each endpoint. A verdict is ignored if the target changed while the report was in flight.
     pub targets: BTreeMap<EndpointId, ProbedTarget>,
+    /// The endpoints in the report that are up but degraded.
+    #[serde(with = "optional")]
+    pub degraded: BTreeMap<EndpointId, Degradation>,
 }
 
 impl ReportProbes {
@@ -39,7 +43,7 @@ impl ReportProbes {
         let endpoints = endpoints.chain(addresses.iter().map(|it| &it.endpoint));
         let targets = endpoints.filter_map(|id| Some((id.clone(), state.probed_target(id)?)));
         let targets = targets.collect();
-        Self { report, confirmed, addresses, targets }
+        Self { report, confirmed, addresses, targets, degraded: BTreeMap::new() }
     }
 }
 
@@ -60,7 +64,7 @@ impl Change for ReportProbes {
         let addresses: Vec<&AddressReport> =
             self.addresses.iter().filter(|it| is_current(&it.endpoint)).collect();
         let last_report = state.health.probing_nodes.get(&report.node).cloned();
-        state.report_health(&report, &self.confirmed)?;
+        state.report_health(&report, &self.confirmed, &self.degraded)?;
         let is_repeated = state.health.probing_nodes.get(&report.node) == last_report.as_ref();
         if !is_repeated {
             state.report_addresses(report.node, &addresses);

@@ -1,6 +1,8 @@
 //! The latest health transitions, each with its reason.
 
+use super::Degradation;
 use crate::audit::push_newest;
+use crate::formats::optional;
 use crate::{Feature, State};
 use gslb_model::EndpointId;
 use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
@@ -31,6 +33,9 @@ pub struct HealthTransition {
     pub votes: (u16, u16),
     /// The reason given by the newest deciding vote, or a note that the mass-failure brake caused the transition.
     pub reason: String,
+    /// The cause, if the endpoint is up but degraded.
+    #[serde(with = "optional")]
+    pub degraded: Option<Degradation>,
 }
 
 impl HealthTransition {
@@ -47,6 +52,12 @@ pub struct HealthTransitions(VecDeque<Arc<HealthTransition>>);
 impl HealthTransitions {
     pub(crate) fn add(&mut self, transition: HealthTransition) {
         push_newest(&mut self.0, Arc::new(transition), HEALTH_TRANSITIONS_MAX);
+    }
+
+    /// Records degraded endpoints as up, for a format that lacks this state.
+    pub(crate) fn forget_degradations(&mut self) {
+        let degraded = self.0.iter_mut().filter(|transition| transition.degraded.is_some());
+        degraded.for_each(|transition| Arc::make_mut(transition).degraded = None);
     }
 
     /// Iterates over the transitions, newest first.
@@ -84,8 +95,7 @@ impl State {
             let Some(monitor) = monitor.filter(|_| self.health.is_up(id)) else { continue };
             // A held endpoint that passes has recovered. Any other endpoint that fails is held from now on.
             if self.voted_health(id, monitor) == Some(held.contains(id)) {
-                let transition = self.transition(id, true, monitor);
-                Arc::make_mut(&mut self.health_transitions).add(transition);
+                self.record_transition(id, true, monitor);
             }
         }
     }
@@ -149,6 +159,7 @@ mod tests {
                 up: true,
                 votes: (1, 0),
                 reason,
+                degraded: None,
             });
         }
         assert_eq!(transitions.newest().count(), HEALTH_TRANSITIONS_MAX);

@@ -1,5 +1,6 @@
 //! The votes of probing nodes and the committed health derived from them.
 
+use super::degraded::{Degradation, Degraded};
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
 use crate::{Feature, HealthTransition, State};
@@ -29,13 +30,31 @@ pub struct Vote {
     /// Whether the node has been silent since it voted. The vote then loses ties, and changes no health by itself.
     #[serde(with = "optional")]
     pub is_old: bool,
+    /// The cause, if the node finds the endpoint up but degraded.
+    #[serde(with = "optional")]
+    pub degraded: Option<Degradation>,
+}
+
+impl Vote {
+    pub fn is_healthy(&self) -> bool {
+        self.up && self.degraded.is_none()
+    }
 }
 
 /// The committed health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     pub up: bool,
+    /// The time at which `up` last changed.
     pub since_ms: u64,
+    #[serde(with = "optional")]
+    pub degraded: Option<Degraded>,
+}
+
+impl Health {
+    pub fn new(up: bool, since_ms: u64) -> Self {
+        Self { up, since_ms, degraded: None }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,6 +181,9 @@ impl State {
         self.commit_health(due);
         self.commit_health(self.last_resort_ties(pool));
         endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
+        if self.has(Feature::DegradedState) {
+            self.update_degradations(pool);
+        }
         self.release_needed(pool);
         self.update_failback(pool);
         self.update_slow_starts(pool);
@@ -190,11 +212,22 @@ impl State {
         monitor: &Monitor,
         votes: impl Iterator<Item = (u64, &'v Vote)>,
     ) -> Option<bool> {
+        self.decide_by(endpoint, monitor, votes, |vote| vote.up)
+    }
+
+    /// Like `decide`, but `passes` selects the votes that count in favour of the endpoint.
+    pub(super) fn decide_by<'v>(
+        &self,
+        endpoint: &EndpointId,
+        monitor: &Monitor,
+        votes: impl Iterator<Item = (u64, &'v Vote)>,
+        passes: fn(&Vote) -> bool,
+    ) -> Option<bool> {
         if self.is_probe_paused(endpoint) {
             return None;
         }
         let votes = Vec::from_iter(votes);
-        let verdict = |(node, vote): &(u64, &Vote)| (*node, vote.up);
+        let verdict = |(node, vote): &(u64, &Vote)| (*node, passes(vote));
         let all = self.count_votes(monitor.quorum, votes.iter().map(verdict));
         if votes.iter().all(|(_, vote)| !vote.is_old) {
             return all;
@@ -222,30 +255,29 @@ impl State {
             return;
         }
         let since_ms = self.time_ms;
+        let degraded = self.voted_degradation(endpoint, monitor, before.is_some()).filter(|_| up);
+        let agreed = &mut Arc::make_mut(&mut self.health).agreed;
+        agreed.insert(endpoint.clone(), Health { up, since_ms, degraded });
         if self.has(Feature::HealthTransitions) {
-            let transition = self.transition(endpoint, up, monitor);
-            Arc::make_mut(&mut self.health_transitions).add(transition);
+            self.record_transition(endpoint, up, monitor);
             if before == Some(true) {
                 let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
                 fallen.insert(endpoint.clone(), since_ms);
+                self.start_settling(endpoint);
             }
         }
-        let agreed = &mut Arc::make_mut(&mut self.health).agreed;
-        agreed.insert(endpoint.clone(), Health { up, since_ms });
         self.update_dispute(endpoint);
     }
 
-    pub(super) fn transition(
-        &self,
-        endpoint: &EndpointId,
-        up: bool,
-        monitor: &Monitor,
-    ) -> HealthTransition {
+    /// Adds the committed health of an endpoint to the history, with the votes that explain it.
+    pub(super) fn record_transition(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
+        let degraded = self.health.agreed.get(endpoint).and_then(|it| Some(it.degraded?.cause));
         let counted: Vec<(u64, &Vote)> = self.live_votes(endpoint).collect();
         // If the change contradicts the votes, the mass-failure brake caused it.
         let is_against = self.voted_health(endpoint, monitor) == Some(!up);
         let supporting = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
-        let newest = supporting.max_by_key(|(node, vote)| (vote.since_ms, *node));
+        let newest =
+            supporting.max_by_key(|(node, vote)| (vote.degraded == degraded, vote.since_ms, *node));
         let reason = newest.map_or_else(
             || worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}"),
             |(_, vote)| vote.reason.clone(),
@@ -255,6 +287,8 @@ impl State {
             u16::try_from(count).unwrap_or(u16::MAX)
         };
         let (index, at_ms, votes) = (self.index, self.time_ms, (count(true), count(false)));
-        HealthTransition { index, at_ms, endpoint: endpoint.clone(), up, votes, reason }
+        let endpoint = endpoint.clone();
+        let transition = HealthTransition { index, at_ms, endpoint, up, votes, reason, degraded };
+        Arc::make_mut(&mut self.health_transitions).add(transition);
     }
 }

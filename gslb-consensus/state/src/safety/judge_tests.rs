@@ -72,7 +72,7 @@ impl Scenario {
         }
         let agreed = &mut Arc::make_mut(&mut state.health).agreed;
         for (number, up) in (1..).zip(&self.health) {
-            agreed.insert(format!("web{number}").parse().unwrap(), Health { up: *up, since_ms: 1 });
+            agreed.insert(format!("web{number}").parse().unwrap(), Health::new(*up, 1));
         }
         state
     }

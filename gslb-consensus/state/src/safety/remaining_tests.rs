@@ -59,7 +59,7 @@ fn drill(region: &str) -> Command {
 
 fn mark_down(state: &mut State, endpoint: &str) {
     let agreed = &mut Arc::make_mut(&mut state.health).agreed;
-    agreed.insert(endpoint.parse().unwrap(), Health { up: false, since_ms: 1 });
+    agreed.insert(endpoint.parse().unwrap(), Health::new(false, 1));
 }
 
 #[test]

@@ -56,9 +56,7 @@ impl State {
 
     /// Returns an endpoint from [`Self::rescuable`] to the answers.
     pub fn rescue(&mut self, endpoint: &EndpointId, now_ms: u64) {
-        Arc::make_mut(&mut self.health)
-            .agreed
-            .insert(endpoint.clone(), Health { up: true, since_ms: now_ms });
+        Arc::make_mut(&mut self.health).agreed.insert(endpoint.clone(), Health::new(true, now_ms));
         Arc::make_mut(&mut self.rescued).insert(endpoint.clone(), now_ms);
     }
 

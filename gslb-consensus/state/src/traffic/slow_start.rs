@@ -12,7 +12,7 @@ use super::region_in_pool::RegionInPool;
 use crate::drill::PlannedStep;
 use crate::drill::plan::{FULL_SHARE, ramp};
 use crate::{EndpointState, State};
-use gslb_model::{Config, Pool, PoolId, RegionId};
+use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -101,8 +101,16 @@ impl State {
         let was_out = |region: &RegionId| {
             self.slow_starts.get(&key(region)).is_some_and(|start| start.keep == 0)
         };
+        // An avoided region gets no traffic, so its slow start waits. Names with manual failback do not avoid it.
+        let mut avoided = self.avoided(pool);
+        if !avoided.is_empty() && self.has_manual_failback(&pool.id) {
+            avoided.clear();
+        }
         // Ignore drills, which have their own ramp.
-        let is_up = |endpoint| self.state_without_drill(pool, endpoint).0 == EndpointState::Up;
+        let is_up = |endpoint: &Endpoint| {
+            self.state_without_drill(pool, endpoint).0 == EndpointState::Up
+                && !avoided.contains_key(&endpoint.id)
+        };
         let of_region = |(region, here): (_, RegionInPool)| (region, here.is_up(), was_out(region));
         let regions: Vec<(&RegionId, bool, bool)> =
             self.regions_if(pool, is_up).into_iter().map(of_region).collect();

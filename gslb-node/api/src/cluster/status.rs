@@ -210,6 +210,16 @@ pub struct RegionStatus {
     pub limit_percent: Option<u32>,
 }
 
+impl RegionStatus {
+    /// Returns the state for people, which is `Degraded` if the region needs degraded endpoints to be up in a pool.
+    pub fn condition(&self) -> HealthState {
+        let needs_degraded =
+            |pool: &RegionPool| pool.up.saturating_sub(pool.degraded) < pool.min_healthy.into();
+        self.state
+            .or_degraded(self.pools.iter().any(|pool| pool.degraded > 0 && needs_degraded(pool)))
+    }
+}
+
 /// The status of a region within one pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionPool {
@@ -227,6 +237,9 @@ pub struct RegionPool {
     /// The number of endpoints that fail their health checks but are still included in answers.
     #[serde(default)]
     pub failing: usize,
+    /// The number of endpoints that are up but degraded.
+    #[serde(default)]
+    pub degraded: usize,
     /// The number of endpoints that have no health check result yet.
     #[serde(default)]
     pub unknown: usize,
@@ -281,6 +294,8 @@ string_enum! {
         VerdictsFrozen = "verdicts_frozen",
         SuspectChange = "suspect_change",
         RegionOut = "region_out",
+        Degraded = "degraded",
+        DegradedServed = "degraded_served",
         NamesStay = "names_stay",
         FamilyOut = "family_out",
         AddressDown = "address_down",

@@ -1,7 +1,7 @@
 //! The health of endpoints, with the verdict of each probing node.
 
 use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
-use gslb_state::{Revision, StateSource};
+use gslb_state::{Degradation, Revision, StateSource};
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/health`.
@@ -58,6 +58,9 @@ pub struct EndpointHealth {
     pub target: String,
     /// The health state of the endpoint.
     pub state: HealthState,
+    /// The degradation of an endpoint that is up. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<DegradedLine>,
     /// The input that determines the state, such as probes or an override.
     pub why: EndpointCause,
     /// The combined verdict of the probing nodes, regardless of overrides; null if no node has voted.
@@ -75,6 +78,47 @@ pub struct EndpointHealth {
     /// the nodes probe them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<AddressHealthLine>,
+}
+
+impl EndpointHealth {
+    /// Returns the state for people, which distinguishes degraded from up.
+    pub fn condition(&self) -> HealthState {
+        self.state.or_degraded(self.degraded.is_some())
+    }
+}
+
+/// A partial failure of an endpoint that is up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DegradedLine {
+    /// The cause: `failed_probes`, `slow_probes`, `failed_requests` or `cooldown`.
+    pub cause: DegradedCause,
+    /// The time at which the degradation began, in ms since 1970.
+    pub since_ms: u64,
+    /// Whether answers prefer healthy endpoints. False if more than half of the pool's working endpoints are degraded.
+    pub avoided: bool,
+    /// The finding of a probing node.
+    pub reason: String,
+}
+
+string_enum! {
+    /// The cause of a degradation.
+    pub enum DegradedCause {
+        FailedProbes = "failed_probes",
+        SlowProbes = "slow_probes",
+        FailedRequests = "failed_requests",
+        Cooldown = "cooldown",
+    }
+}
+
+impl From<Degradation> for DegradedCause {
+    fn from(cause: Degradation) -> Self {
+        match cause {
+            Degradation::FailedProbes => Self::FailedProbes,
+            Degradation::SlowProbes => Self::SlowProbes,
+            Degradation::RequestErrors => Self::FailedRequests,
+            Degradation::Cooldown => Self::Cooldown,
+        }
+    }
 }
 
 /// The health of one address behind the host name of an endpoint.
@@ -134,6 +178,9 @@ pub struct VoteLine {
     pub node: u64,
     /// Whether the node considers the endpoint up.
     pub up: bool,
+    /// The cause, if the node considers the endpoint up but degraded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<DegradedCause>,
     /// The time at which the node's verdict last changed, in ms since 1970.
     pub since_ms: u64,
     /// The result of the node's last probe.

@@ -1,6 +1,6 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
-use crate::{Consistency, HealthState, ReadLabel, released_text, revision};
+use crate::{Consistency, DegradedCause, HealthState, ReadLabel, released_text, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -20,8 +20,8 @@ pub struct HealthParams {
     /// Returns only endpoints in these pools, separated by commas.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub pool: String,
-    /// Returns only endpoints in these states, separated by commas: `up`, `down`, `drained` or `forced-down`. `down`
-    /// matches every endpoint that fails its probes, regardless of overrides.
+    /// Returns only endpoints in these states, separated by commas: `up`, `degraded`, `down`, `drained` or
+    /// `forced-down`. `up` includes `degraded`, and `down` matches every endpoint that fails its probes, regardless of overrides.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub state: String,
 }
@@ -136,6 +136,9 @@ pub struct TurnLine {
     /// false. Older releases omit this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failing: bool,
+    /// The cause, if the endpoint is up but degraded after the transition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<DegradedCause>,
     /// The number of probing nodes that voted up.
     pub ups: u16,
     /// The number of probing nodes that voted down.
@@ -145,11 +148,11 @@ pub struct TurnLine {
 }
 
 impl TurnLine {
-    /// Returns the state of the endpoint after the transition: up, failing or down.
+    /// Returns the state of the endpoint after the transition: up, degraded, failing or down.
     pub fn state(&self) -> HealthState {
         match self.up {
             _ if self.failing || released_text::is_held_by_brake(self) => HealthState::Failing,
-            true => HealthState::Up,
+            true => HealthState::Up.or_degraded(self.degraded.is_some()),
             false => HealthState::Down,
         }
     }

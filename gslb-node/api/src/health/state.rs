@@ -9,6 +9,8 @@ use std::fmt;
 pub enum HealthState {
     /// The target passes its health checks, or has none, and receives clients. A region must be up in every pool.
     Up,
+    /// The endpoint is up but degraded. Responses carry `up` instead, and the key `degraded`.
+    Degraded,
     /// The region is up in only some pools, or answers contain some of its failing endpoints.
     Partial,
     /// The target fails its health checks but still receives clients.
@@ -32,13 +34,26 @@ pub enum HealthState {
 
 impl HealthState {
     /// The states by which a list of endpoints can be filtered.
-    pub const ENDPOINT_STATES: [Self; 6] =
-        [Self::Up, Self::Failing, Self::Down, Self::Unknown, Self::Drained, Self::ForcedDown];
+    pub const ENDPOINT_STATES: [Self; 7] = [
+        Self::Up,
+        Self::Degraded,
+        Self::Failing,
+        Self::Down,
+        Self::Unknown,
+        Self::Drained,
+        Self::ForcedDown,
+    ];
+
+    /// Returns `Degraded` in place of `Up` if `is_degraded` is set.
+    pub fn or_degraded(self, is_degraded: bool) -> Self {
+        if self == Self::Up && is_degraded { Self::Degraded } else { self }
+    }
 
     /// Returns the string that represents this state in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Up => "up",
+            Self::Degraded => "degraded",
             Self::Partial => "partial",
             Self::Failing => "failing",
             Self::Down => "down",
@@ -56,7 +71,7 @@ impl HealthState {
             Self::Failing => 0,
             Self::Down => 1,
             Self::Unknown => 2,
-            Self::Partial => 3,
+            Self::Partial | Self::Degraded => 3,
             Self::ForcedDown => 4,
             Self::Drained | Self::Drill => 5,
             Self::Up => 6,

@@ -1,5 +1,6 @@
 //! The trace of a steering decision: the result of each filter, and the state of each region and endpoint.
 
+use crate::DegradedCause;
 use geo::Place;
 use gslb_model::DnsName;
 use gslb_state::Revision;
@@ -153,6 +154,9 @@ pub struct ExplainedEndpoint {
     pub weight: u16,
     /// The endpoint's health state and its cause.
     pub state: String,
+    /// The cause, if the endpoint is up but degraded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<DegradedCause>,
     /// Whether the endpoint can appear in the answer to this client.
     pub given: bool,
 }

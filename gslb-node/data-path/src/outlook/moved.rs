@@ -4,7 +4,7 @@ use super::{Outlook, SampleClient, share_of};
 use crate::compile::names_by_group;
 use gslb_model::{DnsName, Pool, RegionId};
 use gslb_state::{RegionInPool, State};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Smallest change in a region's share of a client's answers that counts as a move.
@@ -78,14 +78,19 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
     moved.collect()
 }
 
-/// Returns the regions of a pool that are out of service or keep only part of their traffic.
+/// Returns the regions of a pool that are out of service, or may keep only part of their traffic.
 fn reduced_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
     let declared = |region: &RegionId| {
         let own = || state.config.regions.get(region).map_or(0, |region| region.weight);
         pool.weights.get(region).copied().unwrap_or_else(own)
     };
+    let avoided = state.avoided(pool);
+    let degraded = pool.endpoints.iter().filter(|it| avoided.contains_key(&it.id));
+    let degraded = BTreeSet::from_iter(degraded.map(|it| &it.region));
     let is_short = |(region, summary): &(&RegionId, RegionInPool)| {
-        !summary.has_full_traffic() || (summary.weight == 0 && declared(region) > 0)
+        !summary.has_full_traffic()
+            || degraded.contains(region)
+            || (summary.weight == 0 && declared(region) > 0)
     };
     let regions = state.regions_in(pool).into_iter();
     regions.filter(is_short).map(|(region, _)| region).collect()

@@ -120,11 +120,17 @@ impl Outlook {
         let mut endpoints = Vec::new();
         for part in parts.into_iter().flatten() {
             for (region, share) in shares(slice::from_ref(part)) {
-                let served = view.served_endpoints(region, part.choice.basis, kind);
-                // Endpoints of weight 0 are served only if all have that weight, and then count equally.
-                let weights = view.weights_of(&served).into_iter().map(|it| f64::from(it.max(1)));
-                let unit = share * part.part as f64 / whole / weights.clone().sum::<f64>();
-                endpoints.extend(served.into_iter().zip(weights.map(|weight| weight * unit)));
+                let (basis, share) = (part.choice.basis, share * part.part as f64 / whole);
+                let on_trial = view.trial_endpoints(region, basis, kind);
+                let trial = if on_trial.is_empty() { 0.0 } else { view.trial_share(&[region]) };
+                let regular = view.served_endpoints(region, basis, kind);
+                for (served, part) in [(regular, 1.0 - trial), (on_trial, trial)] {
+                    // Endpoints of weight 0 are served only if all have that weight, and then count equally.
+                    let weights =
+                        view.weights_of(&served).into_iter().map(|it| f64::from(it.max(1)));
+                    let unit = share * part / weights.clone().sum::<f64>();
+                    endpoints.extend(served.into_iter().zip(weights.map(|weight| weight * unit)));
+                }
             }
         }
         endpoints.retain(|(_, share)| *share > 0.0);

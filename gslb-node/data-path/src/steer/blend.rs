@@ -6,6 +6,7 @@
 //!                                          `--> 700: chosen without the region; the next region may be split too
 //! ```
 
+use super::avoided::{Avoided, TRIAL_PER_MILLE};
 use super::choice::{Choice, Health, RegionStatus, Selection, choose};
 use super::dial::turn_down;
 use super::region_set::RegionSet;
@@ -52,6 +53,8 @@ struct PendingPart {
     out: RegionSet,
     /// Ramping regions for which these answers have not been split yet.
     ramping: RegionSet,
+    /// Degraded regions that these answers avoid.
+    avoided: RegionSet,
 }
 
 /// Calls `each` with the portions of a client class. A portion is a choice of regions with its share of the answers.
@@ -66,14 +69,17 @@ pub(super) fn portions(
     tiers: &Tiers,
     status: &[RegionStatus],
     stages: Option<&Stages>,
+    avoided: Avoided,
     each: &mut dyn FnMut(Portion),
 ) {
     let health = Health::new(status);
     let ramping = RegionSet::filter(status, |region| (1..WHOLE).contains(&region.kept_per_mille));
-    if stages.is_none() && ramping.is_empty() && !status.iter().any(RegionStatus::is_turned_down) {
-        return each(Portion { selection: choose(tiers, health), part: 1 });
+    let is_split = !ramping.union(avoided.on_trial).is_empty();
+    if stages.is_none() && !is_split && !status.iter().any(RegionStatus::is_turned_down) {
+        let selection = choose(tiers, health.avoiding(avoided.regions, tiers));
+        return each(Portion { selection, part: 1 });
     }
-    share_out(tiers, health, stages, ramping, each);
+    share_out(tiers, health, stages, ramping, avoided, each);
 }
 
 /// Splits the answers into portions. Not inlined, because its lists take about 70 KiB of stack that most queries do not
@@ -84,11 +90,12 @@ fn share_out(
     health: Health<'_>,
     stages: Option<&Stages>,
     ramping: RegionSet,
+    Avoided { regions: avoided, on_trial }: Avoided,
     each: &mut dyn FnMut(Portion),
 ) {
     let mut whole = Portions::new();
-    choices(tiers, health, stages, &mut whole);
-    if ramping.is_empty() {
+    choices(tiers, health.avoiding(avoided, tiers), stages, &mut whole);
+    if ramping.union(on_trial).is_empty() {
         return whole.iter().copied().for_each(each);
     }
     let waiting = stages.map(|stages| stages.waiting(health.status)).unwrap_or_default();
@@ -98,11 +105,17 @@ fn share_out(
     let basis = choose(tiers, health).basis;
     let mut other = Portions::new();
     let mut pending: PerRegion<PendingPart> = PerRegion::new();
-    pending.push(PendingPart { part: ALL_ANSWERS, out: RegionSet::default(), ramping });
-    while let Some(PendingPart { part, out, ramping }) = pending.pop() {
+    let mut all = PendingPart { part: ALL_ANSWERS, out: RegionSet::default(), ramping, avoided };
+    if !on_trial.is_empty() {
+        let part = ALL_ANSWERS / u64::from(WHOLE) * u64::from(TRIAL_PER_MILLE);
+        pending.push(PendingPart { part, avoided: avoided.without(on_trial), ..all });
+        all.part -= part;
+    }
+    pending.push(all);
+    while let Some(this @ PendingPart { part, out, ramping, avoided }) = pending.pop() {
         // Work out where the traffic would go without the regions in `out`. Leave the traffic in place if it would go
         // to regions that are down, taken out by an operator, or awaiting manual failback.
-        let health = health.with_out(out);
+        let health = health.with_out(out).avoiding(avoided, tiers);
         choices(tiers, health, stages, &mut other);
         let is_worse = choose(tiers, health).basis > basis || (waits(&other) && !waits(&whole));
         let next = if is_worse { &whole } else { &other };
@@ -114,8 +127,8 @@ fn share_out(
                 let region = RegionSet::from_iter([at]);
                 let per_mille = health.status.get(at).map_or(0, |region| region.kept_per_mille);
                 let kept = part / u64::from(WHOLE) * u64::from(per_mille);
-                pending.push(PendingPart { part: part - kept, out: out.union(region), ramping });
-                pending.push(PendingPart { part: kept, out, ramping: ramping.without(region) });
+                pending.push(PendingPart { part: part - kept, out: out.union(region), ..this });
+                pending.push(PendingPart { part: kept, ramping: ramping.without(region), ..this });
             }
             None => {
                 let sum = next.iter().map(|portion| portion.part).sum::<u64>().max(1);

@@ -1,5 +1,6 @@
 //! Selects the regions to draw from, based on their tiers and health.
 
+use super::avoided::Avoidance;
 use super::region_set::RegionSet;
 use super::tiers::{Candidate, Tiers};
 use gslb_state::Dial;
@@ -25,6 +26,8 @@ pub struct RegionStatus {
     /// Whether traffic failed over from the region and has not been resumed. This matters only if the policy uses
     /// manual failback.
     pub awaits_failback: bool,
+    /// Whether the region is up only thanks to degraded endpoints.
+    pub avoidance: Avoidance,
 }
 
 impl RegionStatus {
@@ -85,6 +88,22 @@ impl<'s> Health<'s> {
 
     pub(super) fn with_down(self, regions: RegionSet) -> Self {
         Self { up: self.up.without(regions), ..self }
+    }
+
+    /// Returns a copy in which the `avoided` regions are down, unless the client would be left without a region that
+    /// is up. A region that an operator has dialled down to 0 takes no traffic from a degraded region.
+    pub(super) fn avoiding(self, avoided: RegionSet, tiers: &Tiers) -> Self {
+        if avoided.is_empty() {
+            return self;
+        }
+        let others = self.with_down(avoided);
+        let takes_traffic =
+            |at| self.status.get::<usize>(at).is_some_and(|it| it.dial.millionths() > 0);
+        if tiers.regions().intersection(others.up).iter().any(takes_traffic) {
+            others
+        } else {
+            self
+        }
     }
 
     /// Returns a copy in which `regions` are neither up nor servable.

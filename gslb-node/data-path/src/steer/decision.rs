@@ -1,6 +1,7 @@
 //! The complete steering decision for one client class and address family. It also runs at query time, so it must not
 //! allocate.
 
+use super::avoided::Avoided;
 use super::blend::{Part, Portion, WHOLE, portions, split_by_weight};
 use super::choice::{Basis, RegionStatus, Selection};
 use super::classifier::RankRows;
@@ -21,6 +22,8 @@ pub struct Serving {
     pub present: RegionSet,
     /// The status of each region for a client that can use no region in `up`.
     pub down_status: Vec<RegionStatus>,
+    /// The regions that are degraded as a whole, or in this family.
+    pub avoided: Avoided,
 }
 
 impl Serving {
@@ -61,6 +64,7 @@ pub struct Decision<'s> {
     tiers: Tiers,
     status: &'s [RegionStatus],
     stages: Option<&'s Stages>,
+    avoided: Avoided,
     /// The second-choice regions. They get `explored_percent` of the answers, so that their load balancers can measure
     /// the RTT to this client class.
     explored: Option<Portion>,
@@ -74,6 +78,7 @@ impl<'s> Steering<'s> {
             tiers: tiers(self.policy, &regions, self.status, ranks),
             status: self.status,
             stages: self.stages,
+            avoided: self.avoided(),
             explored: None,
             explored_percent: 0,
         };
@@ -87,6 +92,15 @@ impl<'s> Steering<'s> {
             decision.explore(policy, ranks);
         }
         decision
+    }
+
+    fn avoided(self) -> Avoided {
+        match self.serving {
+            // Only a failure switches a name with manual failback.
+            _ if self.stages.is_some_and(Stages::is_manual) => Avoided::default(),
+            Some(serving) => serving.avoided,
+            None => Avoided::from_status(self.status),
+        }
     }
 
     /// Returns the health of the best regions that a client may get, or `None` if a fence excludes the client from
@@ -107,7 +121,7 @@ impl Decision<'_> {
     pub fn for_each(&self, mut each: impl FnMut(Portion)) {
         let scale = if self.explored.is_some() { 100 - self.explored_percent } else { 1 };
         let mut scaled = |portion: Portion| each(Portion { part: portion.part * scale, ..portion });
-        portions(&self.tiers, self.status, self.stages, &mut scaled);
+        portions(&self.tiers, self.status, self.stages, self.avoided, &mut scaled);
         self.explored.into_iter().for_each(each);
     }
 
@@ -123,7 +137,7 @@ impl Decision<'_> {
     /// Returns the regions that the policy chooses, without those that get answers only to measure their RTT.
     pub fn chosen(&self) -> RegionSet {
         let mut chosen = RegionSet::default();
-        portions(&self.tiers, self.status, self.stages, &mut |portion| {
+        portions(&self.tiers, self.status, self.stages, self.avoided, &mut |portion| {
             chosen = chosen.union(portion.selection.regions);
         });
         chosen
@@ -177,8 +191,13 @@ impl Decision<'_> {
                 && self.tiers.weight(*region) > 0
                 && self.status.get(*region).is_some_and(takes_all)
         };
-        let regions: RegionSet =
-            self.tiers.regions().without(chosen).iter().filter(is_second).collect();
+        let regions: RegionSet = self
+            .tiers
+            .regions()
+            .without(chosen.union(self.avoided.regions))
+            .iter()
+            .filter(is_second)
+            .collect();
         if is_regular && !regions.is_empty() {
             let selection = Selection { basis: Basis::Up, regions, is_last_resort: false };
             self.explored_percent = percent.into();

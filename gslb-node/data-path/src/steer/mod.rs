@@ -3,7 +3,7 @@
 //! ```text
 //! location --[classifier: ranks the regions, one u8 per region and filter]--> class
 //! class + policy --[tiers: each filter breaks the ties left by earlier filters]--> tiers, best first
-//! tiers + health --[choice: the first tier with a region that is up]--> weighted regions
+//! tiers + health --[choice: the first tier with a healthy region, or else a degraded one]--> weighted regions
 //! while a drill ramps --[blend: one share with the drilled region, one without]--> two choices
 //! tiers share traffic --[stages: each tier keeps a share and passes the rest on]--> weighted choices
 //! a weight is reduced --[dial: each group keeps a share and passes the rest on]--> weighted choices
@@ -18,6 +18,7 @@
 //! [`crate::compile`] stores the decision of every client class in advance. For other region sets, each query runs the
 //! same code. [`explain`] records the steps.
 
+mod avoided;
 pub mod blend;
 mod choice;
 pub mod classifier;
@@ -32,6 +33,7 @@ mod tiers;
 #[cfg(test)]
 mod tests;
 
+pub use avoided::{Avoidance, Avoided, TRIAL_PER_MILLE};
 pub use blend::{Part, Portion, shares};
 pub use choice::{Basis, Choice, RegionStatus, Selection};
 pub use classifier::{Classifier, RankBuffer, RankRows, Ranks};

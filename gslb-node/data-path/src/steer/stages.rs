@@ -51,6 +51,10 @@ impl Stages {
         })
     }
 
+    pub(super) fn is_manual(&self) -> bool {
+        self.is_manual
+    }
+
     /// Returns the regions that await manual failback.
     pub(super) fn waiting(&self, status: &[RegionStatus]) -> RegionSet {
         RegionSet::filter(status, |region| self.is_manual && region.awaits_failback)

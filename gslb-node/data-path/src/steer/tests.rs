@@ -1,7 +1,7 @@
 //! Regions and policies for the steering tests.
 
 use super::blend::{WHOLE, portions};
-use super::{Part, RegionStatus, Stages, Tiers, shares};
+use super::{Avoidance, Avoided, Part, RegionStatus, Stages, Tiers, shares};
 use gslb_model::{AllDown, Filter, Policy, Region};
 use gslb_state::Dial;
 
@@ -14,6 +14,7 @@ pub(super) const UP: RegionStatus = RegionStatus {
     capacity: Dial::WHOLE,
     kept_per_mille: WHOLE,
     awaits_failback: false,
+    avoidance: Avoidance::None,
 };
 pub(super) const SICK: RegionStatus = RegionStatus { up: false, ..UP };
 pub(super) const OUT: RegionStatus = RegionStatus { servable: false, ..SICK };
@@ -30,7 +31,7 @@ pub(super) fn regions(count: usize) -> Vec<Region> {
 
 pub(super) fn blend(tiers: &Tiers, status: &[RegionStatus], stages: Option<&Stages>) -> Vec<Part> {
     let mut parts = Vec::new();
-    portions(tiers, status, stages, &mut |portion| {
+    portions(tiers, status, stages, Avoided::from_status(status), &mut |portion| {
         parts.push(Part { choice: tiers.choice(portion.selection), part: portion.part });
     });
     parts

@@ -93,7 +93,7 @@ impl World {
     fn fail(&mut self, since_ms: u64, endpoints: &[&str]) {
         let agreed = &mut Arc::make_mut(&mut self.state.health).agreed;
         for id in endpoints {
-            agreed.insert(id.parse().unwrap(), Health { up: false, since_ms });
+            agreed.insert(id.parse().unwrap(), Health::new(false, since_ms));
         }
         self.compile();
     }

@@ -135,7 +135,7 @@ impl Fixture {
         let config = document::read(file, None, &|_| Err(String::new()));
         let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
         let mut state = State { config, generation: Generation::NEWEST, ..State::default() };
-        let down = Health { up: false, since_ms: 1 };
+        let down = Health::new(false, 1);
         Arc::make_mut(&mut state.health).agreed.insert("d1".parse().unwrap(), down);
         let signed = signing.iter().filter_map(|(zone, how)| Some(keys(zone, (*how)?)));
         let keys = Arc::new(signed.flat_map(Arc::unwrap_or_clone).collect());

@@ -79,7 +79,7 @@ impl World {
     fn fail(&mut self, endpoints: &[&str]) {
         let agreed = &mut Arc::make_mut(&mut self.state.health).agreed;
         for id in endpoints {
-            agreed.insert(id.parse().unwrap(), Health { up: false, since_ms: 1 });
+            agreed.insert(id.parse().unwrap(), Health::new(false, 1));
         }
         self.compile();
     }

@@ -81,7 +81,7 @@ impl Zone {
     }
 
     fn set_health(&mut self, region: &str, endpoints: RangeInclusive<u8>, up: bool) {
-        let health = |n| (format!("{region}{n}").parse().unwrap(), Health { up, since_ms: 1 });
+        let health = |n| (format!("{region}{n}").parse().unwrap(), Health::new(up, 1));
         Arc::make_mut(&mut self.state.health).agreed.extend(endpoints.map(health));
         self.engine.published = self.compiler.update(&self.state, &self.geoip).unwrap();
     }

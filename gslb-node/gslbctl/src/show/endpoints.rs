@@ -87,10 +87,11 @@ impl<'r> HealthView<'r> {
             .worst_first()
             .filters(FILTERS);
         for endpoint in &self.reply.endpoints {
-            let since = endpoint.since_ms.map(|at| ago(at, self.reply.now_ms));
+            let since_ms = endpoint.degraded.as_ref().map(|it| it.since_ms).or(endpoint.since_ms);
+            let since = since_ms.map(|at| ago(at, self.reply.now_ms));
             let mut row: Vec<Cell> = vec![
                 endpoint.id.as_str().into(),
-                state(endpoint.state),
+                state(endpoint.condition()),
                 since.unwrap_or_else(|| "-".to_owned()).into(),
                 self.cause_cell(endpoint),
                 self.slowest(endpoint).map_or_else(|| "-".to_owned(), ms).into(),
@@ -105,6 +106,7 @@ impl<'r> HealthView<'r> {
                     Tone::Warn,
                     if vote.up { "up, probe: down" } else { "down, probe: up" },
                 ),
+                Some(vote) if vote.degraded.is_some() => Cell::new(Tone::Warn, "degraded"),
                 Some(vote) if vote.up => {
                     let latency = slowest(self.probes_of(&endpoint.id, line.node));
                     let latency = latency.map_or_else(String::new, |us| format!(" {}", ms(us)));
@@ -120,6 +122,9 @@ impl<'r> HealthView<'r> {
 
     /// Builds the cell that explains an endpoint's state. The cell is empty if all nodes see the endpoint as up.
     fn cause_cell(&self, endpoint: &'r EndpointHealth) -> Cell {
+        if let Some(degraded) = &endpoint.degraded {
+            return Cell::new(Tone::Warn, degraded.reason.as_str());
+        }
         let site = endpoint.site.as_deref().unwrap_or_default();
         let set = match endpoint.why {
             EndpointCause::OwnOverride => {
@@ -257,7 +262,7 @@ fn failed_addresses(endpoint: &EndpointHealth) -> String {
 /// Summarizes the number of endpoints in each state, worst state first.
 fn summary(endpoints: &[EndpointHealth]) -> String {
     let mut states: BTreeMap<(u8, &str), usize> = BTreeMap::new();
-    for state in endpoints.iter().map(|endpoint| endpoint.state) {
+    for state in endpoints.iter().map(EndpointHealth::condition) {
         *states.entry((state.rank(), state.as_str())).or_default() += 1;
     }
     let parts = states.iter().map(|((_, word), number)| format!("{} {word}", count(*number)));
@@ -311,9 +316,10 @@ mod tests {
     fn endpoint(id: &str, state: HealthState, why: &str, reason: &str) -> EndpointHealth {
         let vote = |node| {
             let up = reason.is_empty() || (state == HealthState::Up && node != 3);
-            VoteLine { node, up, since_ms: 1_000, reason: "as told".into() }
+            VoteLine { node, up, degraded: None, since_ms: 1_000, reason: "as told".into() }
         };
         EndpointHealth {
+            degraded: None,
             site: None,
             id: id.into(),
             pool: "web".into(),

@@ -60,6 +60,9 @@ pub(crate) struct Event {
 
 /// Describes how many nodes voted for a health transition, and their reason.
 pub(crate) fn votes(transition: &TurnLine) -> String {
+    if transition.degraded.is_some() {
+        return transition.reason.clone();
+    }
     let agree =
         if transition.state() == HealthState::Up { transition.ups } else { transition.downs };
     format!("{agree} of {} nodes: {}", transition.ups + transition.downs, transition.reason)
@@ -140,7 +143,7 @@ pub(crate) async fn observe(
         at_ms: transition.at_ms,
         kind: match transition.state() {
             HealthState::Up => Kind::Up,
-            HealthState::Failing => Kind::Failing,
+            HealthState::Failing | HealthState::Degraded => Kind::Failing,
             _ => Kind::Down,
         },
         what: format!("{} is {}", transition.endpoint, transition.state()),

@@ -283,6 +283,10 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
         let yes = rotation(regions, region, rtype, max_answers, is_combined)
             .unwrap_or_else(|| "yes".to_owned());
         for endpoint in &region.endpoints {
+            let state = match &endpoint.degraded {
+                Some(cause) => format!("degraded ({})", cause.as_str().replace('_', " ")),
+                None => endpoint.state.clone(),
+            };
             let given = match (endpoint.given, other_type(&endpoint.target, rtype)) {
                 (false, _) => "no".into(),
                 (true, Some(other)) => other.into(),
@@ -292,7 +296,7 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
                 &"",
                 &"",
                 &endpoint.weight,
-                &endpoint.state,
+                &state,
                 &endpoint.id,
                 &endpoint.target,
                 &given,
@@ -374,6 +378,7 @@ mod tests {
     #[test]
     fn endpoints_rotate_beyond_max_answers() {
         let endpoint = |id: u8| ExplainedEndpoint {
+            degraded: None,
             id: format!("f{id}"),
             target: format!("192.0.2.{id}"),
             weight: 1,

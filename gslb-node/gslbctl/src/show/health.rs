@@ -91,6 +91,8 @@ struct Only {
 enum StateArg {
     /// Included in answers.
     Up,
+    /// Up, but with errors, slow or in its cooldown.
+    Degraded,
     /// Failing its health checks, whether or not it is still in answers.
     Down,
     /// Failing its health checks, but still in answers.

@@ -134,7 +134,7 @@ pub(super) fn regions(regions: &[RegionStatus], now_ms: u64) -> Table {
         let (used, weight) = (used(region), weight(region, now_ms));
         let in_use = region.pools.iter().map(describe_pool).collect::<Vec<_>>().join(", ");
         let in_use = Cell::from(in_use).or_short(summarize_pools(&region.pools));
-        let (id, state) = (&region.id, state(region.state));
+        let (id, state) = (&region.id, state(region.condition()));
         table.row(&[id, &state, &share, &answers, &used, &weight, &overridden, &in_use]);
     }
     table
@@ -205,6 +205,9 @@ fn describe_pool(pool: &RegionPool) -> String {
         // The region is in slow start and gets its traffic back gradually.
         text.push_str(&format!(" at {} %", kept / 10));
     }
+    if pool.degraded > 0 {
+        text.push_str(&format!(" ({} degraded)", pool.degraded));
+    }
     if pool.sound != in_use {
         text.push_str(&format!(" ({} healthy)", pool.sound));
     }
@@ -215,7 +218,10 @@ fn describe_pool(pool: &RegionPool) -> String {
 /// degraded pools and counts the remaining pools.
 fn summarize_pools(pools: &[RegionPool]) -> String {
     let is_fully_up = |pool: &&RegionPool| {
-        pool.up == pool.of && pool.sound == pool.of && pool.started_per_mille.is_none()
+        pool.up == pool.of
+            && pool.sound == pool.of
+            && pool.degraded == 0
+            && pool.started_per_mille.is_none()
     };
     let fully_up = pools.iter().filter(is_fully_up).count();
     if pools.len() <= NAMED_POOLS_MAX {
@@ -292,6 +298,7 @@ n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
             runtime: Some(runtime.clone()),
             overridden: Some(serde_json::from_str(drain).unwrap()),
             pools: vec![RegionPool {
+                degraded: 0,
                 pool: "web".into(),
                 weight: 5,
                 runtime: Some(runtime),

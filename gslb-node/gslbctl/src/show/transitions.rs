@@ -1,10 +1,11 @@
 //! The output of `gslbctl health --history`.
 
+use super::endpoints;
 use crate::Result;
 use crate::client::Client;
-use crate::print::{Cell, Output, Table, Tone, utc};
+use crate::print::{Output, Table, utc};
 use crate::read::print_staleness;
-use gslb_api::{HealthState, ReadParams, TurnsReply};
+use gslb_api::{ReadParams, TurnsReply};
 
 /// Prints the committed health transitions, with their votes and reasons.
 pub(super) async fn history(client: &Client, params: ReadParams, output: Output) -> Result<()> {
@@ -15,12 +16,11 @@ pub(super) async fn history(client: &Client, params: ReadParams, output: Output)
             Table::new(&headings).optional(&["VOTES"]).if_empty("no health transitions");
         for transition in &reply.turns {
             let state = transition.state();
-            let tone = if state == HealthState::Up { Tone::Good } else { Tone::Bad };
             let votes = format!("{} up, {} down", transition.ups, transition.downs);
             table.row(&[
                 &utc(transition.at_ms),
                 &transition.endpoint,
-                &Cell::new(tone, state.as_str()),
+                &endpoints::state(state),
                 &votes,
                 &transition.reason,
             ]);

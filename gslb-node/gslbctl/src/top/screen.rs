@@ -84,7 +84,7 @@ pub(super) fn in_order(regions: &[RegionStatus]) -> Vec<(String, u16)> {
 
 fn sorted(regions: &[RegionStatus]) -> Vec<&RegionStatus> {
     let mut regions: Vec<&RegionStatus> = regions.iter().collect();
-    regions.sort_by_key(|region| region.state.rank());
+    regions.sort_by_key(|region| region.condition().rank());
     regions
 }
 
@@ -96,7 +96,7 @@ fn draw_regions(frame: &mut Frame<'_>, area: Rect, board: &InputState, facts: &C
         let total = region.pools.iter().map(|pool| pool.of).sum::<usize>();
         Row::new([
             Line::from(region.id.clone()),
-            Line::styled(region.state.as_str(), Style::new().fg(colour(region.state))),
+            Line::styled(region.condition().as_str(), Style::new().fg(colour(region.condition()))),
             Line::from(format!("{:.1}", region.answers_per_second)).right_aligned(),
             Line::from(percent(region.share_percent)).right_aligned(),
             Line::from(percent(region.used_percent)).right_aligned(),
@@ -126,7 +126,7 @@ fn draw_regions(frame: &mut Frame<'_>, area: Rect, board: &InputState, facts: &C
 fn colour(state: HealthState) -> Color {
     match state {
         HealthState::Up => Color::Green,
-        HealthState::Partial => Color::Yellow,
+        HealthState::Partial | HealthState::Degraded => Color::Yellow,
         HealthState::Down | HealthState::Failing => Color::Red,
         HealthState::Unused | HealthState::Unknown => Color::Reset,
         HealthState::Drained | HealthState::ForcedDown | HealthState::Drill => Color::Magenta,

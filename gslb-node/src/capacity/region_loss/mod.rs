@@ -142,7 +142,7 @@ mod tests {
         assert_eq!(reason(&changed), Some(LossUnknown::Pending));
         let mut failed = State::clone(&state);
         for endpoint in state.config.pools.values().flat_map(|pool| &pool.endpoints) {
-            let health = Health { up: endpoint.region.as_str() != "fra", since_ms: 1 };
+            let health = Health::new(endpoint.region.as_str() != "fra", 1);
             Arc::make_mut(&mut failed.health).agreed.insert(endpoint.id.clone(), health);
         }
         assert_eq!(reason(&failed), Some(LossUnknown::Pending));

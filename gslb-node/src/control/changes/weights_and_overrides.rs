@@ -265,7 +265,7 @@ mod tests {
             let mut state = declared(&traffic_file(all_down));
             for (id, up) in [("f1", false), ("i1", is_iad_up)] {
                 let committed = &mut Arc::make_mut(&mut state.health).agreed;
-                committed.insert(id.parse().unwrap(), Health { up, since_ms: 1 });
+                committed.insert(id.parse().unwrap(), Health::new(up, 1));
             }
             let target = OverrideTarget::Region("fra".parse().unwrap());
             let forced = Override {

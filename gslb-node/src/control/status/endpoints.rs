@@ -5,7 +5,7 @@ use super::health_filter::EndpointFilter;
 use crate::context::{Context, Params, Result, now_ms};
 use crate::health::remarks::Remarks;
 use crate::health::routes::{all_measurements, frozen};
-use crate::health::{Probes, addresses};
+use crate::health::{Probes, addresses, degraded};
 use axum::Json;
 use gslb_api::{
     DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
@@ -41,11 +41,13 @@ pub(crate) async fn health(
     let warnings: BTreeMap<&str, &String> = warnings.collect();
     let mut probes = if params.probes { all_measurements(&own_probes).await } else { Vec::new() };
     let remarks = Remarks::new(if params.probes { &probes } else { &own });
-    let mut endpoints = Vec::new();
+    let (mut endpoints, mut avoided) = (Vec::new(), BTreeMap::new());
     for (pool, declared) in
         state.config.endpoints().filter(|(pool, declared)| filter.matches(pool, declared))
     {
         let mut line = endpoint_health(&answers, pool, declared);
+        let avoided = avoided.entry(&pool.id).or_insert_with(|| state.avoided(pool));
+        line.degraded = degraded::line(state, pool, declared, avoided);
         if held.contains(line.id.as_str()) {
             line.why = EndpointCause::Frozen;
         }
@@ -59,7 +61,8 @@ pub(crate) async fn health(
             line.reason = warnings.get(line.id.as_str()).copied().cloned().unwrap_or_default();
         }
         let fails = answers.checks.result(pool, declared) == CheckResult::Failing;
-        if filter.matches_state(line.state, fails) {
+        if filter.matches_state(line.state, fails) || filter.matches_state(line.condition(), fails)
+        {
             endpoints.push(line);
         }
     }
@@ -122,6 +125,7 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
         region: endpoint.region.to_string(),
         target: endpoint.target.to_string(),
         state: health_state(answers, pool, endpoint),
+        degraded: None,
         site: endpoint.site.as_ref().map(ToString::to_string),
         why: reason.into(),
         agreed_up: committed.map(|h| h.up),

@@ -229,7 +229,7 @@ mod tests {
         file.monitor("m", "icmp");
         file.name("api.g.example", "web");
         let mut state = declared(&file.finish());
-        let failed = |id: &&str| (id.parse().unwrap(), Health { up: false, since_ms: 1 });
+        let failed = |id: &&str| (id.parse().unwrap(), Health::new(false, 1));
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
         statuses_in(&state, zone_failure)
     }
@@ -261,7 +261,7 @@ mod tests {
         file.filter("fence").value("rules", r#"[{ country = "DE", regions = ["fra"] }]"#);
         file.name("pay.g.example", "web").policy("eu");
         let mut state = declared(&file.finish());
-        let down = Health { up: false, since_ms: 1 };
+        let down = Health::new(false, 1);
         Arc::make_mut(&mut state.health).agreed.insert("web-fra-1".parse().unwrap(), down);
         let names = statuses_in(&state, None).names;
         let pay = names.iter().find(|line| line.policy.as_deref() == Some("eu")).unwrap();

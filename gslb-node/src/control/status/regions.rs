@@ -144,6 +144,7 @@ fn count_result(
 ) {
     let result = current.checks.result(pool, endpoint);
     region.sound += usize::from(result != CheckResult::Failing);
+    region.degraded += usize::from(current.state.degraded(pool, endpoint).is_some());
     region.unknown += usize::from(result == CheckResult::NoResult);
     region.failing += usize::from(current.failing.contains(&endpoint.id));
 }
@@ -155,6 +156,7 @@ fn full_drill<'s>(state: &'s State, region: &RegionId) -> Option<&'s Drill> {
 /// Builds the status of a region in a pool. The caller fills in the counts of health check results.
 fn region_pool(state: &State, pool: &Pool, region: &RegionId, counts: RegionInPool) -> RegionPool {
     RegionPool {
+        degraded: 0,
         pool: pool.id.to_string(),
         weight: counts.weight,
         runtime: runtime_weight_line(state, &(Some(pool.id.clone()), region.clone())),
@@ -243,6 +245,7 @@ mod tests {
         let (declared, min_healthy, is_up) = (2, 1, up > 0);
         let (pool, weight, runtime, started_per_mille) = ("web".to_owned(), 100, None, None);
         RegionPool {
+            degraded: 0,
             pool,
             weight,
             runtime,

@@ -10,6 +10,7 @@ use crate::context::text::format_span;
 use crate::control::warnings::fences;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
+use crate::health::degraded;
 use crate::zones::warnings::held_summary;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{
@@ -25,7 +26,8 @@ use std::collections::BTreeSet;
 /// Maximum number of regions that the summary lists by name.
 const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 7] = [
+const CLIENT_AFFECTING: [WarningCode; 8] = [
+    WarningCode::DegradedServed,
     WarningCode::FamilyOut,
     WarningCode::Capacity,
     WarningCode::ForcedUp,
@@ -384,6 +386,9 @@ impl SummaryInputs<'_> {
             _ if state.awaiting_failback.keys().any(|(_, awaiting)| awaiting == region) => {
                 format!("{region} has recovered and awaits failback (gslbctl failback)")
             }
+            _ if let Some(cause) = degraded::cause_in(state, region) => {
+                format!("{region} is degraded ({cause})")
+            }
             _ if state.load_shedding.contains_key(region) => {
                 format!("{region} is at its capacity or limits")
             }
@@ -444,7 +449,7 @@ mod tests {
         let mut state = declared(&file.finish());
         for id in ["web-fra-1", "web-iad-1"] {
             let agreed = &mut Arc::make_mut(&mut state.health).agreed;
-            let health = Health { up: !down.contains(&id), since_ms: MINUTE };
+            let health = Health::new(!down.contains(&id), MINUTE);
             agreed.insert(id.parse().unwrap(), health);
         }
         state

@@ -106,8 +106,7 @@ mod tests {
     /// awaits manual failback.
     fn metric_lines(down: &[&str], awaits_failback: bool) -> Vec<String> {
         let mut state = State { config: parse_config(&traffic_file()), ..State::default() };
-        let failed =
-            |id: &&str| (id.parse::<EndpointId>().unwrap(), Health { up: false, since_ms: 1 });
+        let failed = |id: &&str| (id.parse::<EndpointId>().unwrap(), Health::new(false, 1));
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
         if awaits_failback {
             let key = ("web".parse().unwrap(), "fra".parse().unwrap());

@@ -86,7 +86,7 @@ mod tests {
         file.filter("fence").value("rules", rules.as_str());
         file.name("www.g.example", "web").policy("eu");
         let mut state = declared(&file.finish());
-        let failed = |id: &&str| (id.parse().unwrap(), Health { up: false, since_ms: 1 });
+        let failed = |id: &&str| (id.parse().unwrap(), Health::new(false, 1));
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
         warnings(&state)
     }

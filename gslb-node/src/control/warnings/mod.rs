@@ -16,6 +16,7 @@ use crate::context::consistency::has_lost_quorum;
 use crate::control::admission::alarm;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
+use crate::health::degraded::DegradedGroups;
 use crate::health::site_warnings;
 use crate::members::Members;
 use crate::takeover::overview::Overview;
@@ -81,6 +82,7 @@ impl ClusterView<'_> {
         let hidden = features.zones.hidden(state);
         let takeovers = Overview::new(&features.context, state);
         let file_error = features.context.cluster.emergency_file_error();
+        let degraded = DegradedGroups::new(state);
         let groups = [
             (WarningCode::Emergency, emergency::warnings::uncommitted(self.emergency, file_error)),
             (WarningCode::EmergencyDropped, emergency::warnings::dropped(self.emergency)),
@@ -108,6 +110,8 @@ impl ClusterView<'_> {
             ),
             (WarningCode::VerdictsFrozen, frozen),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
+            (WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
+            (WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
             (WarningCode::NamesStay, StayingNames::describe(self.stays)),
             (WarningCode::FamilyOut, pools::family_warnings(state)),
             (WarningCode::AddressDown, health::addresses::warnings(state)),
@@ -151,6 +155,7 @@ impl ClusterView<'_> {
                 WarningCode::UpgradeUnfinished,
                 members::upgrade::notes(self.nodes, self.state.generation),
             ),
+            (WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
             (WarningCode::References, site_warnings::reference_notes(self.state, self.nodes)),
             (WarningCode::SiteLoss, site_warnings::site_loss_notes(self.state, &self.state.config)),
             (WarningCode::PartialWeight, self.remarks.share_notes(self.state)),

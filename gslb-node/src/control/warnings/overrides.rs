@@ -134,7 +134,7 @@ mod tests {
         let target = OverrideTarget::Region("fra".parse().unwrap());
         let mut state = set(target, OverrideKind::ForceUp, None);
         assert!(forced_warnings(&state).is_empty());
-        let down = Health { up: false, since_ms: 1 };
+        let down = Health::new(false, 1);
         for id in ["web-fra-1", "web-iad-1"] {
             let health = Arc::make_mut(&mut state.health);
             health.agreed.insert(id.parse().unwrap(), down.clone());

@@ -151,7 +151,7 @@ mod tests {
         let mut state = declared(&file.finish());
         assert_eq!(family_warnings(&state), Vec::<String>::new());
         let fail = |state: &mut State, id: &str| {
-            let down = Health { up: false, since_ms: 1 };
+            let down = Health::new(false, 1);
             Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), down);
         };
         fail(&mut state, "b");

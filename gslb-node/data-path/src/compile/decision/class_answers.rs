@@ -69,7 +69,7 @@ impl ClassAnswers {
         let drawn = self.table.sticky(0)?.draw(client, qtype(kind))?;
         let (_, _, rdatas) = self.bodies.rrset(drawn.answers.for_qtype(qtype(kind))?)?;
         let rdata: &[u8] = rdatas.first()?;
-        let served = |kind| view.served_endpoints(drawn.region.into(), basis, kind);
+        let served = |kind| view.possible_endpoints(drawn.region.into(), basis, kind);
         [Kind::Alias, kind].into_iter().flat_map(served).find(|endpoint| match &endpoint.target {
             Target::Address(IpAddr::V4(v4)) => v4.octets().as_slice() == rdata,
             Target::Address(IpAddr::V6(v6)) => v6.octets().as_slice() == rdata,
@@ -80,4 +80,23 @@ impl ClassAnswers {
 
 fn qtype(kind: Kind) -> u16 {
     if kind == Kind::V6 { rtype::AAAA } else { rtype::A }
+}
+
+#[cfg(test)]
+impl ClassAnswers {
+    /// Returns the share of each IPv4 address, if clients use the addresses of an answer equally.
+    pub(in crate::compile) fn address_shares(&self) -> std::collections::BTreeMap<Vec<u8>, f64> {
+        let mut shares = std::collections::BTreeMap::new();
+        let draws: u32 = 1 << 14;
+        for draw in (0..draws).map(|n| u64::from(n) << 50) {
+            let drawn = self.table.draw(0, draw).unwrap();
+            let (_, _, rdatas) =
+                self.bodies.rrset(drawn.answers.for_qtype(rtype::A).unwrap()).unwrap();
+            for rdata in &rdatas {
+                *shares.entry(rdata.to_vec()).or_default() +=
+                    1.0 / f64::from(draws) / rdatas.len() as f64;
+            }
+        }
+        shares
+    }
 }

@@ -323,14 +323,18 @@ impl<'v> Rows<'v> {
                 .map(|(answers, _)| Candidate::new("", 1.0, answers))
                 .collect());
         }
-        let aliases = self.view.served_endpoints(region, basis, Kind::Alias);
-        let served = if aliases.is_empty() {
-            self.view.served_endpoints(region, basis, kind)
-        } else {
-            aliases
-        };
+        let is_alias = !self.view.served_endpoints(region, basis, Kind::Alias).is_empty();
+        let kind = if is_alias { Kind::Alias } else { kind };
+        let served = self.view.served_endpoints(region, basis, kind);
         let is_weighted = served.iter().any(|endpoint| endpoint.weight > 0);
-        let to_candidate = |endpoint: &&Endpoint| {
+        let weight = |endpoint: &Endpoint| if is_weighted { endpoint.weight.into() } else { 1.0 };
+        let mut weighted = Vec::from_iter(served.into_iter().map(|it| (it, weight(it))));
+        let on_trial = self.view.trial_endpoints(region, basis, kind);
+        let (sum, share) =
+            (weighted.iter().map(|it| it.1).sum::<f64>(), self.view.trial_share(&[region]));
+        let each = sum * share / (1.0 - share) / on_trial.len() as f64;
+        weighted.extend(on_trial.into_iter().map(|endpoint| (endpoint, each)));
+        let to_candidate = |(endpoint, weight): (&Endpoint, f64)| {
             let (bodies, ttl) = (&mut self.answers.bodies, self.answers.ttl);
             let answers = match &endpoint.target {
                 Target::Alias(target) => {
@@ -345,10 +349,9 @@ impl<'v> Rows<'v> {
                     Answers::Addresses { a: None, aaaa }
                 }
             };
-            let weight = if is_weighted { endpoint.weight.into() } else { 1.0 };
             Ok(Candidate::new(endpoint.id.as_str(), weight, answers).at(&endpoint.target))
         };
-        served.iter().map(to_candidate).collect()
+        weighted.into_iter().map(to_candidate).collect()
     }
 
     /// Returns the answers that combine the endpoints of all regions of a choice. There is one answer with all
@@ -384,12 +387,32 @@ impl<'v> Rows<'v> {
             let rdatas: BTreeSet<Vec<u8>> = regions.iter().flat_map(region_rdatas).collect();
             return self.answers.records(records.rtype, &rdatas);
         }
-        let served = |kind| -> Vec<&Endpoint> {
-            regions
-                .iter()
-                .flat_map(|region| self.view.served_endpoints(*region, basis, kind))
-                .collect()
+        let view = self.view;
+        let served = |kind| {
+            Vec::from_iter(regions.iter().flat_map(|at| view.served_endpoints(*at, basis, kind)))
         };
+        let regular = self.answers_with(served)?;
+        let share = view.trial_share(regions);
+        if share == 0.0 {
+            return Ok(regular);
+        }
+        let trial = self.answers_with(|kind| {
+            let found = regions.iter().flat_map(|at| view.trial_endpoints(*at, basis, kind));
+            Some(Vec::from_iter(found))
+                .filter(|all| !all.is_empty())
+                .unwrap_or_else(|| served(kind))
+        })?;
+        let scaled = |all: RegionAnswers, share: f64| {
+            all.into_iter().map(move |(it, part)| (it, (f64::from(part) * share).ceil() as u32))
+        };
+        Ok(scaled(regular, 1.0 - share).chain(scaled(trial, share)).collect())
+    }
+
+    /// Encodes the answers with the endpoints that `served` returns for each kind.
+    fn answers_with(
+        &mut self,
+        served: impl Fn(Kind) -> Vec<&'v Endpoint>,
+    ) -> Result<RegionAnswers, TableError> {
         let aliases = served(Kind::Alias);
         if !aliases.is_empty() {
             return self.answers.aliases(&aliases);

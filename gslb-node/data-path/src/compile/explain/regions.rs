@@ -6,7 +6,7 @@ use crate::compile::decision::class_answers::ClassAnswers;
 use crate::compile::decision::client_hash::StickyClient;
 use crate::compile::pool::pool_view::{Kind, PoolView};
 use crate::steer::blend::WHOLE;
-use crate::steer::{Part, Ranks, RegionStatus, Serving, shares};
+use crate::steer::{Avoidance, Part, Ranks, RegionStatus, Serving, shares};
 use gslb_api::released_text::FAILING;
 use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, StickyAssignment};
 use gslb_model::percent::format_per_mille;
@@ -80,7 +80,8 @@ impl<'v> Chosen<'v> {
             let here =
                 move |part: &&Part| part.choice.candidates.iter().any(|c| c.region == region);
             let parts = self.parts(kind).iter().filter(here);
-            parts.flat_map(move |part| self.view.served_endpoints(region, part.choice.basis, kind))
+            parts
+                .flat_map(move |part| self.view.possible_endpoints(region, part.choice.basis, kind))
         };
         kinds.flat_map(of_kind).collect()
     }
@@ -133,6 +134,9 @@ fn reduction_reason(
         let (worst, reason) = states.max_by_key(|(state, _)| *state)?;
         return Some(format!("is {worst} ({reason})"));
     }
+    if status.avoidance != Avoidance::None {
+        return Some("is degraded, so healthy regions are preferred".to_owned());
+    }
     let mut reasons: Vec<String> =
         state.reductions(&pool.id, region).map(|(cause, _)| cause.to_string()).collect();
     if status.capacity != Dial::WHOLE {
@@ -159,7 +163,9 @@ fn family_exclusion_reason(
 ) -> Option<String> {
     let is_out = view.status.get(region)?.up && !serving.unfenced(&view.status).0.contains(region);
     let (family, rtype) = if kind == Kind::V6 { ("IPv6", "AAAA") } else { ("IPv4", "A") };
-    is_out.then(|| format!("has no {family} endpoint that is up, so it gets no {rtype} queries"))
+    let lacks = if is_out { "up" } else { "healthy" };
+    (is_out || serving.avoided.regions.contains(region))
+        .then(|| format!("has no {family} endpoint that is {lacks}, so it gets no {rtype} queries"))
 }
 
 /// Describes the current state of a pool's regions. The traffic shares and the served endpoints come from `chosen`.
@@ -192,6 +198,7 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
                     Some(Exclusion::Waiting) => "down (new address, no verdict yet)".to_owned(),
                     None => format!("{state_name} ({reason})"),
                 },
+                degraded: state.degraded(&view.pool, e).map(|it| it.cause.into()),
                 given: served.contains(&e) && !chosen.is_assigned_elsewhere(e),
             }
         });

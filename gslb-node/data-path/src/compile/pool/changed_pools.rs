@@ -25,6 +25,7 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         brakes: _,
         offline_regions,
         rescued,
+        settling,
     } = new.traffic();
     if !has_same_pools(old, new) || old.drills.running != drills.running {
         return None;
@@ -36,6 +37,7 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
     endpoints.extend(differing(&old.server_shares, server_shares));
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
     endpoints.extend(differing(&old.rescued, rescued));
+    endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(old.disputed.symmetric_difference(disputed));
 
     let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
@@ -115,6 +117,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         disputed: _,
         offline_regions: _,
         rescued: _,
+        settling: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.slow_starts, slow_starts, is_removed);

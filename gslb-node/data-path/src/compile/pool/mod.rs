@@ -2,12 +2,15 @@
 //!
 //! `pool_view` combines a pool with its health, weights and overrides; `subtract` adds the probe results of a node
 //! that is cut off. `changed_pools` and `name_index` find the names that a change affects, and `declared_names`
-//! rebuilds their tables. `shares` and `shortage` summarise the result for reports. `addresses` resolves
-//! endpoints that have a host name.
+//! rebuilds their tables. `addresses` resolves endpoints that have a host name, and `degraded` removes the
+//! degraded endpoints that a region can do without.
 
 pub(crate) mod addresses;
 pub(super) mod changed_pools;
 pub(super) mod declared_names;
+mod degraded;
+#[cfg(test)]
+mod degraded_tests;
 mod name_index;
 mod partial_weight;
 pub mod pool_view;

@@ -1,11 +1,12 @@
 //! The view of a pool at one revision: the effective weights of its regions and the states of its endpoints.
 
 use super::addresses::{address_states, address_weights, endpoint_states, with_split_weights};
+use super::degraded::group_avoidance;
 use super::partial_weight::Capacity;
 use crate::steer::classifier::regions_of;
-use crate::steer::{Basis, RegionSet, RegionStatus, Serving};
+use crate::steer::{Avoidance, Avoided, Basis, RegionSet, RegionStatus, Serving};
 use gslb_model::{Endpoint, Pool, Region, Target};
-use gslb_state::{Dial, EndpointState, State};
+use gslb_state::{AvoidedEndpoints, Dial, EndpointState, State};
 use std::sync::Arc;
 
 /// The steering-relevant state of a pool at one revision. Equal views give equal decisions.
@@ -16,6 +17,7 @@ pub struct PoolView {
     pub status: Vec<RegionStatus>,
     /// The state of each endpoint, in the pool's order.
     pub states: Vec<EndpointState>,
+    pub(in crate::compile) avoided: AvoidedEndpoints,
     /// For each of `regions`, the indexes of its endpoints in the pool.
     members: Vec<Vec<usize>>,
     /// Whether alias endpoints are resolved to addresses, so that the answer is never a CNAME.
@@ -37,7 +39,7 @@ impl PoolView {
     pub fn with_resolution(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
         let pool = &*state.followed_pool(pool);
         let with_states = |states| {
-            let view = Self::with_states(state, pool, states);
+            let view = Self::with_states(state, pool, states, state.avoided(pool));
             if is_resolved { view.resolved(state) } else { view }
         };
         let view = with_states(state.endpoint_states(pool));
@@ -46,17 +48,30 @@ impl PoolView {
         Self { last_good, ..view }
     }
 
-    fn with_states(state: &State, pool: &Arc<Pool>, states: Vec<EndpointState>) -> Self {
+    fn with_states(
+        state: &State,
+        pool: &Arc<Pool>,
+        states: Vec<EndpointState>,
+        avoided: AvoidedEndpoints,
+    ) -> Self {
         let regions: Vec<Arc<Region>> =
             regions_of(&state.config, pool).into_iter().cloned().collect();
         let mut next_states = states.iter();
         let summaries = state.regions_if(pool, |_| next_states.next() == Some(&EndpointState::Up));
         let members = members(pool, &regions);
+        // Degraded endpoints must not make a name with manual failback spill over to its standby.
+        let counts_degraded = avoided.is_empty() || state.has_manual_failback(&pool.id);
         let status = |(region, members): (&Arc<Region>, &Vec<usize>)| {
             let summary = summaries.get(&region.id)?;
             let here = endpoints_at(pool, &states, members);
-            let capacity =
-                pool.partial_weight.then(|| Capacity::new(state, here.clone())).flatten();
+            let avoidance = group_avoidance(&avoided, here.clone(), summary.needs);
+            let counts_degraded = counts_degraded || avoidance != Avoidance::None;
+            let in_use = here.clone().map(|(endpoint, state)| {
+                let is_unused = !counts_degraded && avoided.contains_key(&endpoint.id);
+                (endpoint, if is_unused { EndpointState::Sick } else { state })
+            });
+            let up = in_use.clone().filter(|(_, state)| *state == EndpointState::Up).count();
+            let capacity = pool.partial_weight.then(|| Capacity::new(state, in_use)).flatten();
             let (weight, capacity) = match capacity {
                 None => (summary.weight, Dial::WHOLE),
                 Some(capacity) if state.keeps_old_partial_weight(&pool.id) => {
@@ -67,12 +82,13 @@ impl PoolView {
             Some(RegionStatus {
                 up: summary.is_up(),
                 servable: here.clone().any(|(_, state)| state <= EndpointState::Sick),
-                endpoints: (summary.up, summary.declared),
+                endpoints: (up, summary.declared),
                 weight,
                 dial: summary.dial,
                 capacity,
                 kept_per_mille: summary.kept,
                 awaits_failback: summary.awaits_failback,
+                avoidance,
             })
         };
         // `filter_map` drops no region here, because each region has an endpoint in this pool.
@@ -83,6 +99,7 @@ impl PoolView {
             regions,
             status,
             states,
+            avoided,
             members,
             is_resolved: false,
             has_split_weights: false,
@@ -99,7 +116,7 @@ impl PoolView {
         if state.counts_each_address(&pool.id) {
             // Count an address in the state of its endpoint, as releases without a health per address did.
             let whole = endpoint_states((&self.pool, &self.states), &pool);
-            let counted = Self::with_states(state, &with_split_weights(&pool), whole);
+            let counted = Self::with_states(state, &with_split_weights(&pool), whole, self.avoided);
             return Self { states, is_resolved: true, has_split_weights: true, ..counted };
         }
         let members = members(&pool, &self.regions);
@@ -149,9 +166,15 @@ impl PoolView {
             true => *best == Some(EndpointState::Up),
             false => best.is_some() && region.servable == is_servable(*best),
         };
+        let avoided = Avoided::new(self.status.iter().enumerate().map(|(at, region)| {
+            let of_kind = self.endpoints_in(at).filter(|(e, _)| kind.matches(&e.target));
+            let in_family = group_avoidance(&self.avoided, of_kind, 1);
+            if region.up { region.avoidance.max(in_family) } else { Avoidance::None }
+        }));
+        let is_same = regions.iter().all(agrees) && avoided == Avoided::from_status(&self.status);
         // No restriction is needed if the status of every region also holds for the family, or if the pool has no
         // endpoint of the family.
-        if regions.iter().all(agrees) || regions.iter().all(|(_, best)| best.is_none()) {
+        if is_same || regions.iter().all(|(_, best)| best.is_none()) {
             return None;
         }
         let down_status = regions.iter().map(|(region, best)| RegionStatus {
@@ -166,6 +189,7 @@ impl PoolView {
             up: RegionSet::filter(&regions, |(region, best)| region.up && best.is_some()),
             present: RegionSet::filter(&regions, |(_, best)| best.is_some()),
             down_status: down_status.collect(),
+            avoided,
         })
     }
 
@@ -201,8 +225,11 @@ impl PoolView {
         // If no endpoint of this address family is healthy, use those in the next best state. The record types of a
         // name must not depend on health.
         for limit in [worst, EndpointState::Sick, EndpointState::ForcedDown] {
-            let eligible: Vec<&Endpoint> =
+            let mut eligible: Vec<&Endpoint> =
                 of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();
+            if limit == EndpointState::Up {
+                self.drop_degraded(region, &mut eligible);
+            }
             let weighted: Vec<&Endpoint> =
                 eligible.iter().copied().filter(|e| e.weight > 0).collect();
             if !eligible.is_empty() {

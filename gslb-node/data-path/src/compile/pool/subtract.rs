@@ -56,9 +56,7 @@ pub fn subtracted(state: &State, own: &OwnVerdicts, now_ms: u64) -> Subtracted {
     let addresses = removable_addresses(state, own).into_iter().map(|subject| (subject, false));
     let subjects = endpoints.map(|(id, up)| (id.into(), up)).chain(addresses);
     subjects
-        .map(|(subject, up)| {
-            (subject, Health { up, since_ms: if up { now_ms } else { state.time_ms } })
-        })
+        .map(|(subject, up)| (subject, Health::new(up, if up { now_ms } else { state.time_ms })))
         .collect()
 }
 

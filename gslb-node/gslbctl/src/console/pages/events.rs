@@ -96,6 +96,7 @@ mod tests {
     #[test]
     fn simultaneous_failures_are_one_event() {
         let transition = |endpoint: &str, up, at_ms| TurnLine {
+            degraded: None,
             index: 1,
             at_ms,
             endpoint: endpoint.to_owned(),

@@ -11,8 +11,8 @@ use crate::traffic;
 use askama::Template;
 use axum::extract::Path;
 use gslb_api::{
-    EndpointHealth, HealthParams, HealthReply, ProbeLine, RegionPool, RegionStatus, StatusReply,
-    TurnsReply, VantageLine,
+    EndpointHealth, HealthParams, HealthReply, HealthState, ProbeLine, RegionPool, RegionStatus,
+    StatusReply, TurnsReply, VantageLine,
 };
 use std::collections::BTreeSet;
 
@@ -86,7 +86,7 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
         .overrides
         .retain(|entry| entry.target == id || endpoint_ids.contains(entry.target.as_str()));
     health.endpoints.retain(|row| {
-        visit.filter.matches([&id, &row.id, &row.pool, &row.target, &row.state.to_string()])
+        visit.filter.matches([&id, &row.id, &row.pool, &row.target, &row.condition().to_string()])
     });
     // The order ignores the health, so that rows do not move while the page is open.
     health.endpoints.sort_by(|a, b| (&a.pool, &a.id).cmp(&(&b.pool, &b.id)));
@@ -153,5 +153,10 @@ fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> 
         (true, None) => "up".to_owned(),
         (false, _) => vote.reason.chars().take(CELL_CHARS_MAX).collect(),
     };
-    Cell { tone: if vote.up { Mark::Up } else { Mark::Down }, short, whole: vote.reason.clone() }
+    let state = if vote.up { HealthState::Up } else { HealthState::Down };
+    Cell {
+        tone: Mark::of(state.or_degraded(vote.degraded.is_some())),
+        short,
+        whole: vote.reason.clone(),
+    }
 }

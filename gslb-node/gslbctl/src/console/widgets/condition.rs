@@ -17,7 +17,7 @@ pub(in crate::console) enum Level {
     NearlyFull,
     /// The region is healthy, but an operator has changed its traffic.
     Manual,
-    /// The region is up in every pool, but some of its endpoints have failed.
+    /// The region is up in every pool, but some of its endpoints have failed or are degraded.
     Degraded,
     Up,
     Unused,
@@ -47,6 +47,7 @@ impl Level {
             HealthState::Unknown => Self::Unknown,
             HealthState::Down => Self::Down,
             HealthState::Partial => Self::Partial,
+            HealthState::Degraded => Self::Degraded,
             HealthState::Unused => Self::Unused,
             // These states hide the health check results, which decide whether the region can return to service.
             HealthState::Drained | HealthState::ForcedDown | HealthState::Drill => {
@@ -58,7 +59,9 @@ impl Level {
             }
             HealthState::Up if used > 100.0 || region.kept_per_mille.is_some() => Self::Overloaded,
             HealthState::Up if bar::is_nearly_full(used) => Self::NearlyFull,
-            HealthState::Up if region.pools.iter().any(|pool| pool.sound < pool.of) => {
+            HealthState::Up
+                if region.pools.iter().any(|pool| pool.sound < pool.of || pool.degraded > 0) =>
+            {
                 Self::Degraded
             }
             HealthState::Up if manual_action(region).is_some() => Self::Manual,

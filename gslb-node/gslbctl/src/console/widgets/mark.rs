@@ -26,7 +26,7 @@ impl Mark {
     pub(in crate::console) fn of(state: HealthState) -> Self {
         match state {
             HealthState::Up => Self::Up,
-            HealthState::Partial => Self::Warn,
+            HealthState::Partial | HealthState::Degraded => Self::Warn,
             HealthState::Failing => Self::Failing,
             HealthState::Down => Self::Down,
             HealthState::Drained | HealthState::ForcedDown | HealthState::Drill => Self::Hand,

@@ -50,10 +50,16 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
     let (status, reply, mut endpoints) = (status?, reply?, health?.endpoints);
     let mut states = BTreeMap::new();
     for endpoint in &endpoints {
-        *states.entry(endpoint.state.as_str()).or_default() += 1;
+        *states.entry(endpoint.condition().as_str()).or_default() += 1;
     }
     let matches = |line: &EndpointHealth| {
-        filter.matches([&*line.id, &line.pool, &line.region, &line.target, line.state.as_str()])
+        filter.matches([
+            &*line.id,
+            &line.pool,
+            &line.region,
+            &line.target,
+            line.condition().as_str(),
+        ])
     };
     // A filter that matches only names of the pool keeps all endpoints.
     if endpoints.iter().any(matches) || !reply.names.iter().any(|line| table::matches(line, filter))

@@ -1,0 +1,140 @@
+//! Tests for deriving the degraded state from votes.
+
+use super::verdict_tests::{ALL, cluster, traffic};
+use crate::bench::Bench;
+use crate::command::ReportProbes;
+use crate::feed::Serving;
+use crate::{Command, Degradation, Generation, Report, State, Unsettled};
+use Degradation::{Cooldown, FailedProbes};
+
+impl Bench {
+    fn vote_degraded(&mut self, node: u64, cause: Degradation, endpoints: &[&str]) {
+        let ids = || endpoints.iter().map(|id| id.parse().unwrap());
+        let changes = ids().map(|id| (id, true, cause.to_string())).collect();
+        let report = Report { node, incarnation: 1, seq: self.state.index + 1, changes };
+        let report = ReportProbes::new(&self.state, report, Default::default(), Vec::new());
+        let degraded = ids().map(|id| (id, cause)).collect();
+        self.done(Command::ReportProbes(ReportProbes { degraded, ..report }));
+    }
+
+    fn avoided(&self) -> String {
+        let [own, observed] = [&self.state, Serving::from_state(&self.state).state()]
+            .map(|state| state.avoided(&state.config.pools["web"]));
+        assert_eq!(own, observed);
+        Vec::from_iter(own.keys().map(|id| id.as_str())).join(" ")
+    }
+}
+
+fn healthy(nodes: u64, monitor: &str, pool: &str) -> Bench {
+    let mut bench = cluster(nodes, monitor, pool);
+    bench.tick_ms = 1;
+    (1..=nodes).for_each(|node| bench.vote(node, true, &ALL));
+    bench
+}
+
+#[test]
+fn degradation_follows_the_quorum_and_down_votes_support_it() {
+    let mut bench = healthy(3, "", "");
+    bench.vote_degraded(1, FailedProbes, &["fra-1", "iad-1"]);
+    assert_eq!(bench.avoided(), "");
+    bench.vote_degraded(2, FailedProbes, &["fra-1"]);
+    bench.vote(2, false, &["iad-1"]);
+    assert_eq!((bench.avoided().as_str(), bench.down().len()), ("fra-1 iad-1", 0));
+    let newest = bench.state.health_transitions.newest().next().unwrap();
+    assert_eq!(
+        (newest.up, newest.degraded, &*newest.reason),
+        (true, Some(FailedProbes), "failed probes")
+    );
+    bench.vote(1, true, &ALL);
+    assert_eq!(bench.avoided(), "");
+
+    let mut any = healthy(3, "quorum = \"any\"", "");
+    any.vote_degraded(3, FailedProbes, &["fra-1"]);
+    assert_eq!(any.avoided(), "fra-1");
+}
+
+#[test]
+fn cooldown_needs_a_committed_failure_and_lasts_through_a_tie() {
+    let mut bench = healthy(2, "", "");
+    (1..=2).for_each(|node| bench.vote(node, false, &["fra-1"]));
+    bench.vote(1, true, &["fra-1"]);
+    (1..=2).for_each(|node| bench.vote_degraded(node, Cooldown, &["iad-1"]));
+    bench.vote_degraded(2, Cooldown, &["fra-1"]);
+    assert_eq!((bench.avoided().as_str(), bench.down().len()), ("fra-1", 0));
+    bench.vote(2, true, &["fra-1"]);
+    assert_eq!(bench.avoided(), "");
+}
+
+#[test]
+fn errors_of_most_working_endpoints_are_ignored() {
+    let mut bench = healthy(1, "", "");
+    bench.vote_degraded(1, FailedProbes, &ALL[..3]);
+    assert_eq!(bench.avoided(), "fra-1 fra-2 iad-1");
+    bench.vote(1, false, &["sin-2"]);
+    assert_eq!(bench.avoided(), "", "3 of 5");
+    bench.vote_degraded(1, Cooldown, &["sin-2"]);
+    assert_eq!(bench.avoided(), "fra-1 fra-2 iad-1 sin-2");
+    bench.vote_degraded(1, FailedProbes, &ALL[..5]);
+    assert_eq!(bench.avoided(), "sin-2");
+    assert!(bench.state.brakes.pools.is_empty());
+}
+
+#[test]
+fn no_client_moves_to_an_endpoint_that_the_brake_holds() {
+    let mut bench = healthy(1, "", "");
+    bench.vote(1, false, &ALL);
+    bench.vote_degraded(1, FailedProbes, &["fra-1"]);
+    assert_eq!((bench.avoided().as_str(), bench.state.brakes.pools.len()), ("", 1));
+}
+
+#[test]
+fn slow_start_begins_after_the_cooldown() {
+    let mut bench = healthy(1, "", "slow_start = \"1m\"");
+    bench.vote(1, false, &ALL[..2]);
+    bench.vote_degraded(1, Cooldown, &ALL[..2]);
+    bench.pass(120_000);
+    bench.vote(1, true, &ALL);
+    assert_eq!(bench.kept_share("fra"), 100);
+}
+
+#[test]
+fn ttl_is_short_for_a_minute_after_a_failure() {
+    let unsettled = |state: &State| {
+        let observed = Serving::from_state(state);
+        observed.state().unsettled(&observed.state().config.pools["web"])
+    };
+    let mut bench = healthy(1, "", "");
+    bench.vote(1, false, &["fra-1"]);
+    bench.vote(1, true, &["fra-1"]);
+    bench.pass(59_000);
+    assert_eq!(unsettled(&bench.state), Some(Unsettled::RecentFailure("fra-1".parse().unwrap())));
+    assert_eq!(bench.state.next_expiry(), Some(65_000));
+    bench.pass(5_000);
+    assert_eq!((unsettled(&bench.state), bench.state.next_expiry()), (None, None));
+
+    let mut old = Bench::new(Generation::FIFTEENTH, 1, &traffic("", ""));
+    old.vote(1, true, &ALL);
+    old.vote(1, false, &["fra-1"]);
+    assert_eq!(unsettled(&old.state), None);
+}
+
+#[test]
+fn region_stays_up_only_through_endpoints_that_never_left() {
+    let mut bench = healthy(1, "", "");
+    let has_stayed_up = |bench: &Bench| bench.state.has_region_stayed_up(&"fra-1".parse().unwrap());
+    bench.vote(1, false, &["fra-1"]);
+    assert!(has_stayed_up(&bench));
+    bench.vote(1, false, &["fra-2"]);
+    assert!(!has_stayed_up(&bench));
+    bench.vote(1, true, &["fra-2"]);
+    assert!(!has_stayed_up(&bench));
+}
+
+#[test]
+fn degradation_survives_a_snapshot_but_not_an_older_backup() {
+    let mut bench = healthy(1, "", "");
+    bench.vote_degraded(1, FailedProbes, &["fra-1"]);
+    assert!(State::decode(&bench.state.encode()).unwrap() == bench.state);
+    bench.state = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
+    assert_eq!(bench.avoided(), "");
+}

@@ -1,0 +1,263 @@
+//! Tests of one node's verdict under partial failures, in simulated time and with the default monitor.
+
+use super::failure::Failure;
+use super::observation::{Observation, Passed, RequestCounts};
+use super::verdict::{Phase, Surroundings, Verdict};
+use gslb_model::{Check, Monitor};
+use gslb_state::Degradation::{self, Cooldown, FailedProbes, RequestErrors, SlowProbes};
+use std::collections::HashMap;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+/// A target, whose probes follow each other as the verdict requests.
+struct Target {
+    monitor: Monitor,
+    around: Surroundings,
+    verdict: Verdict,
+    start: Instant,
+    /// The time of the next probe.
+    at_s: u64,
+    counts: RequestCounts,
+}
+
+impl Target {
+    fn healthy(change: impl Fn(&mut Monitor)) -> Self {
+        let (mut monitor, start) =
+            (Monitor::new("m".parse().unwrap(), Check::Icmp), gslb_clock::now());
+        change(&mut monitor);
+        let around = Surroundings { can_degrade: true, ..Surroundings::default() };
+        let (verdict, counts) = (Verdict::new(start), RequestCounts::default());
+        let mut target = Self { monitor, around, verdict, start, at_s: 0, counts };
+        target.probe(".");
+        target.at_s = 0;
+        target
+    }
+
+    /// Runs one probe per character: `.` passes, `s` is slow, `x` gets HTTP 500, and `r` gets HTTP 429. Returns the
+    /// delay until the next probe, in seconds.
+    fn probe(&mut self, results: &str) -> u64 {
+        let mut pause_s = 0;
+        for result in results.chars() {
+            let took = Duration::from_millis(if result == 's' { 801 } else { 800 });
+            let probe = match result {
+                'x' => Observation::failed(Failure::status(500, "HTTP 500".into()), took),
+                'r' => Observation::failed(Failure::status(429, String::new()), took),
+                _ => Observation::passed(
+                    Passed { requests: Some(self.counts), ..Passed::with_reason("") },
+                    took,
+                ),
+            };
+            let now = self.start + Duration::from_secs(self.at_s);
+            self.verdict.observe(&probe, &self.monitor, self.around, now);
+            let is_extra = self.verdict.wants_extra_probe(now);
+            pause_s = if is_extra { 1 } else { self.verdict.pause(&self.monitor).as_secs() };
+            self.at_s += pause_s;
+        }
+        pause_s
+    }
+
+    /// Lets a load balancer count requests and errors before each of `times` probes.
+    fn serve(&mut self, times: usize, requests: u64, errors: u64) -> Option<Degradation> {
+        for _ in 0..times {
+            self.counts.requests += requests;
+            self.counts.errors += errors;
+            self.probe(".");
+        }
+        self.verdict.degradation()
+    }
+
+    fn is_healthy(&self) -> bool {
+        self.verdict.phase().up() == Some(true) && self.verdict.degradation().is_none()
+    }
+
+    /// Passes all probes until the verdict is healthy. Returns the time that this took, in seconds.
+    fn recover(&mut self) -> u64 {
+        let (start_s, mut last_s) = (self.at_s, self.at_s);
+        while !self.is_healthy() {
+            last_s = self.at_s;
+            self.probe(".");
+        }
+        last_s - start_s
+    }
+}
+
+#[test]
+fn six_bad_probes_of_thirty_degrade() {
+    let spread = |gap: usize| format!("{}{}x", "x.".repeat(5), ".".repeat(gap));
+    let limit: fn(&mut Monitor) = |monitor| monitor.degrade.response_time_ms = Some(800);
+    let off: fn(&mut Monitor) = |monitor| monitor.degrade.bad_probes = None;
+    let default: fn(&mut Monitor) = |_| {};
+    for (settings, results, expected) in [
+        (default, "x.".repeat(5), None),
+        (default, spread(19), Some(FailedProbes)),
+        (default, spread(20), None),
+        (default, "xx.".repeat(3), Some(FailedProbes)),
+        (default, "rr.".repeat(10), None),
+        (default, "s".repeat(30), None),
+        (off, "xx.".repeat(10), None),
+        (limit, ".".repeat(30) + "sssss", None),
+        (limit, "ssssss".to_owned(), Some(SlowProbes)),
+        (limit, "ssxsxs".to_owned(), Some(SlowProbes)),
+        (|monitor| monitor.fall = 10, "xxxxxxxxx.".to_owned(), None),
+        (|monitor| monitor.check = Check::Push, "xx.".repeat(10), None),
+    ] {
+        let mut target = Target::healthy(settings);
+        target.probe(&results);
+        assert_eq!(
+            (target.verdict.phase().up(), target.verdict.degradation()),
+            (Some(true), expected),
+            "{results}"
+        );
+    }
+}
+
+#[test]
+fn extra_probes_end_with_the_suspicion_or_a_rate_limit() {
+    let mut target = Target::healthy(|_| {});
+    assert_eq!([target.probe("x"), target.probe(&".".repeat(29)), target.probe(".")], [1, 1, 10]);
+    target.probe("x.");
+    target.verdict.respect_rate_limit();
+    assert_eq!([target.probe("."), target.probe("x.")], [10, 1]);
+
+    let mut slow = Target::healthy(|monitor| monitor.degrade.response_time_ms = Some(800));
+    assert_eq!([slow.probe("sssss"), slow.probe("s"), slow.probe(".")], [1, 10, 1]);
+
+    let mut down = Target::healthy(|_| {});
+    assert_eq!([down.probe(&"x".repeat(62)), down.probe("x")], [1, 10]);
+    assert_eq!(Target::healthy(|_| {}).probe("rrr"), 10);
+    assert_eq!(Target::healthy(|_| {}).probe("xxx..xxx"), 10, "a failure during the cooldown");
+}
+
+#[test]
+fn recovery_needs_few_failures_and_a_cooldown_that_doubles() {
+    let mut target = Target::healthy(|_| {});
+    target.probe(&"x.".repeat(6));
+    target.probe(&"x.............".repeat(20));
+    assert_eq!(target.verdict.degradation(), Some(FailedProbes), "2 failures in 30 are too many");
+    assert!(target.recover() < 10);
+    for cooldown_s in [60, 120, 240] {
+        target.probe(&format!("{}{}x", ".".repeat(30), "x.".repeat(5)));
+        assert_eq!(target.recover().div_ceil(10) * 10, cooldown_s);
+    }
+}
+
+#[test]
+fn endpoint_is_degraded_during_its_cooldown() {
+    let mut target = Target::healthy(|_| {});
+    target.probe("xxxxxxxxxx..");
+    assert_eq!((target.verdict.phase(), target.verdict.degradation()), (Phase::Up, Some(Cooldown)));
+    target.probe("x");
+    assert_eq!(target.verdict.phase().up(), Some(true), "one failure changes nothing");
+    assert_eq!(target.recover(), 19);
+}
+
+#[test]
+fn first_failure_in_a_region_that_stayed_up_has_no_default_cooldown() {
+    for (cooldown_ms, first_s) in [(Monitor::COOLDOWN_MS, 1), (20_000, 19)] {
+        let mut target = Target::healthy(|monitor| monitor.cooldown_ms = cooldown_ms);
+        target.around.has_region_stayed_up = true;
+        target.probe("xxx");
+        assert_eq!(target.recover(), first_s);
+        target.probe(&format!("{}xxx", ".".repeat(30)));
+        assert_eq!(target.recover(), cooldown_ms / 500 - 1);
+    }
+}
+
+#[test]
+fn failed_requests_degrade_only_if_they_last() {
+    let limited = || Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
+    assert_eq!(limited().serve(3, 5, 5), Some(RequestErrors));
+    assert_eq!(limited().serve(3, 100_000, 2_100), Some(RequestErrors));
+    assert_eq!(limited().serve(100, 100_000, 2_000), None);
+    assert_eq!(limited().serve(9, 1, 1), None, "too few requests");
+    let mut burst = limited();
+    for _ in 0..10 {
+        assert_eq!([burst.serve(1, 5_000, 5_000), burst.serve(6, 100, 0)], [None; 2]);
+    }
+    burst.counts = RequestCounts::default();
+    assert_eq!(burst.serve(3, 100, 1), None, "the load balancer has restarted");
+}
+
+#[test]
+fn failed_requests_end_with_good_requests_or_a_quiet_trial() {
+    let degraded = || {
+        let mut target = Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
+        target.serve(3, 5, 5);
+        target
+    };
+    assert_eq!(degraded().serve(100, 1_000, 11), Some(RequestErrors), "over half the limit");
+    assert_eq!(
+        [degraded().serve(9, 10, 0), degraded().serve(10, 10, 0)],
+        [Some(RequestErrors), None]
+    );
+    assert_eq!(
+        [degraded().serve(59, 0, 0), degraded().serve(61, 0, 0)],
+        [Some(RequestErrors), None]
+    );
+    let mut standby = degraded();
+    standby.around.is_ignored = true;
+    assert_eq!(standby.serve(1_000, 0, 0), Some(RequestErrors));
+}
+
+/// The effect of a burst of failed probes: its duration, and the time during which the verdict is not healthy.
+type Effect = (u64, Option<Range<u64>>);
+
+/// Replays failures that `gaps` successes separate, until the probes are back at their interval.
+fn replay(gaps: &[u64]) -> Effect {
+    let results: String = gaps.iter().map(|gap| ".".repeat(*gap as usize) + "x").collect();
+    let (mut target, mut span, mut pause_s) = (Target::healthy(|_| {}), None::<Range<u64>>, 0);
+    let mut results = format!("x{results}").into_bytes().into_iter();
+    while results.len() > 0 || pause_s < 10 || !target.is_healthy() {
+        let at_s = target.at_s;
+        pause_s = target.probe(&char::from(results.next().unwrap_or(b'.')).to_string());
+        if !target.is_healthy() {
+            span.get_or_insert(at_s..at_s).end = target.at_s;
+        }
+    }
+    (target.at_s, span)
+}
+
+/// Returns the times of a week during which one node does not find an endpoint healthy, if 1 % of its probes fail.
+fn false_verdicts(random: &mut u64, known: &mut HashMap<Vec<u64>, Effect>) -> Vec<Range<u64>> {
+    let mut successes = || {
+        *random =
+            random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        ((((*random >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln() / 0.99_f64.ln()) as u64
+    };
+    let (mut at_s, mut spans, mut gaps) = (successes() * 10, Vec::new(), Vec::new());
+    while at_s < 7 * 86_400 {
+        let gap = successes();
+        if gap < 30 {
+            gaps.push(gap);
+            continue;
+        }
+        // Most bursts occur many times, so each is replayed only once.
+        if !known.contains_key(&gaps) {
+            known.insert(gaps.clone(), replay(&gaps));
+        }
+        let (took_s, span) = &known[&gaps];
+        spans.extend(span.as_ref().map(|span| at_s + span.start..at_s + span.end));
+        at_s += took_s + (gap - 30) * 10;
+        gaps.clear();
+    }
+    spans
+}
+
+#[test]
+fn week_with_one_percent_of_failed_probes_moves_traffic_at_most_once() {
+    let (mut random, mut known, mut alone, mut moves) = (7, HashMap::new(), 0, 0);
+    for _ in 0..1_000 {
+        let [a, b, c] = [(); 3].map(|()| false_verdicts(&mut random, &mut known));
+        alone += a.len() + b.len() + c.len();
+        for (one, other) in [(&a, &b), (&a, &c), (&b, &c)] {
+            let overlaps =
+                |x: &&Range<u64>| other.iter().any(|y| x.start < y.end && y.start < x.end);
+            moves += one.iter().filter(overlaps).count();
+        }
+    }
+    // Three failures in a row alone occur about 250 times.
+    assert!(
+        moves <= 1 && (150..400).contains(&alone),
+        "{moves} moves, {alone} verdicts of one site"
+    );
+}

@@ -1,0 +1,67 @@
+//! Partial failures and cooldowns move traffic, but never to a failed endpoint.
+
+use super::checks::base_file;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::operator::{find, list};
+use gslb_tests::{loopback, traffic, wait};
+
+const FRA: &str = "192.0.2.1";
+const IAD: &str = "192.0.2.2";
+
+/// Returns a name that fails over from `fra` to `iad`.
+fn standby_file([fra, iad]: &[Endpoint; 2], cooldown: &str) -> String {
+    let mut file = base_file();
+    file.region("iad");
+    file.monitor("m", "http").interval("300ms").recheck("100ms").timeout("5s").cooldown(cooldown);
+    file.pool("web").monitor("m");
+    file.endpoint("web-fra", "fra").address(FRA).probe(fra.address());
+    file.endpoint("web-iad", "iad").address(IAD).probe(iad.address());
+    file.policy("p");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.name("www.shop.example", "web").policy("p");
+    file.finish()
+}
+
+#[test]
+fn degraded_endpoint_is_avoided_while_a_healthy_one_can_serve() {
+    let servers = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
+    let [fra, iad] = &servers;
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&standby_file(&servers, "0s"));
+    let (operator, node) = (&cluster.operator, &cluster.nodes[0]);
+    let expect = |address: &str| traffic::www().until(node.dns(), |it| it.data() == [address]);
+    expect(FRA);
+
+    fra.fail_every_second_request(true);
+    expect(IAD);
+    let health = operator.json("health --state degraded");
+    let [line] = list(&health["endpoints"]) else { panic!("{health}") };
+    assert_eq!([&line["state"], &line["degraded"]["cause"]], ["up", "failed_probes"]);
+    let status = operator.attempt("status --check", &[]).out;
+    assert!(status.contains("get iad instead of fra: fra is degraded"), "{status}");
+    let explained = operator.run("explain www.shop.example --client 192.0.2.9", &[]).out;
+    assert!(explained.contains("degraded (failed probes)"), "{explained}");
+    assert!(explained.contains("web-fra had a failure in the last minute"), "{explained}");
+    let metric = r#"gslb_endpoint_degraded{endpoint="web-fra",pool="web",region="fra",cause="failed_probes"} 1"#;
+    assert!(node.get("/metrics").1.contains(metric));
+
+    iad.answer_with(503);
+    expect(FRA);
+    find(&operator.json("status")["findings"], "code", "degraded_served");
+    iad.answer_with(200);
+    expect(IAD);
+    fra.fail_every_second_request(false);
+    expect(FRA);
+
+    // An endpoint in its cooldown is avoided too, until the other one fails.
+    cluster.apply(&standby_file(&servers, "10m"));
+    let first = || operator.json("health --region fra")["endpoints"][0].clone();
+    fra.answer_with(503);
+    wait::until_matches("fra to fail", first, |line| line["state"] == "down");
+    fra.answer_with(200);
+    wait::until_matches("the cooldown", first, |line| line["degraded"]["cause"] == "cooldown");
+    expect(IAD);
+    iad.answer_with(503);
+    expect(FRA);
+}
