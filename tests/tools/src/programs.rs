@@ -30,6 +30,14 @@ impl Programs {
 /// another build.
 pub const ARE_BUILT: &str = "GSLB_PROGRAMS_ARE_BUILT";
 
+/// The directory of the binaries under test.
+static BUILT: OnceLock<PathBuf> = OnceLock::new();
+
+/// Selects existing binaries for this process, so that none are built. Panics if binaries are already in use.
+pub fn use_directory(directory: PathBuf) {
+    BUILT.set(directory).expect("no binaries are in use yet");
+}
+
 pub fn gslb_node() -> PathBuf {
     Programs::built().node()
 }
@@ -79,8 +87,7 @@ pub fn target() -> (PathBuf, String) {
 ///
 /// The binaries belong to another package, so cargo does not pass their paths to the test.
 fn built() -> &'static Path {
-    static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
-    DIRECTORY.get_or_init(|| {
+    BUILT.get_or_init(|| {
         let (target, profile) = target();
         if std::env::var_os(ARE_BUILT).is_some() {
             return target.join(profile);
