@@ -1,0 +1,132 @@
+//! The counters of a run, and the table of results.
+
+use crate::incident::{Incident, Settings};
+use crate::plan::{COUNTED, Server};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+/// A run is void if a larger share of its requests started late.
+const MAX_LATE_REQUESTS: f64 = 0.01;
+/// A run is void if the relay sent a larger share of its frames late.
+const MAX_LATE_FRAMES: f64 = 0.02;
+/// A run is void if its clients ran for less time before the incidents. Every cache entry must be renewed once,
+/// because PowerDNS starts to probe only at the first query.
+const MIN_WARM_UP: Duration = Duration::from_secs(65);
+
+/// Counts how many scheduled events happened late.
+#[derive(Debug, Default)]
+pub(crate) struct Lateness {
+    all: AtomicU32,
+    late: AtomicU32,
+}
+
+impl Lateness {
+    pub(crate) fn note(&self, is_late: bool) {
+        self.all.fetch_add(1, Ordering::Relaxed);
+        self.late.fetch_add(is_late.into(), Ordering::Relaxed);
+    }
+
+    /// Returns the share of late events, and resets the counters.
+    pub(crate) fn take_share(&self) -> f64 {
+        let [late, all] = [&self.late, &self.all].map(|count| count.swap(0, Ordering::Relaxed));
+        f64::from(late) / f64::from(all.max(1))
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    pub(crate) scores: Scores,
+    pub(crate) warm_up: Duration,
+    pub(crate) late_requests: f64,
+    pub(crate) late_frames: f64,
+}
+
+impl Outcome {
+    pub(crate) fn is_void(&self) -> bool {
+        self.late_requests > MAX_LATE_REQUESTS
+            || self.late_frames > MAX_LATE_FRAMES
+            || self.warm_up < MIN_WARM_UP
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verdict =
+            if self.is_void() { "VOID, because the machine was too busy" } else { "valid" };
+        let (requests, frames) = (self.late_requests * 100.0, self.late_frames * 100.0);
+        let warm_up = self.warm_up.as_secs();
+        write!(
+            f,
+            "{verdict} (late requests {requests:.1} %, late frames {frames:.1} %, warm-up {warm_up} s)"
+        )
+    }
+}
+
+/// Numbers of requests.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Count {
+    pub(crate) sent: u32,
+    pub(crate) failed: u32,
+    /// Requests whose answer had an address outside the preferred region.
+    pub(crate) diverted: u32,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Scores(BTreeMap<(Incident, Server), Count>);
+
+impl Scores {
+    pub(crate) fn add(&mut self, incident: Incident, server: Server, count: Count) {
+        let total = self.0.entry((incident, server)).or_default();
+        total.sent += count.sent;
+        total.failed += count.failed;
+        total.diverted += count.diverted;
+    }
+
+    pub(crate) fn merge(&mut self, other: &Self) {
+        other.0.iter().for_each(|(&(incident, server), count)| self.add(incident, server, *count));
+    }
+
+    /// Returns the figures of one row, scaled to a client that sends one request per second.
+    fn figures(&self, incident: Incident, part: fn(&Count) -> u32) -> [f64; 4] {
+        let [gslb, gdnsd, power_dns] = Server::ALL.map(|server| {
+            let count = &self.0[&(incident, server)];
+            COUNTED.as_secs_f64() * f64::from(part(count)) / f64::from(count.sent)
+        });
+        [incident.ttl_alone(), gslb, gdnsd, power_dns]
+    }
+
+    /// Formats the results as a Markdown table. The control is not part of the sum.
+    pub(crate) fn table(&self, rows: &[(Incident, Settings)]) -> String {
+        let mut text = format!(
+            "| failed requests of {} | TTL alone | gslb | gdnsd | PowerDNS | setting of gslb | setting of the peers |\n\
+             |---|---|---|---|---|---|---|\n",
+            COUNTED.as_secs()
+        );
+        let (mut sum, mut control) = ([0.0; 4], String::new());
+        for &(incident, settings) in rows {
+            let (title, failed) = (incident.title(), self.figures(incident, |count| count.failed));
+            if incident == Incident::Control {
+                let diverted = self.figures(incident, |count| count.diverted);
+                control =
+                    row(title, failed, None) + &row("control: sent to the standby", diverted, None);
+                continue;
+            }
+            text += &row(title, failed, incident.settings().map(|_| settings));
+            sum = std::array::from_fn(|column| sum[column] + failed[column]);
+        }
+        text + &row("**sum**", sum, None) + &control
+    }
+}
+
+/// Formats one row. A row that allows settings is marked with *.
+fn row(title: &str, figures: [f64; 4], settings: Option<Settings>) -> String {
+    let figures = figures.map(|figure| figure.round().to_string()).join(" | ");
+    match settings {
+        None => format!("| {title} | {figures} | | |\n"),
+        Some(Settings { gslb, peers }) => {
+            format!("| {title} * | {figures} | {} | {} |\n", gslb.describe(), peers.describe())
+        }
+    }
+}
