@@ -94,8 +94,10 @@ impl Tiers {
     /// they are used only if no other region is left.
     pub(super) fn finish(&mut self, status: &[RegionStatus]) {
         if status.iter().any(|region| region.capacity != Dial::WHOLE) {
+            let largest = self.weights.iter().copied().max().unwrap_or(0).max(1);
+            let scale = u64::from(CAPACITY_SCALE.min(u32::MAX / largest));
             for (weight, region) in self.weights.iter_mut().zip(status) {
-                let scaled = region.capacity.scale(u64::from(*weight) * CAPACITY_SCALE);
+                let scaled = region.capacity.scale(u64::from(*weight) * scale);
                 *weight = u32::try_from(scaled).unwrap_or(u32::MAX);
             }
         }
@@ -165,19 +167,18 @@ impl Tiers {
     }
 }
 
-/// Scale factor for weights, so that a small weight keeps some precision when a traffic dial reduces it. The largest
-/// weight, 1000, still fits in `u16` after scaling.
+/// Scale factor for weights, so that a small weight keeps some precision when a traffic dial reduces it.
 const WEIGHT_SCALE: u32 = 60;
 
-/// Scale factor for weights of at most `u16::MAX`, so that `partial_weight` does not round them.
-const CAPACITY_SCALE: u64 = 1 << 16;
+/// Largest scale factor for weights, so that `partial_weight` does not round them.
+const CAPACITY_SCALE: u32 = 1 << 16;
 
 /// Returns a region's weight for a client class, scaled by [`WEIGHT_SCALE`]. If a filter rule sets a weight for the
 /// class, that weight is multiplied by the region's traffic dial. Otherwise the region's normal weight applies.
 fn weight_for(candidate: &Candidate, weights: &[u8], status: &[RegionStatus]) -> u32 {
     let declared = weights.get(candidate.region).copied().filter(|weight| *weight != OWN_WEIGHT);
     let Some(declared) = declared.filter(|_| candidate.weight > 0) else {
-        return candidate.weight.saturating_mul(WEIGHT_SCALE).min(u16::MAX.into());
+        return candidate.weight.saturating_mul(WEIGHT_SCALE);
     };
     let dial = status.get(candidate.region).map_or(Dial::WHOLE, |region| region.dial);
     let whole = u64::from(declared) * u64::from(WEIGHT_SCALE);
