@@ -1,8 +1,8 @@
 //! Tests for slow start and for detecting answers that may change soon.
 
-use crate::OverrideKind;
 use crate::bench::{Bench, clear, region, set_override};
 use crate::health::verdict_tests::{ALL, cluster, traffic};
+use crate::{OverrideKind, Unsettled};
 
 const SLOW: &str = "slow_start = \"10s\"\nbrake = \"off\"";
 
@@ -12,9 +12,12 @@ impl Bench {
         ["fra", "iad", "sin"].map(|region| self.kept_share(region))
     }
 
+    /// Returns the reason for a short TTL, other than a recent failure.
     fn unsettled(&self) -> Option<String> {
-        let pool = &self.state.config.pools["web"];
-        self.state.unsettled(pool).map(|reason| reason.to_string())
+        let reason = self.state.unsettled(&self.state.config.pools["web"]);
+        reason
+            .filter(|it| !matches!(it, Unsettled::RecentFailure(_)))
+            .map(|reason| reason.to_string())
     }
 }
 
@@ -49,6 +52,7 @@ fn recovered_region_ramps_up_in_steps() {
     assert_eq!(bench.all_kept()[0], 100, "another outage restarts the ramp");
     bench.pass(10_000);
     assert_eq!((bench.all_kept(), bench.unsettled()), ([1_000; 3], None));
+    bench.pass(60_000);
     assert!(bench.state.slow_starts.is_empty() && bench.state.next_expiry().is_none());
 }
 

@@ -122,11 +122,11 @@ impl Inputs<'_> {
                 && self.checks.result(pool, endpoint) != CheckResult::Failing
         };
         let (up, endpoints) = (pool.endpoints.iter().filter(is_up).count(), pool.endpoints.len());
-        let (state, problem) = match up == endpoints {
+        let causes = self.causes(pool);
+        let (state, problem) = match up == endpoints && causes.is_empty() {
             true => (AnswerState::Ok, None),
             false => {
-                let problem = format!("{up} of {endpoints} endpoints up{}", self.taken_out(pool));
-                (AnswerState::Degraded, Some(problem))
+                (AnswerState::Degraded, Some(format!("{up} of {endpoints} endpoints up{causes}")))
             }
         };
         let base = (state.clone(), problem.clone());
@@ -137,11 +137,12 @@ impl Inputs<'_> {
         PoolSum { line, base, declared_regions, regions: BTreeSet::new(), targets: BTreeSet::new() }
     }
 
-    /// Counts the endpoints that an operator or a drill took out of service, as in `, 2 drained`.
-    fn taken_out(&self, pool: &Pool) -> String {
+    /// Counts the endpoints that are degraded, or that an operator or a drill took out of service, as in `, 2 drained`.
+    fn causes(&self, pool: &Pool) -> String {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for endpoint in &pool.endpoints {
             let label = match self.state.endpoint_state(pool, endpoint) {
+                _ if self.state.degraded(pool, endpoint).is_some() => "degraded",
                 (EndpointState::Up | EndpointState::Sick, _) => continue,
                 (_, StateSource::Drill) => "in a drill",
                 (EndpointState::Drained, _) => "drained",

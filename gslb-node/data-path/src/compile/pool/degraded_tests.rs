@@ -77,10 +77,10 @@ fn degraded_endpoints_serve_only_if_no_healthy_one_can() {
 #[test]
 fn degradation_switches_no_name_with_manual_failback() {
     for cause in [Cooldown, FailedProbes, RequestErrors] {
-        assert_eq!(shares(&standby("failback = \"manual\"", "", cause, FRA)), [500, 500, 0, 0]);
+        assert_eq!(shares(&standby("resume = \"manual\"", "", cause, FRA)), [500, 500, 0, 0]);
     }
     assert_eq!(
-        shares(&standby("failback = \"manual\"", "", FailedProbes, &["fra1"])),
+        shares(&standby("resume = \"manual\"", "", FailedProbes, &["fra1"])),
         [0, 1_000, 0, 0]
     );
 }
