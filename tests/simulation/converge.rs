@@ -10,7 +10,7 @@ use std::time::Duration;
 
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time for which an outdated health verdict may persist. An endpoint may still be held down after it has recovered, or
+/// Time for which an outdated health verdict may persist. An endpoint may still be degraded after it has recovered, or
 /// the old vote of a silent node may still count.
 const STALE_VERDICT_TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -103,8 +103,10 @@ fn health_mismatch(lab: &Lab) -> Option<String> {
         let (id, monitor) = (&endpoint.id, &state.config.monitors[pool.monitor.as_ref()?]);
         let is_up = lab.plan.endpoints.is_up(id.as_str(), act);
         let votes = state.health.votes.get(id);
-        let votes_correctly =
-            |node: &u64| votes.and_then(|votes| votes.get(node)).is_some_and(|v| v.up == is_up);
+        let votes_correctly = |node: &u64| {
+            let vote = votes.and_then(|votes| votes.get(node));
+            vote.is_some_and(|vote| vote.up == is_up && vote.degraded.is_none())
+        };
         let mut assigned = lab.clusters().map(|(node, _)| node).filter(|node| {
             state.nodes.contains_key(node) && probing_nodes.probes(*node, id, monitor)
         });
@@ -113,7 +115,7 @@ fn health_mismatch(lab: &Lab) -> Option<String> {
                 "node {node} has the wrong vote on {id} (really up: {is_up}); {votes:?}"
             ));
         }
-        if state.health.is_up(id) != is_up {
+        if state.health.is_up(id) != is_up || state.degraded(pool, endpoint).is_some() {
             return Some(format!(
                 "the committed health of {id} is wrong (really up: {is_up}); {votes:?}"
             ));

@@ -46,7 +46,7 @@ pub(crate) enum Plant {
     ObserverBack,
     /// An observer builds a state that no member ever had.
     ObserverDiffers,
-    /// An endpoint that has failed is held down for an hour.
+    /// An endpoint that has failed is avoided for an hour.
     LongHold,
     /// Endpoints are probed only every ten minutes.
     RareProbes,
