@@ -11,6 +11,8 @@ pub(crate) struct States([State; ENDPOINTS]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Up,
+    /// The endpoint is degraded, and answers avoid it.
+    Avoided,
     Down,
     /// The endpoint is drained or forced down.
     Excluded,
@@ -23,16 +25,16 @@ impl States {
     /// Parses the response to `GET /v1/health`.
     pub(crate) fn read(health: &Value) -> Result<Self, String> {
         let endpoints = health["endpoints"].as_array().ok_or("no endpoints")?;
-        let by_id: BTreeMap<&str, &str> = endpoints
-            .iter()
-            .filter_map(|endpoint| Some((endpoint["id"].as_str()?, endpoint["state"].as_str()?)))
-            .collect();
+        let by_id: BTreeMap<&str, &Value> =
+            endpoints.iter().filter_map(|it| Some((it["id"].as_str()?, it))).collect();
         let mut states = [State::Up; ENDPOINTS];
         for (endpoint, state) in states.iter_mut().enumerate() {
-            *state = match by_id.get(id_of(endpoint).as_str()) {
-                Some(&"up") => State::Up,
-                Some(&"down") => State::Down,
-                Some(&("drained" | "forced down")) => State::Excluded,
+            let line = by_id.get(id_of(endpoint).as_str()).unwrap_or(&&Value::Null);
+            *state = match line["state"].as_str() {
+                Some("up") if line["degraded"]["avoided"] == true => State::Avoided,
+                Some("up") => State::Up,
+                Some("down") => State::Down,
+                Some("drained" | "forced down") => State::Excluded,
                 other => return Err(format!("{} is {other:?}", id_of(endpoint))),
             };
         }
@@ -57,9 +59,9 @@ impl States {
             };
             (0..ENDPOINTS).filter(is_eligible).map(address_of).collect()
         };
-        // Find the regions that have eligible endpoints. At first, only endpoints that are up are eligible. If no
-        // region has one, add the endpoints that are down. As a last resort, add those that are drained or forced down.
-        for worst in [State::Up, State::Down, State::Excluded] {
+        // Find the regions that have eligible endpoints. Each worse state becomes eligible only if no region has an
+        // endpoint in a better one.
+        for worst in [State::Up, State::Avoided, State::Down, State::Excluded] {
             let regions = (0..REGIONS.len()).map(|region| addresses_in(region, worst));
             let mut candidates: Vec<AddressSet> =
                 regions.filter(|addresses| !addresses.is_empty()).collect();

@@ -90,7 +90,10 @@ impl Stage {
                 let endpoints = list(&health["endpoints"]);
                 let is_healthy = |endpoint: &serde_json::Value| {
                     let votes = list(&endpoint["votes"]);
-                    let is_up = votes.len() == NODES && votes.iter().all(|vote| vote["up"] == true);
+                    let is_up = votes.len() == NODES
+                        && votes
+                            .iter()
+                            .all(|vote| vote["up"] == true && vote["degraded"].is_null());
                     endpoint["state"] == "up" && is_up
                 };
                 match endpoints.iter().find(|endpoint| !is_healthy(endpoint)) {

@@ -38,6 +38,7 @@ pub(crate) struct Transitions {
 struct Transition {
     at_ms: u64,
     up: bool,
+    is_degraded: bool,
     /// Whether the endpoint counts as up only because of the mass-failure brake.
     is_held: bool,
 }
@@ -62,6 +63,7 @@ impl Transitions {
         let known = Transition {
             at_ms: turn["at_ms"].as_u64().unwrap_or(0),
             up: turn["up"] == true || turn["failing"] == true,
+            is_degraded: !turn["degraded"].is_null(),
             is_held: turn["failing"] == true,
         };
         if self.seen.insert((index, id.to_owned()), known.clone()).is_some() {
@@ -112,8 +114,11 @@ impl Transitions {
             // caused, allow that transition and one more after it.
             let allowed =
                 1 + explained + 2 * by_brake + TRANSITIONS_PER_FAULT * lock(&board.stalls_ms).len();
-            if transitions.len() > allowed {
-                board.report_violation(format!("{id} changed its health {} times, but at most {allowed} are explained: {transitions:?}", transitions.len()));
+            // A change between down and degraded moves no traffic, so the cooldown does not limit it.
+            let is_healthy = |turn: &Transition| turn.up && !turn.is_degraded;
+            let changes = transitions.chunk_by(|a, b| is_healthy(a) == is_healthy(b)).count();
+            if changes > allowed {
+                board.report_violation(format!("{id} changed its health {changes} times, but at most {allowed} are explained: {transitions:?}"));
             }
             for cause in causes.iter().filter(|cause| cause.endpoint == endpoint) {
                 check_detected(board, cause, &transitions);
