@@ -93,6 +93,9 @@ generations! {
         NamesBesideWildcards: "A dynamic record takes its own name from a steered wildcard.",
         DegradedState: "An endpoint that fails a fifth of its probes, or is in its cooldown, is degraded: clients get \
             it only if no healthy endpoint can take them. Answers use `ttl_min` for a minute after a failure.",
+        ErrorShedding: "A region above its error limit sheds its failing share at once, also to an idle standby.",
+        WholeBalancerPages: "An Envoy with drained listeners has a planned stop, and an incomplete statistics page \
+            fails the probe.",
         Acceptance: "Operators can drain a site whose alternatives have weight 0, with `--accept standby-only`.",
         Uplinks: "Regions can set `uplink`.",
     ]

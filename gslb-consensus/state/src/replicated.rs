@@ -64,6 +64,8 @@ state! {
         /// Share of its traffic that each overloaded region keeps, per mille. Regions that are not listed keep all
         /// traffic.
         17 load_shedding: Arc<BTreeMap<RegionId, u16>>, keep;
+        /// The larger shares that some regions in `load_shedding` keep in pools with manual failback, per mille.
+        70 manual_shares: Arc<BTreeMap<RegionId, u16>>, keep;
         /// Regions that have failed over and wait for a manual failback.
         18 awaiting_failback: Arc<AwaitingFailback>, keep;
         /// Regions in slow-start pools that are out of service or ramping up.

@@ -46,7 +46,7 @@ mod tests {
     fn summaries_match_each_generations_wording() {
         let over = overriding("INC-1", drain(region("fra")));
         let kept = [("fra".parse().unwrap(), 405)].into();
-        let shed = SetLoadShedding { kept, reason: String::new() };
+        let shed = SetLoadShedding { kept, reason: String::new(), manual_shares: [].into() };
         let shed = Proposal::from(Command::SetLoadShedding(shed));
         let both = |generation| [&over, &shed].map(|command| command.summary_in(generation));
         let before = ["drain region fra, overruling safety", "for their capacity fra keeps 40.5 %"];

@@ -1,7 +1,7 @@
 //! The load that the load balancers of each region report, combined from the probes of all nodes.
 
 use super::Capacity;
-use gslb_api::{BalancerLoad, ProbeLine, ProbePhase};
+use gslb_api::{BalancerLoad, LatestErrors, ProbeLine, ProbePhase};
 use gslb_model::{Check, EndpointId, LoadLimits, MonitorId, RegionId};
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -72,13 +72,15 @@ impl Capacity {
         probes
     }
 
+    /// Like [`Self::cluster_probes`], but returns nothing if no monitor checks load balancers.
+    pub(crate) async fn balancer_probes(&self, state: &State) -> Arc<Vec<ProbeResult>> {
+        if has_balancer_monitor(state) { self.cluster_probes().await } else { Arc::default() }
+    }
+
     /// Returns the load of each region's load balancers. Omits a region if the load of one of its balancers is unknown.
     /// Balancers that are down are ignored.
     pub(crate) async fn balancer_loads(&self, state: &State) -> RegionLoads {
-        if !has_balancer_monitor(state) {
-            return RegionLoads::new();
-        }
-        by_region(state, &self.cluster_probes().await)
+        by_region(state, &self.balancer_probes(state).await)
     }
 }
 
@@ -118,7 +120,9 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         loads.sort_by_key(|load| (load.connections, load.errors_permille));
         let port = config.monitors.get(monitor).and_then(|monitor| monitor.port());
         let counted = counted.entry((region, target, port)).or_default();
-        let load = loads.get(loads.len() / 2).map(|load| without_counted(*load, counted));
+        let latest_errors = newest_errors(&loads);
+        let load = loads.get(loads.len() / 2).map(|load| BalancerLoad { latest_errors, ..*load });
+        let load = load.map(|load| without_counted(load, counted));
         regions.entry(region).or_default().push(load);
     }
     let complete = regions.into_iter().filter_map(|(id, loads)| {
@@ -126,6 +130,14 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         Some((id.clone(), combined(&loads?)))
     });
     complete.collect()
+}
+
+/// Returns the newest error rate that the nodes have read from one load balancer, with the first change they saw.
+fn newest_errors(loads: &[BalancerLoad]) -> Option<LatestErrors> {
+    let all = || loads.iter().filter_map(|load| load.latest_errors);
+    // A node that has just started has no rate yet.
+    let newest = all().min_by_key(|errors| (errors.permille.is_none(), errors.age_ms))?;
+    Some(LatestErrors { changed_ms_ago: all().filter_map(|it| it.changed_ms_ago).max(), ..newest })
 }
 
 /// Removes the shared connections that another monitor of the same load balancer has reported, and updates `counted`.
@@ -156,7 +168,26 @@ fn combined(loads: &[BalancerLoad]) -> BalancerLoad {
         requests_per_second: sum(|load| load.requests_per_second),
         errors_permille: errors.and_then(|errors| errors.try_into().ok()),
         response_ms: mean(|load| load.response_ms),
+        latest_errors: combined_errors(loads),
     }
+}
+
+/// Combines the latest error rates of several load balancers. Idle balancers count only if all are idle.
+fn combined_errors(loads: &[BalancerLoad]) -> Option<LatestErrors> {
+    let all = loads.iter().filter_map(|load| Some((load.latest_errors?, load.requests_per_second)));
+    let is_idle = all.clone().map(|(errors, _)| errors.is_idle).min()?;
+    let (mut sum, mut total, mut weights) = (LatestErrors::default(), 0.0, 0.0);
+    for (errors, per_second) in all.filter(|(errors, _)| errors.is_idle == is_idle) {
+        sum.age_ms = sum.age_ms.max(errors.age_ms);
+        sum.changed_ms_ago = sum.changed_ms_ago.max(errors.changed_ms_ago);
+        if let Some(permille) = errors.permille {
+            let weight = per_second.unwrap_or(0).max(1) as f64;
+            (total, weights) = (total + f64::from(permille) * weight, weights + weight);
+            sum.requests = sum.requests.saturating_add(errors.requests);
+        }
+    }
+    let permille = (weights > 0.0).then(|| (total / weights) as u16);
+    Some(LatestErrors { permille, is_idle, ..sum })
 }
 
 /// Returns the highest ratio of load to limit, with a description of that load. Returns `None` if `load` contains none

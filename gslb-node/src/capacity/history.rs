@@ -49,7 +49,9 @@ impl Capacity {
             let rtt_us = response_times(&state, &self.probes.measures);
             let (at, pools) = (ended.saturating_sub(1) * 60, self.pools_last_minute(&state).await);
             let balancers = self.balancer_loads(&state).await.into_iter();
-            let balancers = balancers.map(|(region, load)| (region.to_string(), load)).collect();
+            let balancers = balancers
+                .map(|(id, load)| (id.to_string(), BalancerLoad { latest_errors: None, ..load }))
+                .collect();
             let minute = LoadMinute { at, answers, rtt_us, pools, balancers };
             self.losses.history.lock().ignore_poison().add_minute(at, &minute.answers);
             let history = self.history.clone();

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use super::error_rate::aged;
 use super::observation::Observation;
 use super::target::TargetId;
 use super::verdict::Phase;
@@ -88,14 +89,16 @@ impl Window {
         };
         let failures = self.results.len() - times.len();
         let permille = failures * 1_000 / self.results.len().max(1);
+        let load_age = self.load_reported_at.map(|at| clock::now().saturating_duration_since(at));
+        // Drop an outdated load value, which occurs while probes are paused.
+        let load = self.known.load.zip(load_age).filter(|(_, age)| *age < LOAD_MAX_AGE);
         Measured {
             rtt_us_p50: at(50),
             rtt_us_p99: at(99),
             errors_permille: u16::try_from(permille).unwrap_or(1_000),
-            // Drop an outdated load value, which occurs while probes are paused.
-            load: self.known.load.filter(|_| {
-                self.load_reported_at
-                    .is_some_and(|at| clock::now().saturating_duration_since(at) < LOAD_MAX_AGE)
+            load: load.map(|(load, age)| BalancerLoad {
+                latest_errors: load.latest_errors.map(|errors| aged(errors, age)),
+                ..load
             }),
             ..self.known.clone()
         }

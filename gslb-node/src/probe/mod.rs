@@ -21,6 +21,7 @@
 mod addresses;
 mod board;
 mod check;
+pub(crate) mod error_rate;
 mod failure;
 mod heartbeats;
 mod jitter;

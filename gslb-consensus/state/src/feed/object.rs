@@ -101,6 +101,8 @@ pub enum Object {
     Offline(RegionId),
     /// An endpoint with a recent failure, and the end of its short TTL. Requires feed version 7.
     Settling(EndpointId, u64),
+    /// The share that a region keeps in pools with manual failback while it sheds load. Requires feed version 7.
+    ManualShare(RegionId, u16),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -139,6 +141,7 @@ pub enum Key {
     Generation,
     Offline(RegionId),
     Settling(EndpointId),
+    ManualShare(RegionId),
 }
 
 impl Object {
@@ -158,6 +161,7 @@ impl Object {
             Self::Observer(id) => Key::Observer(*id),
             Self::Drill(id, _) => Key::Drill(*id),
             Self::LoadShedding(region, _) => Key::LoadShedding(region.clone()),
+            Self::ManualShare(region, _) => Key::ManualShare(region.clone()),
             Self::AwaitingFailback(pool, region, _) => {
                 Key::AwaitingFailback(pool.clone(), region.clone())
             }
@@ -228,6 +232,9 @@ impl Object {
             Key::Drill(id) => state.drills.running.get(id).map(|d| Self::Drill(*id, d.into())),
             Key::LoadShedding(id) => {
                 state.load_shedding.get(id).map(|kept| Self::LoadShedding(id.clone(), *kept))
+            }
+            Key::ManualShare(id) => {
+                state.manual_shares.get(id).map(|kept| Self::ManualShare(id.clone(), *kept))
             }
             Key::AwaitingFailback(pool, region) => {
                 let since_ms = state.awaiting_failback.get(&(pool.clone(), region.clone()));
@@ -307,6 +314,7 @@ impl Object {
                 Arc::make_mut(&mut state.drills).running.insert(id, drill);
             }
             Self::LoadShedding(region, kept) => put(&mut state.load_shedding, region, kept),
+            Self::ManualShare(region, kept) => put(&mut state.manual_shares, region, kept),
             Self::AwaitingFailback(pool, region, since_ms) => {
                 put(&mut state.awaiting_failback, (pool, region), since_ms);
             }
@@ -370,6 +378,7 @@ impl Object {
             Key::Observer(id) => remove(&mut state.observers, id),
             Key::Drill(id) => drop(Arc::make_mut(&mut state.drills).running.remove(id)),
             Key::LoadShedding(region) => remove(&mut state.load_shedding, region),
+            Key::ManualShare(region) => remove(&mut state.manual_shares, region),
             Key::AwaitingFailback(pool, region) => {
                 remove(&mut state.awaiting_failback, &(pool.clone(), region.clone()));
             }
@@ -442,6 +451,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         health,
         drills,
         load_shedding,
+        manual_shares,
         awaiting_failback,
         slow_starts,
         disputed,
@@ -472,6 +482,8 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
     diff_maps(&old.drills.running, &drills.running, |id, it| Object::Drill(*id, it.into()), emit);
     let kept = |region: &RegionId, kept: &u16| Object::LoadShedding(region.clone(), *kept);
     diff_arc_maps(&old.load_shedding, load_shedding, kept, emit);
+    let kept = |region: &RegionId, kept: &u16| Object::ManualShare(region.clone(), *kept);
+    diff_arc_maps(&old.manual_shares, manual_shares, kept, emit);
     let awaiting = |(pool, region): &(PoolId, RegionId), at: &u64| {
         Object::AwaitingFailback(pool.clone(), region.clone(), *at)
     };

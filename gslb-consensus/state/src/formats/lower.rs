@@ -88,6 +88,10 @@ impl State {
         if !self.has(Feature::DegradedState) {
             self.forget_degradations();
         }
+        if !self.has(Feature::ErrorShedding) && !self.manual_shares.is_empty() {
+            // The shares must not apply to pools with manual failback. The leader computes them again.
+            (self.load_shedding, self.manual_shares) = Default::default();
+        }
         if !self.has(Feature::ConfirmedFailures) {
             Arc::make_mut(&mut self.health).forget_votes();
         }

@@ -2,7 +2,7 @@
 //! the shares from measured demand, and every node applies them.
 
 use crate::State;
-use gslb_model::RegionId;
+use gslb_model::{PoolId, RegionId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,9 +15,23 @@ impl State {
         self.load_shedding.get(region).copied().unwrap_or(FULL_SHARE)
     }
 
-    /// Returns a copy of the state with the given load shedding shares.
+    /// Like [`Self::load_shedding_share`], for one pool. A pool with manual failback may keep more.
+    pub(super) fn load_shedding_share_in(&self, pool: &PoolId, region: &RegionId) -> u16 {
+        let Some(kept) = self.load_shedding.get(region) else { return FULL_SHARE };
+        *self.manual_shares.get(region).filter(|_| self.has_manual_failback(pool)).unwrap_or(kept)
+    }
+
+    /// Returns the shares that apply in pools with manual failback, for the regions that shed load there.
+    pub fn manual_load_shedding(&self) -> BTreeMap<RegionId, u16> {
+        let mut shares = BTreeMap::clone(&self.load_shedding);
+        shares.extend(BTreeMap::clone(&self.manual_shares));
+        shares.retain(|_, kept| *kept < FULL_SHARE);
+        shares
+    }
+
+    /// Returns a copy of the state with the given load shedding shares in all pools.
     pub fn with_load_shedding(&self, kept: BTreeMap<RegionId, u16>) -> Self {
-        Self { load_shedding: Arc::new(kept), ..self.clone() }
+        Self { load_shedding: Arc::new(kept), manual_shares: Arc::default(), ..self.clone() }
     }
 
     /// Ends load shedding for regions that no longer have a capacity or limits configured.
@@ -27,6 +41,8 @@ impl State {
                 self.load_shedding.iter().filter(|(region, _)| self.can_shed_load(region));
             self.load_shedding =
                 Arc::new(retained.map(|(region, kept)| (region.clone(), *kept)).collect());
+            Arc::make_mut(&mut self.manual_shares)
+                .retain(|region, _| self.load_shedding.contains_key(region));
         }
     }
 
@@ -52,7 +68,8 @@ mod tests {
 
     fn shed(kept: &[(&str, u16)]) -> Command {
         let kept = kept.iter().map(|(region, kept)| (region.parse().unwrap(), *kept));
-        Command::SetLoadShedding(SetLoadShedding { kept: kept.collect(), reason: "x".to_owned() })
+        let (kept, reason, manual_shares) = (kept.collect(), "x".to_owned(), BTreeMap::new());
+        Command::SetLoadShedding(SetLoadShedding { kept, reason, manual_shares })
     }
 
     fn kept(state: &State) -> u16 {
@@ -90,6 +107,31 @@ mod tests {
             let refused = state.dry_run(shed(&[kept])).unwrap_err();
             assert!(matches!(refused, Reply::Refused { code: c, .. } if c == code), "{refused:?}");
         }
+    }
+
+    #[test]
+    fn pools_with_manual_failback_keep_their_own_share() {
+        let mut file = TrafficFile::extending(&traffic_file());
+        file.zone("g.example").records(
+            "@ 60 SOA ns.example. host.example. 1 7200 900 1209600 60\n@ 60 NS ns.example.",
+        );
+        for (pool, resume, net) in [("web", "auto", 1), ("db", "manual", 2)] {
+            file.pool(pool);
+            file.endpoint(&format!("{pool}-1"), "fra").address(format!("192.0.2.{net}1"));
+            file.endpoint(&format!("{pool}-2"), "iad").address(format!("192.0.2.{net}2"));
+            file.policy(pool);
+            file.filter("failover").strings("order", ["fra", "iad"]).string("resume", resume);
+            file.name(&format!("{pool}.g.example"), pool).policy(pool);
+        }
+        let state = State { generation: crate::Generation::NEWEST, ..State::default() };
+        let (state, fra) = (state.dry_run(put(&file.finish())).unwrap(), "fra".parse().unwrap());
+        let shares = [49, 50, 1_000, 1_001].map(|manual| {
+            let [kept, manual_shares] = [50, manual].map(|it| [(RegionId::clone(&fra), it)].into());
+            let shed = SetLoadShedding { kept, reason: "x".to_owned(), manual_shares };
+            let state = state.dry_run(Command::SetLoadShedding(shed)).ok()?;
+            Some(["web", "db"].map(|pool| state.kept_share(&pool.parse().unwrap(), &fra)))
+        });
+        assert_eq!(shares, [None, Some([50, 50]), Some([50, 1_000]), None]);
     }
 
     #[test]

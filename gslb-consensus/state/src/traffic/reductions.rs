@@ -35,7 +35,7 @@ impl State {
         region: &RegionId,
     ) -> impl Iterator<Item = (Cause, u16)> + use<> {
         let drill = self.drill_on(pool, region).map(|drill| (Cause::Drill(drill.id), drill.keep));
-        let capacity = (Cause::Capacity, self.load_shedding_share(region));
+        let capacity = (Cause::Capacity, self.load_shedding_share_in(pool, region));
         let slow_start = (Cause::SlowStart, self.slow_start_share(pool, region));
         let all = [drill, Some(capacity), Some(slow_start)];
         all.into_iter().flatten().filter(|(_, kept)| *kept < FULL_SHARE)

@@ -2,6 +2,7 @@
 
 use super::load_shedding::FULL_SHARE;
 use crate::command::change::{Change, Sender, describe_both};
+use crate::formats::optional;
 use crate::{Feature, Generation, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,9 @@ pub struct SetLoadShedding {
     pub kept: BTreeMap<RegionId, u16>,
     /// Description of the load that caused the shedding.
     pub reason: String,
+    /// The larger shares that some regions in `kept` keep in pools with manual failback, at most 1,000 per mille.
+    #[serde(with = "optional")]
+    pub manual_shares: BTreeMap<RegionId, u16>,
 }
 
 /// Describes how much traffic each region sheds.
@@ -76,7 +80,13 @@ impl Change for SetLoadShedding {
                 refuse!(Invalid, "{kept} is not within 1 to 999");
             }
         }
+        for (region, share) in &self.manual_shares {
+            if !self.kept.get(region).is_some_and(|kept| (*kept..=FULL_SHARE).contains(share)) {
+                refuse!(Invalid, "{share} is not within the kept share of {region} and 1000");
+            }
+        }
         state.load_shedding = Arc::new(self.kept.clone());
+        state.manual_shares = Arc::new(self.manual_shares.clone());
         Ok(None)
     }
 }

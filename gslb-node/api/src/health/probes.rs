@@ -93,6 +93,26 @@ pub struct BalancerLoad {
     pub errors_permille: Option<u16>,
     /// The response time of the backend servers, in ms.
     pub response_ms: Option<u64>,
+    /// The error rate on which error limits act. Absent if the load balancer counts no requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latest_errors: Option<LatestErrors>,
+}
+
+/// The error rate of a load balancer's latest requests. It follows a clear change at once, and stays while there are no
+/// requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LatestErrors {
+    /// The share of the requests that ended with a server error, per mille; null if there were too few requests.
+    pub permille: Option<u16>,
+    /// The number of requests that `permille` is based on.
+    pub requests: u64,
+    /// Whether there was no request in the last minute.
+    pub is_idle: bool,
+    /// The time since the counters were read, in ms.
+    pub age_ms: u64,
+    /// The time since a probe first saw a clear change of the rate, in ms; null if that was over 30 s before the
+    /// counters were read.
+    pub changed_ms_ago: Option<u64>,
 }
 
 /// A pool whose verdicts are frozen by the mass-failure brake.

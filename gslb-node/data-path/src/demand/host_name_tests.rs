@@ -45,7 +45,7 @@ fn loads(state: &State) -> [f64; 2] {
 fn idle_region_beside_a_host_name_sheds_no_load() {
     let state = with_host(&traffic_file(), &BOTH_FAMILIES);
     assert_eq!(loads(&state), [2.0, 0.0]);
-    assert!(spread(&Cells::uniform(&state), &state).is_empty());
+    assert!(spread(&Cells::uniform(&state), &state, &[].into()).is_empty());
 }
 
 #[test]

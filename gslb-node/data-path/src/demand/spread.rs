@@ -27,15 +27,16 @@ const WHOLE: u16 = 1_000;
 /// The share of its traffic that each region keeps, in per mille. A region without an entry keeps all of it.
 pub type KeptShares = BTreeMap<RegionId, u16>;
 
-/// Returns the share that each region must keep so that no region exceeds its capacity.
+/// Returns the share that each region must keep so that no region exceeds its capacity. `caps` has the shares that
+/// regions keep at most for other reasons, whose shed load counts in the other regions.
 ///
 /// Each region keeps at least 1 per mille, so load alone never takes a region out of service.
-pub fn spread(cells: &Cells, state: &State) -> KeptShares {
+pub fn spread(cells: &Cells, state: &State, caps: &KeptShares) -> KeptShares {
     let declared = capacities(state);
-    let unshed = cells.loads(&state.with_load_shedding(KeptShares::new()));
+    let unshed = cells.loads(&state.with_load_shedding(caps.clone()));
     let over = |region: &RegionId, capacity: f64| load(&unshed, region) / capacity;
     if declared.iter().all(|(region, capacity)| over(region, *capacity) <= TOLERANCE_FACTOR) {
-        return KeptShares::new();
+        return caps.clone();
     }
     let to_capacity = |(region, capacity): (RegionId, f64)| {
         let least = KeptShares::from([(region.clone(), 1)]);
@@ -43,19 +44,19 @@ pub fn spread(cells: &Cells, state: &State) -> KeptShares {
         (region, RegionCapacity { answers_max: capacity.max(immovable), immovable })
     };
     let limits: BTreeMap<_, _> = declared.into_iter().map(to_capacity).collect();
-    let mut fits = fill_to_level(cells, state, &limits, 1.0);
+    let mut fits = fill_to_level(cells, state, &limits, caps, 1.0);
     if fits.is_none() {
         let fullest = limits.iter().map(|(region, limit)| over(region, limit.answers_max));
         let (mut low, mut high) = (1.0, fullest.fold(1.0, f64::max));
         for _ in 0..BISECTION_STEPS {
             let level = (low + high) / 2.0;
-            match fill_to_level(cells, state, &limits, level) {
+            match fill_to_level(cells, state, &limits, caps, level) {
                 Some(kept) => (high, fits) = (level, Some(kept)),
                 None => low = level,
             }
         }
     }
-    fits.unwrap_or_default()
+    fits.unwrap_or_else(|| caps.clone())
 }
 
 struct RegionCapacity {
@@ -72,9 +73,10 @@ fn fill_to_level(
     cells: &Cells,
     state: &State,
     limits: &BTreeMap<RegionId, RegionCapacity>,
+    caps: &KeptShares,
     level: f64,
 ) -> Option<KeptShares> {
-    let mut kept = KeptShares::new();
+    let mut kept = caps.clone();
     for _ in 0..ROUNDS_MAX {
         let loads = cells.loads(&state.with_load_shedding(kept.clone()));
         let mut is_full = false;
@@ -189,7 +191,7 @@ mod tests {
     /// Returns the load of each region after load shedding.
     fn loads_after_shedding(state: &State, demand: &[(&str, u64)]) -> [f64; 3] {
         let cells = cells(state, demand);
-        let loads = cells.loads(&state.with_load_shedding(spread(&cells, state)));
+        let loads = cells.loads(&state.with_load_shedding(spread(&cells, state, &[].into())));
         assert!(
             (loads.values().sum::<f64>() - cells.queries()).abs() < 1e-6,
             "no queries are lost"
@@ -216,6 +218,14 @@ mod tests {
     }
 
     #[test]
+    fn load_that_a_limit_sheds_counts_in_the_next_region() {
+        let state = world([None, Some(50), None]);
+        let caps = KeptShares::from([("a".parse().unwrap(), 50)]);
+        let kept = spread(&cells(&state, &[("order", 100)]), &state, &caps);
+        assert_eq!(Vec::from_iter(kept.into_values()), [50, 526]);
+    }
+
+    #[test]
     fn total_overload_is_shared_proportionally() {
         let state = world([Some(100), Some(50), Some(50)]);
         let [a, b, c] = loads_after_shedding(&state, &[("order", 400)]);
@@ -233,7 +243,7 @@ mod tests {
         let [a, b, c] = loads_after_shedding(&drained(&state, "a"), &[("order", 100)]);
         assert!(a == 0.0 && b <= 61.0 && c >= 39.0, "{a} {b} {c}");
         let last = drained(&drained(&state, "a"), "c");
-        assert_eq!(spread(&cells(&last, &[("order", 900)]), &last), KeptShares::new());
+        assert_eq!(spread(&cells(&last, &[("order", 900)]), &last, &[].into()), KeptShares::new());
     }
 
     #[test]

@@ -3,12 +3,16 @@
 //! A step takes effect with a delay, because resolvers cache answers for their TTL, connections stay open, and load
 //! reports are a few seconds old. Each step therefore waits until the previous step has taken effect, and a region only
 //! gets back as much traffic as fits within its limits. Each region has its own timer.
+//!
+//! Failed requests cannot wait for small steps, so a region above its error limit sheds its failing share at once.
 
+use super::error_limits::{Relief, failing_regions};
+use super::load_shedding::{Shares, committed};
 use crate::capacity::Capacity;
-use crate::capacity::balancers::highest_load_ratio;
+use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use gslb_data_path::demand::KeptShares;
 use gslb_model::{PoolId, RegionId};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,10 +27,12 @@ const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(600);
 /// A region has headroom while its ratio of load to limit is below this value. It then accepts traffic from other
 /// regions, and gets back the traffic that it has shed.
-const HEADROOM_THRESHOLD: f64 = 0.9;
+pub(super) const HEADROOM_THRESHOLD: f64 = 0.9;
 /// Limits how fast a region sheds load. After one adjustment, the region keeps at least this fraction of its previous
 /// traffic share.
 const DECREASE_FACTOR_MIN: f64 = 0.8;
+/// Smallest amount by which a step grows with the error rate, in per mille. It keeps noise out of the log.
+const DECREASE_MIN: f64 = 50.0;
 /// Largest and smallest increase of a region's share in one step, in per mille of its full traffic.
 const INCREASE_MAX: f64 = 100.0;
 const INCREASE_MIN: f64 = 10.0;
@@ -58,38 +64,62 @@ impl Utilization {
 
 #[derive(Default)]
 pub(crate) struct LoadLimiter {
-    /// The share of its traffic that each region keeps, in per mille. Regions that are not listed keep all of it.
-    pub(super) shares: KeptShares,
-    last_step_at: BTreeMap<RegionId, Instant>,
+    ordinary: Steps,
+    /// The shares in pools with manual failback, which never shed a failing share at once.
+    manual: Steps,
     last_report_at: BTreeMap<RegionId, Instant>,
     /// Description of the limits that were exceeded at the last adjustment of the traffic shares.
     pub(crate) exceeded_limits: Option<String>,
 }
 
+/// The traffic shares of the regions, and the steps that led to them.
+#[derive(Default)]
+struct Steps {
+    /// The share of its traffic that each region keeps, in per mille. Regions that are not listed keep all of it.
+    shares: KeptShares,
+    /// The time of each region's last step, and the larger of its shares before and after that step.
+    last: BTreeMap<RegionId, (Instant, f64)>,
+}
+
 impl LoadLimiter {
     /// Creates a limiter that continues from the shares that the previous leader committed.
     pub(crate) fn from_state(state: &State) -> Self {
-        let limited = state.load_shedding.iter().filter(|(region, _)| is_limited(state, region));
-        let kept = limited.map(|(region, kept)| (region.clone(), *kept)).collect();
         // A region that sheds load waits before its first adjustment, because the previous leader's last adjustment
         // may not have taken effect yet.
-        let last_step_at =
-            state.load_shedding.keys().map(|region| (region.clone(), Instant::now())).collect();
-        Self { shares: kept, last_step_at, ..Self::default() }
+        let [ordinary, manual] = committed(state).map(|shares| {
+            let last = shares.keys().map(|region| (region.clone(), (Instant::now(), SHARE_FULL)));
+            Steps { last: last.collect(), shares }
+        });
+        Self { ordinary, manual, ..Self::default() }
+    }
+
+    pub(super) fn shares(&self) -> Shares {
+        [self.ordinary.shares.clone(), self.manual.shares.clone()]
+    }
+
+    pub(super) fn is_shedding(&self) -> bool {
+        !self.ordinary.shares.is_empty()
     }
 
     /// Adjusts the traffic shares if an adjustment is due.
     pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) {
-        let regions = &state.config.regions;
         // Regions whose limits were removed no longer shed load.
-        self.shares.retain(|region, _| is_limited(state, region));
-        if self.shares.is_empty() && regions.values().all(|region| region.limits.is_none()) {
-            return;
+        for steps in [&mut self.ordinary, &mut self.manual] {
+            steps.shares.retain(|region, _| is_limited(state, region));
         }
-        let loads = capacity.balancer_loads(state).await;
-        let (now, mut utilizations) = (Instant::now(), BTreeMap::new());
-        let mut over = Vec::new();
-        for region in regions.values().filter(|region| state.is_enabled(&region.id)) {
+        if state.config.regions.values().any(|region| region.limits.is_some()) {
+            self.adjust(state, capacity.balancer_loads(state).await, Instant::now());
+        }
+    }
+
+    pub(super) fn adjust(&mut self, state: &State, mut loads: RegionLoads, now: Instant) {
+        let sheds_errors = state.has(Feature::ErrorShedding);
+        for load in loads.values_mut().filter(|_| sheds_errors) {
+            // A region with too few requests for an error rate has reported all the same.
+            load.errors_permille = load.latest_errors.map(|errors| errors.permille.unwrap_or(0));
+        }
+        let (mut utilizations, mut over) = (BTreeMap::new(), Vec::new());
+        for region in state.config.regions.values().filter(|region| state.is_enabled(&region.id)) {
             let ratio = region
                 .limits
                 .as_ref()
@@ -109,41 +139,74 @@ impl LoadLimiter {
             };
             utilizations.insert(region.id.clone(), utilization);
         }
-        if self.step_due_regions(state, &utilizations, now) {
+        let is_known = |region: &RegionId| {
+            utilizations.get(region).is_some_and(|utilization| *utilization != Utilization::Stale)
+        };
+        let failing =
+            if sheds_errors { failing_regions(state, &loads, is_known) } else { BTreeMap::new() };
+        let before = self.shares();
+        self.manual.step_due_regions(state, &utilizations, &failing, now);
+        self.ordinary.step_due_regions(state, &utilizations, &failing, now);
+        for (region, relief) in &failing {
+            if let Relief::AtOnce { failing_share } = relief {
+                self.ordinary.shed_failing_share(region, *failing_share, now);
+            }
+        }
+        if self.shares() != before {
             self.exceeded_limits = (!over.is_empty()).then(|| over.join(", "));
         }
     }
+}
 
-    /// Adjusts the share of each region whose previous adjustment has taken effect. Returns whether a share changed.
+impl Steps {
+    fn share(&self, region: &RegionId) -> f64 {
+        self.shares.get(region).map_or(SHARE_FULL, |kept| f64::from(*kept))
+    }
+
+    /// Adjusts the share of each region whose previous adjustment has taken effect.
     fn step_due_regions(
         &mut self,
         state: &State,
         utilizations: &BTreeMap<RegionId, Utilization>,
+        failing: &BTreeMap<RegionId, Relief>,
         now: Instant,
-    ) -> bool {
+    ) {
         let is_calm = |utilization: &Utilization| !matches!(utilization, Utilization::Ratio(ratio) if *ratio > 1.0);
         if self.shares.is_empty() && utilizations.values().all(is_calm) {
-            return false;
+            return;
         }
-        self.last_step_at.retain(|_, at| now - *at < STEP_INTERVAL_MAX);
         let intervals = LazyCell::new(|| step_intervals(state));
-        let is_due = |region: &RegionId| {
-            self.last_step_at.get(region).is_none_or(|at| {
-                let elapsed = now - *at;
-                elapsed >= SETTLE_TIME
-                    && (*intervals).get(region).is_none_or(|least| elapsed >= *least)
-            })
-        };
-        let due: BTreeMap<RegionId, Utilization> = utilizations
-            .iter()
-            .filter(|(region, _)| is_due(region))
-            .map(|(region, utilization)| (region.clone(), *utilization))
-            .collect();
-        let can_shed = LazyCell::new(|| regions_able_to_shed(state, utilizations));
-        let kept = step(&self.shares, &due, |region| can_shed.contains(region));
-        let changed = due.into_keys().filter(|region| kept.get(region) != self.shares.get(region));
-        self.last_step_at.extend(changed.map(|region| (region, now)));
-        std::mem::replace(&mut self.shares, kept) != self.shares
+        self.last.retain(|region, (at, _)| {
+            now - *at < SETTLE_TIME
+                || (*intervals).get(region).is_some_and(|least| now - *at < *least)
+        });
+        let mut due = utilizations.clone();
+        due.retain(|region, _| !self.last.contains_key(region));
+        let has_headroom = LazyCell::new(|| regions_able_to_shed(state, utilizations));
+        let kept = step(&self.shares, &due, |region| match failing.get(region) {
+            Some(relief) => *relief != Relief::None,
+            None => has_headroom.contains(region),
+        });
+        for region in due.into_keys() {
+            if kept.get(&region) != self.shares.get(&region) {
+                let after = kept.get(&region).map_or(SHARE_FULL, |kept| f64::from(*kept));
+                let larger = self.share(&region).max(after);
+                self.last.insert(region, (now, larger));
+            }
+        }
+        self.shares = kept;
+    }
+
+    /// Enlarges a region's last step to its failing share. The first error rate after a failure includes earlier
+    /// requests, so the step can grow several times, but an unchanged rate sheds nothing more until the next step.
+    fn shed_failing_share(&mut self, region: &RegionId, failing_share: f64, now: Instant) {
+        let current = self.share(region);
+        let from = self.last.get(region).map_or(current, |(_, from)| *from);
+        let target = (from * (1.0 - failing_share)).round().max(SHARE_MIN);
+        if target <= (current - DECREASE_MIN).max(SHARE_MIN) && target < current {
+            self.shares.insert(region.clone(), target as u16);
+            self.last.insert(region.clone(), (now, from));
+        }
     }
 }
 
@@ -421,7 +484,7 @@ mod tests {
         let text = file.finish();
         let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
         let state = State { config: std::sync::Arc::new(config), ..State::default() };
-        let (mut limiter, start) = (LoadLimiter::default(), Instant::now());
+        let (mut limiter, start) = (Steps::default(), Instant::now());
         for (second, ratios, expected) in [
             (0, [2.0, 0.5, 0.1], [800, 1_000]),
             (1, [2.0, 2.0, 0.1], [800, 800]),
@@ -433,7 +496,7 @@ mod tests {
         ] {
             let utilizations = (0..REGIONS).map(|at| (id(at), Utilization::Ratio(ratios[at])));
             let now = start + Duration::from_secs(second);
-            limiter.step_due_regions(&state, &utilizations.collect(), now);
+            limiter.step_due_regions(&state, &utilizations.collect(), &[].into(), now);
             let shares = [0, 1].map(|at| limiter.shares.get(&id(at)).copied().unwrap_or(1_000));
             assert_eq!(shares, expected, "after {second} s");
         }

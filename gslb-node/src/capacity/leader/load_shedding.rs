@@ -5,8 +5,11 @@ use crate::capacity::Capacity;
 use crate::capacity::loads::{Demand, overload};
 use crate::capacity::projection::with_region_out;
 use gslb_data_path::demand::{Cells, KeptShares, capacities, spread};
+use gslb_data_path::steer::blend::WHOLE;
+use gslb_model::RegionId;
 use gslb_state::drill::{AbortDrill, Drill, Phase};
-use gslb_state::{Command, SetLoadShedding, State};
+use gslb_state::{Command, Feature, SetLoadShedding, State};
+use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -21,6 +24,9 @@ const SHARE_TOLERANCE: u16 = 20;
 /// Ratio of demand to capacity above which a region sheds load immediately.
 const URGENT_LOAD_RATIO: f64 = 1.02;
 
+/// The kept shares in ordinary pools, and those in pools with manual failback.
+pub(super) type Shares = [KeptShares; 2];
+
 pub(crate) async fn watch(capacity: &Capacity) {
     let mut states = capacity.context.cluster.watch();
     let mut last_change: Option<Instant> = None;
@@ -29,7 +35,7 @@ pub(crate) async fn watch(capacity: &Capacity) {
         let state = Arc::clone(&states.borrow_and_update());
         limiter.update(capacity, &state).await;
         let is_idle = capacities(&state).is_empty() && state.load_shedding.is_empty();
-        if !(is_idle && limiter.shares.is_empty()) {
+        if !is_idle || limiter.is_shedding() {
             let demand = capacity.demand().await;
             if !abort_overloading_drills(capacity, &demand.cells, &state).await
                 && shed_load(capacity, demand, &limiter, state, &mut last_change).await
@@ -75,30 +81,39 @@ async fn shed_load(
     state: Arc<State>,
     last_change: &mut Option<Instant>,
 ) -> bool {
-    let (snapshot, by_limits) = (Arc::clone(&state), limiter.shares.clone());
+    let (snapshot, by_limits, before) = (Arc::clone(&state), limiter.shares(), committed(&state));
     let lowered = lowered_by_limits(&state, &by_limits);
     let Demand { cells, is_complete: is_whole, .. } = demand;
     let work = move || {
-        let (kept, loads) = (spread(&cells.largest(), &snapshot), cells.loads(&snapshot));
-        let kept = if is_whole { kept } else { cap_shares(kept, &by_capacity(&snapshot)) };
-        let kept = cap_shares(kept, &by_limits);
+        let (largest, loads) = (cells.largest(), cells.loads(&snapshot));
+        let fitting = |caps: &KeptShares| {
+            // An upgrade alone must move no traffic.
+            let counted = if snapshot.has(Feature::ErrorShedding) { caps } else { &[].into() };
+            let kept = cap_shares(spread(&largest, &snapshot, counted), caps);
+            if is_whole { kept } else { cap_shares(kept, &by_capacity(&snapshot)) }
+        };
+        let [ordinary, manual] = &by_limits;
+        let kept = fitting(ordinary);
+        let manual = if manual == ordinary { kept.clone() } else { fitting(manual) };
         let is_over = |(region, limit): (_, f64)| {
             loads.get(&region).is_some_and(|load| *load > limit * URGENT_LOAD_RATIO)
         };
-        (kept, capacities(&snapshot).into_iter().any(is_over))
+        (normalized(&snapshot, [kept, manual]), capacities(&snapshot).into_iter().any(is_over))
     };
-    let Ok((kept, is_urgent)) = spawn_blocking(work).await else { return false };
+    let Ok((shares, is_urgent)) = spawn_blocking(work).await else { return false };
     let is_due = last_change.is_none_or(|at| at.elapsed() > CHANGE_INTERVAL_MIN);
-    let changes_all = differs(&kept, &state.load_shedding) && (is_urgent || is_due);
-    let Some(kept) = changes_all.then_some(kept).or(lowered) else { return false };
+    let changes_all = (is_urgent || is_due) && zip(&shares, &before).any(|(a, b)| differs(a, b));
+    let Some([kept, manual]) = changes_all.then_some(shares).or(lowered) else { return false };
     let reason = String::from(match &limiter.exceeded_limits {
         _ if kept.is_empty() => "load is within capacity and limits again",
         Some(exceeded) => exceeded,
-        None if limiter.shares.is_empty() => "full traffic would exceed their capacity",
+        None if !limiter.is_shedding() => "full traffic would exceed their capacity",
         None => "traffic returns in steps, as far as it fits",
     });
     tracing::warn!(?kept, reason, "load shedding changed");
-    let command = Command::SetLoadShedding(SetLoadShedding { kept, reason });
+    let manual_shares = kept.keys().filter(|region| manual.get(*region) != kept.get(*region));
+    let manual_shares = manual_shares.map(|id| (id.clone(), share(&manual, id))).collect();
+    let command = Command::SetLoadShedding(SetLoadShedding { kept, reason, manual_shares });
     let is_committed = capacity.context.propose_as_leader(command).await;
     if is_committed && changes_all {
         *last_change = Some(Instant::now());
@@ -106,18 +121,46 @@ async fn shed_load(
     is_committed
 }
 
-/// Returns the committed shares with the decreases in `by_limits`, or `None` if there is no decrease. The limiter paces
-/// each region, so these decreases do not wait for the changes of other regions.
-fn lowered_by_limits(state: &State, by_limits: &KeptShares) -> Option<KeptShares> {
-    let lowered = cap_shares(KeptShares::clone(&state.load_shedding), by_limits);
-    (lowered != *state.load_shedding).then_some(lowered)
+pub(super) fn committed(state: &State) -> Shares {
+    [KeptShares::clone(&state.load_shedding), state.manual_load_shedding()]
 }
 
-/// Returns the current shares of the regions that shed load and have a declared capacity.
+/// Returns shares that the state can hold. Pools with manual failback never keep less than other pools, and a region
+/// without such a pool has only one share.
+fn normalized(state: &State, [kept, manual]: Shares) -> Shares {
+    let has_manual_pool = |region: &RegionId| {
+        let mut pools = state.config.pools.values();
+        pools.any(|pool| pool.reaches(region) && state.has_manual_failback(&pool.id))
+    };
+    let mut larger = kept.clone();
+    larger.retain(|region, kept| {
+        let own = share(&manual, region);
+        if own > *kept && state.has(Feature::ErrorShedding) && has_manual_pool(region) {
+            *kept = own;
+        }
+        *kept < WHOLE
+    });
+    [kept, larger]
+}
+
+/// Returns the committed shares with the decreases in `by_limits`, or `None` if there is no decrease. The limiter paces
+/// each region, so these decreases do not wait for the changes of other regions.
+fn lowered_by_limits(state: &State, [ordinary, manual]: &Shares) -> Option<Shares> {
+    let [kept, kept_manual] = committed(state);
+    let lowered = normalized(state, [cap_shares(kept, ordinary), cap_shares(kept_manual, manual)]);
+    (lowered != committed(state)).then_some(lowered)
+}
+
+/// Returns the current shares of the regions that shed load and have a declared capacity. They are taken from the pools
+/// with manual failback, whose shares a failing share has not lowered.
 fn by_capacity(state: &State) -> KeptShares {
-    let declared = capacities(state);
-    let kept = state.load_shedding.iter().filter(|(region, _)| declared.contains_key(*region));
-    kept.map(|(region, kept)| (region.clone(), *kept)).collect()
+    let (declared, mut kept) = (capacities(state), state.manual_load_shedding());
+    kept.retain(|region, _| declared.contains_key(region));
+    kept
+}
+
+fn share(kept: &KeptShares, region: &RegionId) -> u16 {
+    kept.get(region).copied().unwrap_or(WHOLE)
 }
 
 /// Caps each region's share at its value in `caps`. Used when the demand is incomplete, and to apply load limits.
@@ -130,8 +173,6 @@ fn cap_shares(mut kept: KeptShares, caps: &KeptShares) -> KeptShares {
 
 /// Returns whether any region's share differs by more than `SHARE_TOLERANCE`, or load shedding starts or ends.
 fn differs(one: &KeptShares, other: &KeptShares) -> bool {
-    let full_share = 1_000;
-    let share = |kept: &KeptShares, region| kept.get(region).copied().unwrap_or(full_share);
     let differs = |region| share(one, region).abs_diff(share(other, region)) > SHARE_TOLERANCE;
     one.is_empty() != other.is_empty() || one.keys().chain(other.keys()).any(differs)
 }
@@ -156,9 +197,20 @@ mod tests {
     fn only_decreases_by_limits_skip_the_interval() {
         let load_shedding = Arc::new(kept(&[("a", 800), ("b", 500)]));
         let state = State { load_shedding, ..State::default() };
-        assert_eq!(lowered_by_limits(&state, &kept(&[("a", 900)])), None);
-        let lowered = lowered_by_limits(&state, &kept(&[("a", 900), ("c", 990)]));
-        assert_eq!(lowered, Some(kept(&[("a", 800), ("b", 500), ("c", 990)])));
+        let both = |parts| [kept(parts), kept(parts)];
+        assert_eq!(lowered_by_limits(&state, &both(&[("a", 900)])), None);
+        let lowered = lowered_by_limits(&state, &both(&[("a", 900), ("c", 990)]));
+        assert_eq!(lowered, Some(both(&[("a", 800), ("b", 500), ("c", 990)])));
+    }
+
+    #[test]
+    fn only_regions_with_a_manual_pool_get_a_second_share() {
+        let by_limits = [kept(&[("fra", 50)]), kept(&[("fra", 800)])];
+        for (resume, manual) in [("auto", 50), ("manual", 800)] {
+            let state = super::super::error_limits_tests::two_regions(&[resume]);
+            let lowered = lowered_by_limits(&state, &by_limits);
+            assert_eq!(lowered, Some([kept(&[("fra", 50)]), kept(&[("fra", manual)])]));
+        }
     }
 
     #[test]

@@ -3,11 +3,14 @@
 //! load balancer.
 //!
 //! ```text
-//! demand above a capacity -------------------------+-> load_shedding -> SetLoadShedding
-//! load balancers above a limit -> load_limits -----'
+//! demand above a capacity -------------------------------------+-> load_shedding -> SetLoadShedding
+//! load balancers above a limit -> error_limits -> load_limits -'
 //! servers that load balancers report as up -> server_shares -> PutServerShares
 //! ```
 
+mod error_limits;
+#[cfg(test)]
+mod error_limits_tests;
 mod load_limits;
 pub(crate) mod load_shedding;
 pub(crate) mod server_shares;

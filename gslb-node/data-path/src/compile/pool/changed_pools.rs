@@ -17,6 +17,7 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         health,
         drills,
         load_shedding,
+        manual_shares,
         awaiting_failback,
         slow_starts,
         disputed,
@@ -44,6 +45,7 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
     regions.extend(differing(&old.weights.regions, &weights.regions));
     regions.extend(old.offline_regions.symmetric_difference(offline_regions));
     regions.extend(differing(&old.load_shedding, load_shedding));
+    regions.extend(differing(&old.manual_shares, manual_shares));
 
     let pairs = differing(&old.weights.pools, &weights.pools).into_iter();
     let pairs = pairs.chain(differing(&old.slow_starts, slow_starts));
@@ -105,6 +107,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         slow_starts,
         awaiting_failback,
         load_shedding,
+        manual_shares,
         overrides,
         // `pending_change` keeps these four fields, also for changed objects.
         weights: _,
@@ -123,6 +126,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
     keep(&mut state.slow_starts, slow_starts, is_removed);
     keep(&mut state.awaiting_failback, awaiting_failback, is_removed);
     keep(&mut state.load_shedding, load_shedding, |id| !pending.regions.contains_key(id));
+    keep(&mut state.manual_shares, manual_shares, |id| !pending.regions.contains_key(id));
     keep(&mut state.overrides, overrides, |target| !target.exists(pending));
 }
 

@@ -5,10 +5,10 @@ use gslb_sync::IgnorePoison;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use crate::probe::error_rate::{ErrorHistory, MIN_REQUESTS};
+
 /// Rates are averaged over a window of one to two times this duration, because a short sample is too noisy.
 const MIN_WINDOW: Duration = Duration::from_secs(20);
-/// Minimum number of requests in the window for a meaningful error rate and response time.
-const MIN_REQUESTS: u64 = 20;
 
 /// A load balancer's cumulative counters since it started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,10 +31,13 @@ impl BalancerCounters {
     }
 }
 
-/// Two earlier samples of the counters. Rates are computed against the older sample. The newer sample periodically
-/// takes the place of the older one.
 #[derive(Default)]
-pub(super) struct CounterHistory(Mutex<Option<[(Instant, BalancerCounters); 2]>>);
+pub(super) struct CounterHistory {
+    /// Two earlier samples of the counters. Rates are computed against the older sample. The newer sample periodically
+    /// takes the place of the older one.
+    samples: Mutex<Option<[(Instant, BalancerCounters); 2]>>,
+    errors: Mutex<ErrorHistory>,
+}
 
 impl CounterHistory {
     /// Records a sample of the counters, and fills in the request rate, error rate and response time of `load`.
@@ -44,8 +47,10 @@ impl CounterHistory {
         counters: BalancerCounters,
         load: &mut BalancerLoad,
     ) {
+        let mut errors = self.errors.lock().ignore_poison();
+        load.latest_errors = Some(errors.record(at, counters.requests, counters.errors));
         let now = (at, counters);
-        let mut samples = self.0.lock().ignore_poison();
+        let mut samples = self.samples.lock().ignore_poison();
         let [old, new] = samples.get_or_insert([now; 2]);
         if now.0.saturating_duration_since(new.0) >= MIN_WINDOW {
             (*old, *new) = (*new, now);
