@@ -29,6 +29,15 @@ static_resources:
   clusters:
     - name: web
       type: STATIC
+      # Without health checks, Envoy reports a dead server as healthy.
+      health_checks:
+        - http_health_check: { path: /health }
+          timeout: 1s
+          interval: 1s
+          # The default of 60 s applies until the cluster has had traffic, as on a standby.
+          no_traffic_interval: 1s
+          unhealthy_threshold: 3
+          healthy_threshold: 2
       load_assignment:
         cluster_name: web
         endpoints:

@@ -37,6 +37,8 @@ pub struct LegacyFigures {
     pub counts_rows: bool,
     /// Whether the connections are those to the backend servers, instead of those of the clients.
     pub backend_connections: bool,
+    /// Whether a page is evaluated even if it is incomplete, and without Envoy's listeners.
+    pub partial_pages: bool,
 }
 
 impl LegacyFigures {
@@ -48,6 +50,7 @@ impl LegacyFigures {
         Self {
             counts_rows: pool.is_some_and(|pool| state.keeps_old_partial_weight(pool)),
             backend_connections: state.counts_backend_connections(&endpoint.region),
+            partial_pages: !state.has(gslb_state::Feature::WholeBalancerPages),
         }
     }
 }
@@ -211,7 +214,11 @@ mod tests {
         {
             let state = State { config: Arc::clone(&config), generation, ..State::default() };
             let target = targets(&state, &|_, _| true).into_values().next().unwrap();
-            let expected = LegacyFigures { counts_rows: is_old, backend_connections: is_old };
+            let expected = LegacyFigures {
+                counts_rows: is_old,
+                backend_connections: is_old,
+                partial_pages: true,
+            };
             assert_eq!(target.legacy, expected);
         }
     }

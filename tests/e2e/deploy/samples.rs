@@ -46,15 +46,16 @@ fn agent_reports_free_capacity() {
     );
 }
 
-/// Checks only that the Envoy sample configures its admin page on the port that monitors use. The test cannot run
-/// Envoy, because no package of it is available.
+/// Checks only that the Envoy sample has its admin page on the port that monitors use, and checks its servers. The
+/// test cannot run Envoy, because no package of it is available.
 #[test]
-fn envoy_sample_exposes_admin_port() {
+fn envoy_sample_has_admin_port_and_health_checks() {
     let sample = tree::root().join("deploy/balancers/envoy.yaml");
     let text = std::fs::read_to_string(sample).unwrap();
     assert!(text.contains(
         "admin:\n  address:\n    socket_address: { address: 0.0.0.0, port_value: 9901 }"
     ));
+    assert!(text.contains("\n      health_checks:\n        - http_health_check:"));
 }
 
 /// Checks the zone declaration in traffic-file.md, and the zone file on the installation page.

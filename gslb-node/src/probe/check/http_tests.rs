@@ -6,7 +6,8 @@ use crate::probe::target::{LegacyFigures, Target};
 use crate::probe::tls::TlsSettings;
 use futures::FutureExt;
 use gslb_model::monitor::{
-    Allowed, BodyMatch, HttpCheck, HttpMethod, HttpVersion, StatusRange, TcpCheck,
+    Allowed, BalancerCheck, BalancerKind, BodyMatch, HttpCheck, HttpMethod, HttpVersion,
+    StatusRange, TcpCheck,
 };
 use gslb_model::{Check, Monitor};
 use std::net::SocketAddr;
@@ -96,6 +97,32 @@ async fn request_has_configured_host_and_headers() {
     let (observation, request) = probe(get(Some("192.0.2.1:8080")), answer).await;
     assert!(observation.ok && request.contains(": 192.0.2.1:8080\r\n"), "{request}");
     assert!(request.to_ascii_lowercase().contains("user-agent: gslb-node/"), "{request}");
+}
+
+#[tokio::test]
+async fn incomplete_statistics_page_fails() {
+    let start = "Active connections: 1 \n";
+    let sized = |length: usize, sent: usize| {
+        format!("content-length: {length}\r\n\r\n{start}{}", " ".repeat(sent - start.len()))
+    };
+    let (whole, early) = ("1 connections", "the statistics page ended early");
+    for (rest, expected) in [
+        (sized(8 << 20, 8 << 20), whole),
+        (sized((8 << 20) + 1, (8 << 20) + 1), "the statistics page exceeds 8 MiB"),
+        (sized(100, 99), early),
+        (format!("transfer-encoding: chunked\r\n\r\n17\r\n{start}\r\n"), early),
+        (format!("\r\n{start}"), whole),
+        (format!("\r\n{start}server acc"), early),
+    ] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (program, http) = (BalancerKind::Nginx, get(None));
+        let check = BalancerCheck { program, http, backend: None, frontends: Vec::new() };
+        let prober = prober(listener.local_addr().unwrap(), Check::Balancer(check));
+        let answers = [format!("HTTP/1.1 200 OK\r\n{rest}").into_bytes()];
+        let (observation, _) = tokio::join!(prober.probe(), serve(&listener, &answers));
+        assert!(observation.reason.starts_with(expected), "{}", observation.reason);
+        assert_eq!(observation.ok, expected == whole);
+    }
 }
 
 #[tokio::test]

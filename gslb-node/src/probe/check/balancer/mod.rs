@@ -8,6 +8,7 @@ mod nginx;
 mod stats;
 mod upstreams;
 
+use futures::future::join_all;
 use gslb_clock as clock;
 use gslb_model::monitor::{BalancerCheck, BalancerKind};
 use std::net::SocketAddr;
@@ -31,8 +32,10 @@ pub(super) struct BalancerProbe {
     legacy: LegacyFigures,
     history: CounterHistory,
     failed_servers: FailedServers,
-    /// The path of a second page with data that the first page lacks, and the time that the second page may take.
-    supplement: Option<(String, Duration)>,
+    path: String,
+    /// The paths of further pages with data that the first page lacks.
+    supplements: Vec<String>,
+    supplement_timeout: Duration,
 }
 
 impl BalancerProbe {
@@ -47,30 +50,42 @@ impl BalancerProbe {
         let (program, backend) = (check.program, check.backend.clone());
         let frontends = check.frontends.clone();
         let (history, failed_servers) = (CounterHistory::default(), FailedServers::default());
-        let supplement = match program {
-            BalancerKind::Envoy => envoy::ready_path(http.path()),
+        let (path, supplements) = match program {
+            BalancerKind::Envoy => envoy::paths(http.path(), backend.as_deref(), legacy),
             BalancerKind::Nginx if !legacy.backend_connections => {
-                nginx::connections_path(http.path())
+                (http.path().to_owned(), Vec::from_iter(nginx::connections_path(http.path())))
             }
-            BalancerKind::Nginx | BalancerKind::Haproxy => None,
+            BalancerKind::Nginx | BalancerKind::Haproxy => (http.path().to_owned(), Vec::new()),
         };
-        let supplement = supplement.map(|path| (path, probe_timeout / 2));
-        Ok(Self { http, program, backend, frontends, legacy, history, failed_servers, supplement })
+        let supplement_timeout = probe_timeout / 2;
+        Ok(Self {
+            http,
+            program,
+            backend,
+            frontends,
+            legacy,
+            history,
+            failed_servers,
+            path,
+            supplements,
+            supplement_timeout,
+        })
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
-        let (fetched, supplement) =
-            tokio::join!(self.fetch(self.http.path()), self.fetch_supplement());
+        let supplements = join_all(self.supplements.iter().map(|path| self.fetch_supplement(path)));
+        let (fetched, supplements) = tokio::join!(self.fetch(&self.path), supplements);
         let Fetched { status, page, warning, .. } = fetched?;
         let page = String::from_utf8_lossy(&page);
-        let (supplement, backend) = (supplement.as_deref(), self.backend.as_deref());
+        let mut supplements = supplements.iter().flatten().map(String::as_str);
+        let backend = self.backend.as_deref();
         let mut stats = match self.program {
             BalancerKind::Haproxy => {
                 haproxy::parse(&page, backend, &self.frontends, self.legacy, &self.failed_servers)
             }
-            BalancerKind::Nginx => nginx::parse(&page, supplement, backend, self.legacy),
+            BalancerKind::Nginx => nginx::parse(&page, supplements.next(), backend, self.legacy),
             BalancerKind::Envoy if status == envoy::NOT_READY => Err(envoy::not_ready(&page)),
-            BalancerKind::Envoy => envoy::parse(&page, supplement, backend, self.legacy),
+            BalancerKind::Envoy => envoy::parse(&page, supplements, backend, self.legacy),
         }?;
         // A page without connections, such as Envoy's `/ready`, has no counters either.
         if stats.load.connections.is_some() {
@@ -86,12 +101,16 @@ impl BalancerProbe {
 
     async fn fetch(&self, path: &str) -> Result<Fetched, Failure> {
         let is_envoy = self.program == BalancerKind::Envoy;
-        self.http.page(path, is_envoy.then_some(envoy::NOT_READY).as_slice()).await
+        let fetched = self.http.page(path, is_envoy.then_some(envoy::NOT_READY).as_slice()).await?;
+        match fetched.cut.filter(|_| !self.legacy.partial_pages) {
+            Some(cut) => Err(cut.to_string().into()),
+            None => Ok(fetched),
+        }
     }
 
-    /// Fetches the second page. A failure is ignored, because a proxy may expose only the page in `path`.
-    async fn fetch_supplement(&self) -> Option<String> {
-        let (path, limit) = self.supplement.as_ref()?;
-        String::from_utf8(timeout(*limit, self.fetch(path)).await.ok()?.ok()?.page).ok()
+    /// Fetches a further page. A failure is ignored, because a proxy may expose only the page in `path`.
+    async fn fetch_supplement(&self, path: &str) -> Option<String> {
+        let fetched = timeout(self.supplement_timeout, self.fetch(path)).await;
+        String::from_utf8(fetched.ok()?.ok()?.page).ok()
     }
 }

@@ -127,7 +127,8 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    const NEW: LegacyFigures = LegacyFigures { counts_rows: false, backend_connections: false };
+    const NEW: LegacyFigures =
+        LegacyFigures { counts_rows: false, backend_connections: false, partial_pages: false };
 
     /// Builds an upstream from words such as `up`, `unhealthy*3` (a weight) and `+up` (a backup server).
     fn upstream(peers: &str) -> Value {

@@ -3,7 +3,10 @@
 use gslb_model::encoding::Encoding;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use hyper::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
+use hyper::{Response, Version};
 use regex::bytes::Regex;
+use std::fmt;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -15,17 +18,47 @@ const PAGE_MAX: usize = 8 << 20;
 /// Minimum time between two searches of an incomplete body. It bounds the work for a server that sends tiny chunks.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Reads a statistics page up to its size limit. Many servers end a body by closing the connection abruptly, so an
-/// error only ends the page.
-pub(super) async fn read_page(mut incoming: Incoming) -> Vec<u8> {
-    let mut page = Vec::new();
-    while page.len() < PAGE_MAX
-        && let Some(Ok(frame)) = incoming.frame().await
-    {
-        page.extend_from_slice(frame.data_ref().map_or(&[], |data| data));
+/// The reason why a statistics page is incomplete.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::probe::check) enum Cut {
+    TooLarge,
+    EndedEarly,
+}
+
+impl fmt::Display for Cut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::TooLarge => write!(
+                f,
+                "the statistics page exceeds {} MiB: set a `path` that lists only the needed backends",
+                PAGE_MAX >> 20
+            ),
+            Self::EndedEarly => f.write_str("the statistics page ended early"),
+        }
     }
-    page.truncate(PAGE_MAX);
-    page
+}
+
+/// Reads a statistics page up to its size limit.
+pub(super) async fn read_page(response: Response<Incoming>) -> (Vec<u8>, Option<Cut>) {
+    let has_header = |name| response.headers().contains_key(name);
+    let is_delimited = response.version() == Version::HTTP_2
+        || has_header(CONTENT_LENGTH)
+        || has_header(TRANSFER_ENCODING);
+    let (mut incoming, mut page) = (response.into_body(), Vec::new());
+    let has_failed = loop {
+        match incoming.frame().await {
+            Some(Ok(frame)) => page.extend_from_slice(frame.data_ref().map_or(&[], |data| data)),
+            end => break end.is_some(),
+        }
+        if page.len() > PAGE_MAX {
+            page.truncate(PAGE_MAX);
+            return (page, Some(Cut::TooLarge));
+        }
+    };
+    // Many servers end a body without a length by closing the connection abruptly, so only its last line shows a cut.
+    let ends_in_line = page.contains(&b'\n') && !matches!(page.last(), Some(b'\n' | b'}' | b']'));
+    let is_cut = if is_delimited { has_failed } else { ends_in_line };
+    (page, is_cut.then_some(Cut::EndedEarly))
 }
 
 /// Returns whether the first [`READ_MAX`] bytes of a body match `wanted`. Returns as soon as a match is certain, even if

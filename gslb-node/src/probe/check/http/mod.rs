@@ -69,6 +69,8 @@ pub(super) struct Fetched {
     location: Option<String>,
     /// The body, if it was read as a page.
     pub(super) page: Vec<u8>,
+    /// The reason why `page` is incomplete.
+    pub(super) cut: Option<body::Cut>,
     /// A warning about the server's certificate.
     pub(super) warning: Option<String>,
 }
@@ -258,12 +260,12 @@ impl HttpProbe {
         let status = response.status().as_u16();
         let location = response.headers().get(LOCATION).filter(|_| (300..400).contains(&status));
         let location = location.and_then(|value| value.to_str().ok()).map(str::to_owned);
-        let mut fetched = Fetched { status, location, page: Vec::new(), warning };
+        let mut fetched = Fetched { status, location, page: Vec::new(), cut: None, warning };
         if !self.accepts(status, reading) {
             return Ok(fetched);
         }
         match (reading, &self.body) {
-            (Reading::Page(_), _) => fetched.page = body::read_page(response.into_body()).await,
+            (Reading::Page(_), _) => (fetched.page, fetched.cut) = body::read_page(response).await,
             (Reading::Pattern(deadline), Some(wanted)) => {
                 let search = timeout_at(deadline, body::search(response.into_body(), wanted));
                 let found = search.await.map_err(|_| Failure {

@@ -9,7 +9,7 @@ use super::super::upstreams::{ServerState, Servers};
 use super::{Cluster, Page, STATES, State, items};
 
 /// The statistics of a cluster that are evaluated.
-const CLUSTER_STATISTICS: [&str; 10] = [
+pub(super) const CLUSTER_STATISTICS: [&str; 10] = [
     "membership_total",
     "membership_healthy",
     "membership_degraded",
@@ -26,6 +26,9 @@ const CLUSTER_STATISTICS: [&str; 10] = [
 struct Metrics {
     state: Option<u64>,
     live: Option<u64>,
+    hot_restart_epoch: u64,
+    stopped_listeners: u64,
+    active_listeners: u64,
     total_connections: Option<u64>,
     listener_connections: Option<u64>,
     /// The statistics below each prefix. A prefix without hosts, such as `web.external`, is not a cluster.
@@ -77,7 +80,7 @@ fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
 impl Metrics {
     fn add_dotted(&mut self, name: &str, value: u64) {
         let Some((prefix, statistic)) = name.rsplit_once('.') else { return };
-        if prefix == "server" {
+        if prefix == "server" || prefix == "listener_manager" {
             self.add_server(statistic, value);
         } else if let Some(cluster) = prefix.strip_prefix("cluster.")
             && let Some(known) = CLUSTER_STATISTICS.into_iter().find(|known| *known == statistic)
@@ -98,7 +101,9 @@ impl Metrics {
         let (name, rest) = sample.split_once(['{', ' '])?;
         let (labels, rest) = rest.rsplit_once('}').unwrap_or(("", rest));
         let value = rest.split_whitespace().next()?.parse::<f64>().ok()? as u64;
-        if let Some(statistic) = name.strip_prefix("server_") {
+        if let Some(statistic) =
+            name.strip_prefix("server_").or(name.strip_prefix("listener_manager_"))
+        {
             self.add_server(statistic, value);
         } else if name == "listener_downstream_cx_active" {
             self.add_listener(value);
@@ -122,6 +127,9 @@ impl Metrics {
         match statistic {
             "state" => self.state = Some(value),
             "live" => self.live = Some(value),
+            "hot_restart_epoch" => self.hot_restart_epoch = value,
+            "listener_stopped" => self.stopped_listeners = value,
+            "total_listeners_active" => self.active_listeners = value,
             "total_connections" => self.total_connections = Some(value),
             _ => {}
         }
@@ -150,6 +158,9 @@ impl Metrics {
         let scopes = self.scopes.into_iter();
         Page {
             state,
+            // A hot restart stops the listeners of the old process, and adds its counters to those of the new one.
+            is_drained: self.hot_restart_epoch == 0
+                && (1..=self.stopped_listeners).contains(&self.active_listeners),
             client_connections: self.total_connections.or(self.listener_connections),
             clusters: scopes.filter_map(|(name, scope)| Some((name, scope.cluster()?))).collect(),
         }

@@ -9,6 +9,7 @@
 mod hosts;
 mod internal;
 mod metrics;
+mod requests;
 #[cfg(test)]
 mod tests;
 
@@ -21,6 +22,7 @@ use super::stats::{Stats, out_of_service};
 use super::upstreams::{Backups, Servers, Tally, total};
 use crate::probe::failure::Failure;
 use crate::probe::target::LegacyFigures;
+pub(super) use requests::paths;
 
 /// The status of `/ready` in every state but `LIVE`.
 pub(super) const NOT_READY: u16 = 503;
@@ -45,6 +47,8 @@ enum State {
 #[derive(Default)]
 struct Page {
     state: Option<State>,
+    /// Whether `/drain_listeners` has stopped all listeners. The state stays `LIVE` meanwhile.
+    is_drained: bool,
     client_connections: Option<u64>,
     clusters: BTreeMap<String, Cluster>,
 }
@@ -74,28 +78,26 @@ impl State {
     }
 }
 
-/// Returns the path of `/ready` if `path` is that of `/clusters`, which does not show the server state.
-pub(super) fn ready_path(path: &str) -> Option<String> {
-    Some(format!("{}/ready", path.split('?').next()?.strip_suffix("/clusters")?))
-}
-
 /// Returns the failure for a response with the status [`NOT_READY`].
 pub(super) fn not_ready(page: &str) -> Failure {
     let failure = State::from_name(page).and_then(State::failure);
     failure.unwrap_or_else(|| Failure::status(NOT_READY, format!("HTTP {NOT_READY}")))
 }
 
-/// Evaluates an admin page. `ready` is the page at [`ready_path`], if it could be fetched.
-pub(super) fn parse(
+/// Evaluates an admin page. `supplements` are the other pages of [`paths`] that could be fetched.
+pub(super) fn parse<'s>(
     text: &str,
-    ready: Option<&str>,
+    supplements: impl IntoIterator<Item = &'s str>,
     backend: Option<&str>,
     legacy: LegacyFigures,
 ) -> Result<Stats, Failure> {
-    let page = read(text);
-    let state = page.state.or_else(|| State::from_name(ready?));
-    if let Some(failure) = state.and_then(State::failure) {
+    let (page, supplements) = (read(text), Vec::from_iter(supplements.into_iter().map(read)));
+    let pages = || std::iter::once(&page).chain(&supplements);
+    if let Some(failure) = pages().find_map(|page| page.state).and_then(State::failure) {
         return Err(failure);
+    }
+    if !legacy.partial_pages && pages().any(|page| page.is_drained) {
+        return Err(out_of_service("Envoy has stopped its listeners", false));
     }
     // Statistics without the wanted cluster are an error, but `/ready` and `/server_info` never have clusters.
     let has_no_clusters = page.clusters.is_empty() && backend.is_none();

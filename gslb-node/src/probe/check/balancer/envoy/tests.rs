@@ -5,12 +5,14 @@ use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
 use super::super::stats::testing::{describe, load_of};
-use super::{not_ready, parse, ready_path};
+use super::{not_ready, parse, paths};
 use crate::probe::failure::Evidence;
 use crate::probe::target::LegacyFigures;
 
-const NEW: LegacyFigures = LegacyFigures { counts_rows: false, backend_connections: false };
-const OLD: LegacyFigures = LegacyFigures { counts_rows: true, backend_connections: true };
+const NEW: LegacyFigures =
+    LegacyFigures { counts_rows: false, backend_connections: false, partial_pages: false };
+const OLD: LegacyFigures =
+    LegacyFigures { counts_rows: true, backend_connections: true, partial_pages: true };
 
 /// A cluster's name, and its healthy, degraded, excluded and failed hosts.
 type Members<'n> = (&'n str, [u64; 4]);
@@ -101,8 +103,64 @@ fn no_server_state_confirms_a_failure() {
     }
     assert_eq!(not_ready("no healthy upstream").evidence, Evidence::Refusal);
     assert!(verdict("<html>", None).contains("is `path` right?"));
-    assert_eq!(ready_path("/admin/clusters?format=json").unwrap(), "/admin/ready");
-    assert_eq!(ready_path("/stats"), None);
+}
+
+#[test]
+fn stopped_listeners_are_a_planned_stop() {
+    let drained = "Doubtful Envoy has stopped its listeners";
+    for (stopped, active, epoch, expected) in [
+        (0, 0, 0, "100 1 of 1 servers up"),
+        (1, 2, 0, "100 1 of 1 servers up"),
+        (2, 2, 0, drained),
+        (2, 2, 1, "100 1 of 1 servers up"),
+    ] {
+        let [prometheus, text, _] =
+            statistics(&[("live", 1), ("hot_restart_epoch", epoch)], &[("web", [1, 0, 0, 0])]);
+        let lines = format!(
+            "listener_manager.listener_stopped: {stopped}\nlistener_manager.total_listeners_active: {active}\n"
+        );
+        let samples = lines.replace("listener_manager.", "envoy_listener_manager_");
+        let (prometheus, text) = (prometheus + &samples.replace(':', "{}"), text + &lines);
+        assert_eq!([verdict(&prometheus, None), verdict(&text, Some("web"))], [expected; 2]);
+        let [clusters, _] = cluster_pages(&[("healthy", 1, 0)]);
+        for page in ["LIVE\n", &clusters] {
+            assert_eq!(parse(page, ["LIVE\n", &text], None, NEW).is_err(), expected == drained);
+        }
+        assert!(parse(&text, None, None, OLD).is_ok(), "an upgrade alone moves no traffic");
+    }
+}
+
+#[test]
+fn only_the_needed_statistics_are_requested() {
+    let is_requested = |path: &str, name: &str| {
+        let filter = path.split_once("filter=").unwrap().1;
+        let filter = percent_encoding::percent_decode_str(filter).decode_utf8().unwrap();
+        regex::Regex::new(&filter).unwrap().is_match(name)
+    };
+    let (one, _) = paths("/stats?format=json", Some("outbound|80||web"), NEW);
+    let ((all, _), (ready, more)) =
+        (paths("/stats/prometheus", None, NEW), paths("/ready", None, NEW));
+    assert!(one.starts_with("/stats?format=json&filter=") && ready == "/ready", "{one}");
+    for (name, expected) in [
+        ("server.live", [true, true, true]),
+        ("server.hot_restart_epoch", [true, true, true]),
+        ("listener_manager.listener_stopped", [true, true, true]),
+        ("listener_manager.total_listeners_active", [true, true, true]),
+        ("server.total_connections", [true, true, false]),
+        ("listener.0.0.0.0_80.downstream_cx_active", [true, true, false]),
+        ("cluster.outbound|80||web;.membership_healthy", [true, true, false]),
+        ("cluster.outbound|80||web.upstream_rq_5xx", [true, true, false]),
+        ("cluster.outbound|80||web.upstream_rq_time", [true, true, false]),
+        ("cluster.api.membership_total", [false, true, false]),
+        ("cluster.outbound|80||web.upstream_rq_timeout", [false, false, false]),
+    ] {
+        assert_eq!([&one, &all, &more[0]].map(|path| is_requested(path, name)), expected, "{name}");
+    }
+    for (path, legacy) in [("/stats?filter=web", NEW), ("/metrics", NEW), ("/stats", OLD)] {
+        assert_eq!(paths(path, None, legacy), (path.to_owned(), Vec::new()));
+    }
+    assert_eq!(paths("/admin/clusters?format=json", None, OLD).1, ["/admin/ready"]);
+    assert!(paths("/admin/clusters", None, NEW).1[1].starts_with("/admin/stats?filter="));
 }
 
 #[test]

@@ -1,0 +1,44 @@
+//! Selects the admin pages that a probe requests. `/stats` has about a hundred lines per cluster, so it is filtered.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::metrics::CLUSTER_STATISTICS;
+use crate::probe::target::LegacyFigures;
+
+const MUST_ENCODE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'.');
+/// Matches the statistics that show whether Envoy accepts clients. In every format, a filter sees the dotted names.
+const STATE: &str = "server.(state|live|hot_restart_epoch)|listener_manager.(listener_stopped|total_listeners_active)";
+const CONNECTIONS: &str = "server.total_connections|listener.*downstream_cx_active";
+
+/// Returns the path to request for a monitor's `path`, and the paths of the pages that add Envoy's state.
+pub(in super::super) fn paths(
+    path: &str,
+    backend: Option<&str>,
+    legacy: LegacyFigures,
+) -> (String, Vec<String>) {
+    let (page, query) = path.split_once('?').unwrap_or((path, ""));
+    let filter = |names: &str| {
+        format!("filter={}", utf8_percent_encode(&format!("^({names})$"), MUST_ENCODE))
+    };
+    let (root, name) = page.trim_end_matches("/prometheus").rsplit_once('/').unwrap_or_default();
+    let state = (!legacy.partial_pages).then(|| format!("{root}/stats?{}", filter(STATE)));
+    let has_filter = query.split('&').any(|parameter| parameter.starts_with("filter="));
+    match name {
+        "stats" if !has_filter && !legacy.partial_pages => {
+            let names = format!("{STATE}|{CONNECTIONS}|{}", cluster_names(backend));
+            let separator = if query.is_empty() { "" } else { "&" };
+            (format!("{page}?{query}{separator}{}", filter(&names)), Vec::new())
+        }
+        "clusters" => (path.into(), [format!("{root}/ready")].into_iter().chain(state).collect()),
+        "ready" | "server_info" => (path.into(), Vec::from_iter(state)),
+        _ => (path.into(), Vec::new()),
+    }
+}
+
+/// Returns a pattern for the evaluated statistics of one cluster, or of all clusters. The pattern is loose, because
+/// statistics replace punctuation in names, and a Prometheus label may be only a part of the dotted name.
+fn cluster_names(backend: Option<&str>) -> String {
+    let name = backend.unwrap_or_default().replace(|c: char| !c.is_ascii_alphanumeric(), ".");
+    let statistics = CLUSTER_STATISTICS.map(|statistic| statistic.trim_end_matches("_sum"));
+    format!("cluster.*{name}.*({})", statistics.join("|"))
+}
