@@ -132,7 +132,8 @@ mod tests {
              host_names, parent_ds, \
              verdicts_frozen, suspect_change, region_out, degraded, degraded_served, names_stay, family_out, \
              address_down, partial_weight, probe, region_left, tier_short, \
-             capacity, rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \
+             capacity, balancer_errors, region_unreachable, \
+             rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \

@@ -8,6 +8,7 @@
 //! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
+pub(crate) mod balancer_errors;
 pub(crate) mod balancers;
 pub(crate) mod demand;
 pub(crate) mod history;

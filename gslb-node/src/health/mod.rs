@@ -10,6 +10,7 @@
 pub(crate) mod addresses;
 pub(crate) mod degraded;
 mod isolation;
+pub(crate) mod lost_paths;
 pub(crate) mod metrics;
 pub(crate) mod own_probes;
 pub(crate) mod remarks;

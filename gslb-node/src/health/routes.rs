@@ -89,10 +89,12 @@ pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
     all
 }
 
-/// Returns measurements that cover every endpoint: those of this node, or of all nodes if `vantages` divides the probes.
+/// Returns measurements that cover every endpoint: those of this node, or of all nodes if `vantages` divides the probes
+/// or the nodes disagree.
 pub(crate) async fn covering_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let state = probes.context.cluster.state();
-    if state.config.monitors.values().any(|monitor| monitor.vantages.is_some()) {
+    let is_divided = state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
+    if is_divided || !state.disputed.is_empty() {
         all_measurements(probes).await
     } else {
         probes.lines()

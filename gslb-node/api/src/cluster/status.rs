@@ -304,6 +304,8 @@ string_enum! {
         RegionLeft = "region_left",
         TierShort = "tier_short",
         Capacity = "capacity",
+        BalancerErrors = "balancer_errors",
+        RegionUnreachable = "region_unreachable",
         RateLimited = "rate_limited",
         ForcedUp = "forced_up",
         ClusterSplit = "cluster_split",

@@ -5,6 +5,7 @@ use super::endpoints::{down_endpoints, override_lines};
 use super::own_report::feed_line;
 use super::regions::{regions, runtime_weight_line};
 use super::summary::SummaryInputs;
+use crate::capacity::balancers::by_region;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
@@ -45,7 +46,8 @@ pub(crate) async fn status(
     let nodes = [&*members, &*observers].concat();
     let serving = serving_nodes(&nodes);
     let answers = clients.current_answers(effective).await;
-    let balancers = features.capacity.balancer_loads(&answers.state).await;
+    let balancer_probes = features.capacity.balancer_probes(&answers.state).await;
+    let balancers = by_region(&answers.state, &balancer_probes);
     let (state, regions) = (&*answers.state, regions(&answers, &nodes, &balancers));
     let (now_ms, stays) = (now_ms(state), stuck_names(state));
     let suspects = Suspects::find(&clients.recent_changes, &answers.state, now_ms).await;
@@ -63,6 +65,7 @@ pub(crate) async fn status(
         emergency: &emergency,
         suspects: &suspects,
         lookups: &lookups,
+        balancer_probes: &balancer_probes,
         remarks: &Remarks::new(&measurements),
     };
     Ok(Json(status_reply(&features, &view, &answers, &raft, read)))

@@ -26,8 +26,10 @@ use std::collections::BTreeSet;
 /// Maximum number of regions that the summary lists by name.
 const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 8] = [
+const CLIENT_AFFECTING: [WarningCode; 10] = [
     WarningCode::DegradedServed,
+    WarningCode::BalancerErrors,
+    WarningCode::RegionUnreachable,
     WarningCode::FamilyOut,
     WarningCode::Capacity,
     WarningCode::ForcedUp,

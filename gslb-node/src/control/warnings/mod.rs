@@ -12,12 +12,13 @@ pub(crate) mod suspects;
 use super::changes::safety_rule;
 use super::status::own_report::feed_line;
 use super::status::regions;
+use crate::capacity::balancer_errors;
 use crate::context::consistency::has_lost_quorum;
 use crate::control::admission::alarm;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::health::degraded::DegradedGroups;
-use crate::health::site_warnings;
+use crate::health::{lost_paths, site_warnings};
 use crate::members::Members;
 use crate::takeover::overview::Overview;
 use crate::{
@@ -60,6 +61,7 @@ pub(crate) struct ClusterView<'a> {
     pub(crate) suspects: &'a Suspects,
     /// The members' results for the host names of endpoints.
     pub(crate) lookups: &'a hosts::Reports,
+    pub(crate) balancer_probes: &'a [capacity::balancers::ProbeResult],
     pub(crate) remarks: &'a health::remarks::Remarks<'a>,
 }
 
@@ -109,6 +111,8 @@ impl ClusterView<'_> {
                 dnssec::warnings::parent_warnings(state, &features.dnssec.parents()),
             ),
             (WarningCode::VerdictsFrozen, frozen),
+            (WarningCode::BalancerErrors, balancer_errors::warnings(state, self.balancer_probes)),
+            (WarningCode::RegionUnreachable, lost_paths::warnings(state, self.remarks, now_ms)),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
             (WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             (WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),

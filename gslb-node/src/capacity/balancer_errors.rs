@@ -1,0 +1,80 @@
+//! Warnings about load balancers that pass their probes but fail most requests.
+
+use super::balancers::ProbeResult;
+use crate::context::text::first_and_more;
+use gslb_api::BalancerLoad;
+use gslb_state::{EndpointState, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Error rate above which a load balancer gets a warning, per mille.
+const MOST: u16 = 500;
+
+/// Returns the error rate of recent requests: the higher of the average and the latest rate.
+fn recent_errors(load: &BalancerLoad) -> Option<u16> {
+    let latest = load.latest_errors.filter(|errors| !errors.is_idle);
+    load.errors_permille.max(latest.and_then(|errors| errors.permille))
+}
+
+/// Returns one warning for each region in which such a load balancer is in the answers.
+pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
+    let mut regions: BTreeMap<_, (u16, BTreeSet<_>)> = BTreeMap::new();
+    for probe in probes {
+        if let Some(permille) = probe.load.as_ref().and_then(recent_errors).filter(|it| *it > MOST)
+            && let Some((pool, endpoint)) = state.config.endpoint(&probe.endpoint)
+            && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+        {
+            let (highest, endpoints) = regions.entry(&endpoint.region).or_default();
+            *highest = permille.max(*highest);
+            endpoints.insert(&endpoint.id);
+        }
+    }
+    let warnings = regions.into_iter().map(|(region, (permille, endpoints))| {
+        let endpoints = Vec::from_iter(endpoints);
+        let target = if let [only] = *endpoints { only.as_str() } else { region.as_str() };
+        format!(
+            "region {region}: {} % of the requests to load balancer {} end with server errors, although its \
+             health checks pass. To move all of its clients: gslbctl drain {target} --for 1h",
+            permille / 10,
+            first_and_more(&endpoints)
+        )
+    });
+    warnings.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::{declared, traffic_file};
+    use gslb_api::LatestErrors;
+
+    fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<String> {
+        let latest = LatestErrors { permille: Some(latest), is_idle, ..LatestErrors::default() };
+        let probe = ProbeResult {
+            endpoint: "web-fra-1".parse().unwrap(),
+            monitor: "lb".parse().unwrap(),
+            is_down: false,
+            servers_up: None,
+            load: Some(BalancerLoad {
+                errors_permille,
+                latest_errors: Some(latest),
+                ..BalancerLoad::default()
+            }),
+        };
+        warnings(&declared(&traffic_file()), &[probe])
+    }
+
+    #[test]
+    fn most_recent_requests_must_fail() {
+        for (average, latest, is_idle, count) in [
+            (Some(500), 500, false, 0),
+            (Some(501), 0, false, 1),
+            (None, 501, false, 1),
+            (None, 1_000, true, 0),
+        ] {
+            assert_eq!(warnings_for(average, latest, is_idle).len(), count, "{average:?} {latest}");
+        }
+        let warning = warnings_for(Some(300), 1_000, false).remove(0);
+        assert!(warning.starts_with("region fra: 100 % of the requests"), "{warning}");
+        assert!(warning.ends_with(": gslbctl drain web-fra-1 --for 1h"), "{warning}");
+    }
+}

@@ -1,0 +1,143 @@
+//! Warnings about sites that cannot reach a region, and are outvoted by the sites that can.
+
+use super::remarks::Remarks;
+use crate::context::text::{first_and_more, format_span};
+use gslb_api::ProbePhase;
+use gslb_model::{Endpoint, Pool, RegionId};
+use gslb_state::sites::Site;
+use gslb_state::{EndpointState, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Time for which a site must be outvoted before a warning appears, in ms. Sites probe at different times, so they
+/// disagree briefly during every failure and recovery.
+const OUTVOTED_MIN_MS: u64 = 30_000;
+
+/// The start of a loss in ms of cluster time, and the reason of a failed probe.
+type Loss<'s> = (u64, &'s str);
+
+/// Returns one warning for each site and region between which the path is lost.
+pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec<String> {
+    let mut lost: BTreeMap<(Site<'_>, &RegionId), (Loss<'_>, Vec<&Pool>)> = BTreeMap::new();
+    for pool in state.config.pools.values() {
+        let disputed = state.disputes(pool).filter_map(|id| state.config.endpoint(id));
+        let suspected = disputed.flat_map(|(_, endpoint)| {
+            let against = state.live_votes(&endpoint.id).filter(|(_, vote)| !vote.up);
+            against.map(|(node, _)| (state.site_of(node), &endpoint.region))
+        });
+        for (site, region) in BTreeSet::from_iter(suspected) {
+            let served = pool.endpoints.iter().filter(|endpoint| {
+                endpoint.region == *region
+                    && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            });
+            let losses = served.flat_map(|endpoint| losses(state, remarks, site, endpoint));
+            let losses: Option<Vec<Loss<'_>>> = losses.collect();
+            if let Some(loss) = losses.into_iter().flatten().max()
+                && now_ms.saturating_sub(loss.0)
+                    > OUTVOTED_MIN_MS.max(longest_interval(state, pool))
+            {
+                lost.entry((site, region)).or_insert((loss, Vec::new())).1.push(pool);
+            }
+        }
+    }
+    let warnings = lost.into_iter().map(|((site, region), ((since_ms, reason), pools))| {
+        let pools = Vec::from_iter(pools.iter().map(|pool| &pool.id));
+        let scope = if let [only] = *pools { format!(" --pool {only}") } else { String::new() };
+        format!(
+            "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
+             that site still get it from pool {}. A monitor with quorum = \"any\" fails over in this case. To \
+             move all clients now: gslbctl drain {region}{scope} --for 1h",
+            state.describe_site(site),
+            format_span(now_ms.saturating_sub(since_ms) / 1_000),
+            first_and_more(&pools)
+        )
+    });
+    warnings.collect()
+}
+
+/// Returns the time within which every site probes every endpoint of a pool, in ms.
+fn longest_interval(state: &State, pool: &Pool) -> u64 {
+    let monitors = state.config.monitors_in(pool);
+    let leaves = monitors.flat_map(|monitor| state.config.leaves(monitor));
+    leaves.map(|monitor| monitor.interval_ms).max().unwrap_or(0)
+}
+
+/// Returns an item for each node at `site` that votes on an endpoint. The item is `None` unless the node's probes still
+/// fail while another site votes the endpoint up. A vote alone is not enough, because it stays down during a cooldown.
+fn losses<'s>(
+    state: &'s State,
+    remarks: &Remarks<'_>,
+    site: Site<'_>,
+    endpoint: &Endpoint,
+) -> Vec<Option<Loss<'s>>> {
+    let id = &endpoint.id;
+    let votes = state.live_votes(id).filter(|(_, vote)| !vote.is_old);
+    let (here, elsewhere): (Vec<_>, Vec<_>) =
+        votes.partition(|(node, _)| state.site_of(*node) == site);
+    let reached_ms = elsewhere.iter().filter(|(_, it)| it.up).map(|(_, it)| it.since_ms).min();
+    let losses = here.into_iter().map(|(node, vote)| {
+        let mut probes = remarks.probes(id).iter();
+        let fails = probes.any(|probe| probe.node == node && probe.phase == ProbePhase::Down);
+        (fails && !vote.up).then_some((vote.since_ms.max(reached_ms?), vote.reason.as_str()))
+    });
+    losses.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use gslb_api::ProbeLine;
+    use gslb_state::{ProbingNode, Vote};
+    use gslb_test_traffic::TrafficFile;
+    use std::sync::Arc;
+
+    /// Returns the warnings if each node in `failing` has voted its endpoint down since time 0. Nodes 3 and 4 are at
+    /// site `sin`, and the region `fra` has the endpoints `a` and `b`.
+    fn warnings_at(now_ms: u64, failing: &[(u64, &str)], phase: ProbePhase) -> Vec<String> {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "tcp").port(80);
+        file.pool("web").monitor("m");
+        file.endpoint("a", "fra").address("192.0.2.1");
+        file.endpoint("b", "fra").address("192.0.2.2");
+        let (mut state, mut probes) = (declared(&file.finish()), Vec::new());
+        for (node, site) in (1..).zip(["fra", "iad", "sin", "sin"]) {
+            Arc::make_mut(&mut state.sites).insert(node, site.to_owned());
+            let health = Arc::make_mut(&mut state.health);
+            let known = ProbingNode { incarnation: 1, seq: 1, live: true, is_silent: false };
+            health.probing_nodes.insert(node, known);
+            for id in ["a", "b"] {
+                let (up, reason) = (!failing.contains(&(node, id)), "no answer".to_owned());
+                let vote = Vote { up, since_ms: 0, reason, is_confirmed: false, is_old: false };
+                health.votes.entry(id.parse().unwrap()).or_default().insert(node, vote);
+                Arc::make_mut(&mut state.disputed).insert(id.parse().unwrap());
+                let phase = if up { ProbePhase::Up } else { phase.clone() };
+                probes.push(ProbeLine { node, endpoint: id.into(), phase, ..ProbeLine::default() });
+            }
+        }
+        warnings(&state, &Remarks::new(&probes), now_ms)
+    }
+
+    const FROM_SIN: [(u64, &str); 4] = [(3, "a"), (3, "b"), (4, "a"), (4, "b")];
+
+    #[test]
+    fn outvoted_site_is_reported_after_thirty_seconds() {
+        assert!(warnings_at(30_000, &FROM_SIN, ProbePhase::Down).is_empty());
+        let found = warnings_at(30_001, &FROM_SIN, ProbePhase::Down);
+        assert_eq!(found.len(), 1);
+        assert!(found[0].starts_with("site sin has not reached region fra for 30 s (no answer)"));
+        assert!(found[0].ends_with(": gslbctl drain fra --pool web --for 1h"), "{found:?}");
+    }
+
+    #[test]
+    fn one_passing_probe_shows_that_the_path_works() {
+        assert!(warnings_at(60_000, &FROM_SIN[1..], ProbePhase::Down).is_empty());
+        assert!(warnings_at(60_000, &FROM_SIN, ProbePhase::Held).is_empty());
+    }
+
+    #[test]
+    fn failure_that_all_sites_see_is_no_lost_path() {
+        let all = Vec::from_iter((1..=4).flat_map(|node| [(node, "a"), (node, "b")]));
+        assert!(warnings_at(60_000, &all, ProbePhase::Down).is_empty());
+    }
+}
