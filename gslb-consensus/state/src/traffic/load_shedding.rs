@@ -111,17 +111,17 @@ mod tests {
 
     #[test]
     fn pools_with_manual_failback_keep_their_own_share() {
-        let mut file = TrafficFile::extending(&traffic_file());
+        let mut file = TrafficFile::extending(traffic_file());
         file.zone("g.example").records(
             "@ 60 SOA ns.example. host.example. 1 7200 900 1209600 60\n@ 60 NS ns.example.",
         );
         for (pool, resume, net) in [("web", "auto", 1), ("db", "manual", 2)] {
             file.pool(pool);
-            file.endpoint(&format!("{pool}-1"), "fra").address(format!("192.0.2.{net}1"));
-            file.endpoint(&format!("{pool}-2"), "iad").address(format!("192.0.2.{net}2"));
+            file.endpoint(format!("{pool}-1"), "fra").address(format!("192.0.2.{net}1"));
+            file.endpoint(format!("{pool}-2"), "iad").address(format!("192.0.2.{net}2"));
             file.policy(pool);
             file.filter("failover").strings("order", ["fra", "iad"]).string("resume", resume);
-            file.name(&format!("{pool}.g.example"), pool).policy(pool);
+            file.name(format!("{pool}.g.example"), pool).policy(pool);
         }
         let state = State { generation: crate::Generation::NEWEST, ..State::default() };
         let (state, fra) = (state.dry_run(put(&file.finish())).unwrap(), "fra".parse().unwrap());

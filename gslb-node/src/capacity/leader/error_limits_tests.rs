@@ -25,11 +25,11 @@ pub(super) fn two_regions(resume: &[&str]) -> State {
     }
     for (number, pool) in resume.iter().enumerate() {
         file.pool(pool);
-        file.endpoint(&format!("{pool}-1"), "fra").address(format!("192.0.2.1{number}"));
-        file.endpoint(&format!("{pool}-2"), "iad").address(format!("192.0.2.2{number}"));
+        file.endpoint(format!("{pool}-1"), "fra").address(format!("192.0.2.1{number}"));
+        file.endpoint(format!("{pool}-2"), "iad").address(format!("192.0.2.2{number}"));
         file.policy(pool);
         file.filter("failover").strings("order", REGIONS).string("resume", pool);
-        file.name(&format!("{pool}.shop.example"), pool).policy(pool);
+        file.name(format!("{pool}.shop.example"), pool).policy(pool);
     }
     let config = gslb_model::document::read(&file.finish(), None, &|_| Err(String::new())).unwrap();
     State { config: Arc::new(config), generation: Generation::NEWEST, ..State::default() }
