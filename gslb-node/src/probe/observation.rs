@@ -8,21 +8,6 @@ use std::time::Duration;
 /// with the longest host name must fit.
 pub(crate) const REASON_LEN_MAX: usize = 300;
 
-/// A load balancer's requests since it started, and the server errors among them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RequestCounts {
-    pub requests: u64,
-    pub errors: u64,
-}
-
-impl RequestCounts {
-    /// Returns the increase since `earlier`, or `None` if a counter has decreased.
-    pub(super) fn since(self, earlier: Self) -> Option<Self> {
-        let requests = self.requests.checked_sub(earlier.requests)?;
-        Some(Self { requests, errors: self.errors.checked_sub(earlier.errors)? })
-    }
-}
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Passed {
     pub reason: String,
@@ -32,12 +17,11 @@ pub struct Passed {
     pub level: Option<u8>,
     /// The load of a load balancer, if it reports one.
     pub load: Option<BalancerLoad>,
-    pub requests: Option<RequestCounts>,
 }
 
 impl Passed {
     pub fn with_reason(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), warning: None, level: None, load: None, requests: None }
+        Self { reason: reason.into(), warning: None, level: None, load: None }
     }
 }
 
@@ -51,21 +35,20 @@ pub struct Observation {
     pub evidence: Evidence,
     pub level: Option<u8>,
     pub load: Option<BalancerLoad>,
-    pub requests: Option<RequestCounts>,
 }
 
 impl Observation {
     pub fn passed(passed: Passed, took: Duration) -> Self {
-        let Passed { reason, warning, level, load, requests } = passed;
+        let Passed { reason, warning, level, load } = passed;
         let (reason, warning, evidence) =
             (shorten(reason), warning.map(shorten), Evidence::Doubtful);
-        Self { ok: true, reason, took, warning, evidence, level, load, requests }
+        Self { ok: true, reason, took, warning, evidence, level, load }
     }
 
     pub fn failed(failure: impl Into<Failure>, took: Duration) -> Self {
         let Failure { reason, evidence } = failure.into();
         let (reason, warning, level, load) = (shorten(reason), None, None, None);
-        Self { ok: false, reason, took, warning, evidence, level, load, requests: None }
+        Self { ok: false, reason, took, warning, evidence, level, load }
     }
 
     /// Swaps success and failure, for a monitor with `invert`.

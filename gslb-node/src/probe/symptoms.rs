@@ -1,42 +1,38 @@
 //! Detects partial failures of an endpoint that is up: failed or slow probes, and a load balancer's failed requests.
 
+use super::error_rate::has_just_changed;
 use super::failure::Evidence;
-use super::observation::{Observation, RequestCounts};
+use super::observation::Observation;
+use gslb_api::LatestErrors;
 use gslb_model::document::units::format_ms;
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Check, Monitor, Share};
 use gslb_state::Degradation;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Number of recent probes that are judged.
 const WINDOW: u32 = 30;
-/// Number of failed requests beyond `max_errors` that show that the limit is exceeded. At half the permitted error
-/// rate, chance produces this many once in 300,000 tries.
-const EXCESS_ERRORS: u64 = 10;
+/// Number of failed requests beyond `max_errors` that degrade an endpoint. All nodes read the same counters, so their
+/// quorum is no protection against chance.
+const EXCESS_ERRORS: u64 = 8;
 
 /// The symptoms of one target.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Symptoms {
     probes: RecentProbes,
     requests: RecentRequests,
+    /// Whether the error rate of the load balancer is changing, which the limits of its region must follow too.
+    is_changing: bool,
 }
 
 impl Symptoms {
-    /// Records a probe result. `is_ignored` is set if the endpoint is degraded, but answers do not avoid it.
-    pub(super) fn record(
-        &mut self,
-        probe: &Observation,
-        monitor: &Monitor,
-        is_ignored: bool,
-        now: Instant,
-    ) {
+    pub(super) fn record(&mut self, probe: &Observation, monitor: &Monitor) {
         self.probes.record(probe, monitor);
-        match (monitor.degrade.errors_per_mille, probe.requests) {
-            (None, _) => self.requests = RecentRequests::default(),
-            (Some(limit), Some(counts)) => {
-                self.requests.record(counts, limit.into(), monitor, is_ignored, now);
-            }
-            (Some(_), None) => {}
+        self.is_changing = probe.load.as_ref().is_some_and(has_just_changed);
+        match (monitor.degrade.errors_per_mille, probe.load.and_then(|load| load.latest_errors)) {
+            (Some(limit), Some(latest)) => self.requests.record(latest, limit, monitor.fall),
+            (Some(_), None) if !probe.ok => {}
+            _ => self.requests = RecentRequests::default(),
         }
     }
 
@@ -58,7 +54,9 @@ impl Symptoms {
         let RecentProbes { failed, slow, degradation, .. } = self.probes;
         let bad = failed | slow;
         // While the probes of a degraded endpoint stay bad, extra probes would only add to its load.
-        (bad != 0 && (degradation.is_none() || bad & 1 == 0)) || self.requests.is_suspect()
+        (bad != 0 && (degradation.is_none() || bad & 1 == 0))
+            || self.is_changing
+            || self.requests.is_suspect()
     }
 }
 
@@ -107,75 +105,30 @@ fn describe_slow(limit_ms: Option<u32>, failed: u32) -> String {
     format!("{}took over {limit}", if failed > 0 { "failed or " } else { "" })
 }
 
-/// The requests of a load balancer. All nodes read the same counters, so their quorum is no protection against chance.
-/// A cumulative sum (CUSUM) of the errors beyond the limit provides it instead, at any request rate.
+/// The judgement of a load balancer's error rate.
 #[derive(Clone, Debug, Default)]
 struct RecentRequests {
-    last: Option<RequestCounts>,
-    /// The errors beyond the limit, in thousandths. Successful requests reduce it.
-    excess: u64,
-    /// The readings above the limit since `excess` was 0.
+    /// The consecutive readings above the limit.
     bad_readings: u8,
-    /// The requests since `excess` was 0, or while degraded, since the error rate was last too high.
-    recent: RequestCounts,
-    last_error_at: Option<Instant>,
     /// Set while the endpoint is degraded.
     reason: Option<String>,
 }
 
 impl RecentRequests {
-    fn record(
-        &mut self,
-        counts: RequestCounts,
-        limit: u64,
-        monitor: &Monitor,
-        is_ignored: bool,
-        now: Instant,
-    ) {
-        let last = self.last.replace(counts);
-        // A restart of the load balancer resets its counters.
-        let new = last.and_then(|last| counts.since(last)).unwrap_or_default();
-        self.recent.requests = self.recent.requests.saturating_add(new.requests);
-        self.recent.errors = self.recent.errors.saturating_add(new.errors);
-        // An idle standby that shares the failure of the other regions must not look recovered.
-        if new.errors > 0 || is_ignored {
-            self.last_error_at = Some(now);
+    fn record(&mut self, latest: LatestErrors, limit: u16, fall: u8) {
+        let (rate, requests) = (latest.permille.unwrap_or(0), latest.requests);
+        let excess = u64::from(rate.saturating_sub(limit)).saturating_mul(requests) / 1_000;
+        self.bad_readings =
+            if excess < EXCESS_ERRORS { 0 } else { self.bad_readings.saturating_add(1) };
+        if rate.saturating_mul(2) <= limit {
+            self.reason = None;
+        } else if self.bad_readings >= fall && self.reason.is_none() {
+            let [rate, limit] = [rate, limit].map(format_per_mille);
+            self.reason = Some(format!("{rate} of the requests failed, over the limit of {limit}"));
         }
-        if self.reason.is_some() {
-            return self.test_recovery(limit, monitor, now);
-        }
-        let (errors, allowed) =
-            (new.errors.saturating_mul(1_000), new.requests.saturating_mul(limit));
-        self.excess =
-            self.excess.saturating_add(errors).saturating_sub(allowed).min(EXCESS_ERRORS * 1_000);
-        self.bad_readings = self.bad_readings.saturating_add(u8::from(errors > allowed));
-        if self.excess == 0 {
-            self.reset();
-        } else if self.excess == EXCESS_ERRORS * 1_000 && self.bad_readings >= monitor.fall {
-            let RequestCounts { requests, errors } = std::mem::take(&mut self.recent);
-            let limit = format_per_mille(limit as u16);
-            self.reason =
-                Some(format!("{errors} of {requests} requests failed, over the limit of {limit}"));
-        }
-    }
-
-    /// Ends the degradation once enough requests stay within half the limit, or none has failed for `hold`.
-    fn test_recovery(&mut self, limit: u64, monitor: &Monitor, now: Instant) {
-        let needed = (2_000 / limit.max(1)).max(20);
-        let RequestCounts { requests, errors } = self.recent;
-        let hold = Duration::from_millis(monitor.hold_ms.max(Monitor::HOLD_MS));
-        if errors.saturating_mul(2_000) > requests.max(needed).saturating_mul(limit) {
-            self.recent = RequestCounts::default();
-        } else if requests >= needed || self.last_error_at.is_none_or(|at| now >= at + hold) {
-            self.reset();
-        }
-    }
-
-    fn reset(&mut self) {
-        *self = Self { last: self.last, ..Self::default() };
     }
 
     fn is_suspect(&self) -> bool {
-        self.reason.is_none() && self.excess * 2 >= EXCESS_ERRORS * 1_000
+        self.reason.is_none() && self.bad_readings > 0
     }
 }

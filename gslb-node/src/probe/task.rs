@@ -1,7 +1,7 @@
 //! The task of one target. It probes repeatedly or waits for heartbeats, and publishes each result.
 
 use gslb_model::document::units::format_ms;
-use gslb_state::{Degradation, Feature, State, Subject};
+use gslb_state::{Feature, State, Subject};
 use gslb_sync::IgnorePoison;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -48,17 +48,13 @@ impl Shared {
         })
     }
 
-    /// Looks up the facts that a verdict needs for its next result, and skips the others.
+    /// Looks up the facts that a verdict needs for its next result.
     fn surroundings(&self, subject: &Subject, verdict: &Verdict, ok: bool) -> Surroundings {
         let (state, id) = (Arc::clone(&self.state.lock().ignore_poison()), &subject.endpoint);
         let can_degrade = subject.address.is_none() && state.has(Feature::DegradedState);
         let is_rising = can_degrade && ok && verdict.phase().up() == Some(false);
-        let is_ignored = verdict.degradation() == Some(Degradation::RequestErrors)
-            && state.config.endpoint(id).is_some_and(|(pool, endpoint)| {
-                state.degraded(pool, endpoint).is_some() && !state.avoided(pool).contains_key(id)
-            });
         let has_region_stayed_up = is_rising && state.has_region_stayed_up(id);
-        Surroundings { can_degrade, has_region_stayed_up, is_ignored }
+        Surroundings { can_degrade, has_region_stayed_up }
     }
 
     /// Updates the verdict with a probe result, and passes the result to the board, the measurements and the watcher.

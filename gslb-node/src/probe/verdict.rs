@@ -51,8 +51,6 @@ pub(super) struct Surroundings {
     pub(super) can_degrade: bool,
     /// Whether the endpoint is down, and its region has been up without it.
     pub(super) has_region_stayed_up: bool,
-    /// Whether the endpoint is degraded, but answers do not avoid it.
-    pub(super) is_ignored: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -102,7 +100,7 @@ impl Verdict {
             self.symptoms = Symptoms::default();
         } else if probe.ok || self.phase != Phase::Down {
             // The probes during an outage are left out, because they show nothing about the time after it.
-            self.symptoms.record(probe, monitor, around.is_ignored, now);
+            self.symptoms.record(probe, monitor);
         }
         if !probe.ok {
             self.is_rate_limited = probe.evidence == Evidence::TooSoon;

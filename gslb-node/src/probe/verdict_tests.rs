@@ -1,8 +1,10 @@
 //! Tests of one node's verdict under partial failures, in simulated time and with the default monitor.
 
+use super::error_rate::ErrorHistory;
 use super::failure::Failure;
-use super::observation::{Observation, Passed, RequestCounts};
+use super::observation::{Observation, Passed};
 use super::verdict::{Phase, Surroundings, Verdict};
+use gslb_api::BalancerLoad;
 use gslb_model::{Check, Monitor};
 use gslb_state::Degradation::{self, Cooldown, FailedProbes, RequestErrors, SlowProbes};
 use std::collections::HashMap;
@@ -17,7 +19,9 @@ struct Target {
     start: Instant,
     /// The time of the next probe.
     at_s: u64,
-    counts: RequestCounts,
+    /// The requests and errors that a load balancer has counted.
+    counts: Option<(u64, u64)>,
+    history: ErrorHistory,
 }
 
 impl Target {
@@ -26,8 +30,8 @@ impl Target {
             (Monitor::new("m".parse().unwrap(), Check::Icmp), gslb_clock::now());
         change(&mut monitor);
         let around = Surroundings { can_degrade: true, ..Surroundings::default() };
-        let (verdict, counts) = (Verdict::new(start), RequestCounts::default());
-        let mut target = Self { monitor, around, verdict, start, at_s: 0, counts };
+        let (verdict, history) = (Verdict::new(start), ErrorHistory::default());
+        let mut target = Self { monitor, around, verdict, start, at_s: 0, counts: None, history };
         target.probe(".");
         target.at_s = 0;
         target
@@ -39,15 +43,16 @@ impl Target {
         let mut pause_s = 0;
         for result in results.chars() {
             let took = Duration::from_millis(if result == 's' { 801 } else { 800 });
+            let now = self.start + Duration::from_secs(self.at_s);
+            let load = self.counts.map(|(requests, errors)| BalancerLoad {
+                latest_errors: Some(self.history.record(now, requests, errors)),
+                ..BalancerLoad::default()
+            });
             let probe = match result {
                 'x' => Observation::failed(Failure::status(500, "HTTP 500".into()), took),
                 'r' => Observation::failed(Failure::status(429, String::new()), took),
-                _ => Observation::passed(
-                    Passed { requests: Some(self.counts), ..Passed::with_reason("") },
-                    took,
-                ),
+                _ => Observation::passed(Passed { load, ..Passed::with_reason("") }, took),
             };
-            let now = self.start + Duration::from_secs(self.at_s);
             self.verdict.observe(&probe, &self.monitor, self.around, now);
             let is_extra = self.verdict.wants_extra_probe(now);
             pause_s = if is_extra { 1 } else { self.verdict.pause(&self.monitor).as_secs() };
@@ -59,8 +64,7 @@ impl Target {
     /// Lets a load balancer count requests and errors before each of `times` probes.
     fn serve(&mut self, times: usize, requests: u64, errors: u64) -> Option<Degradation> {
         for _ in 0..times {
-            self.counts.requests += requests;
-            self.counts.errors += errors;
+            self.counts = self.counts.map(|sums| (sums.0 + requests, sums.1 + errors));
             self.probe(".");
         }
         self.verdict.degradation()
@@ -163,40 +167,35 @@ fn first_failure_in_a_region_that_stayed_up_has_no_default_cooldown() {
     }
 }
 
+/// Returns a load balancer with `max_errors = "2%"` that has served requests without errors.
+fn limited() -> Target {
+    let mut target = Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
+    target.counts = Some((0, 0));
+    target.serve(3, 50, 0);
+    target
+}
+
 #[test]
 fn failed_requests_degrade_only_if_they_last() {
-    let limited = || Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
-    assert_eq!(limited().serve(3, 5, 5), Some(RequestErrors));
-    assert_eq!(limited().serve(3, 100_000, 2_100), Some(RequestErrors));
+    assert_eq!([limited().serve(3, 5, 5), limited().serve(5, 5, 5)], [None, Some(RequestErrors)]);
+    assert_eq!(limited().serve(3, 100_000, 2_200), Some(RequestErrors));
     assert_eq!(limited().serve(100, 100_000, 2_000), None);
     assert_eq!(limited().serve(9, 1, 1), None, "too few requests");
     let mut burst = limited();
     for _ in 0..10 {
-        assert_eq!([burst.serve(1, 5_000, 5_000), burst.serve(6, 100, 0)], [None; 2]);
+        assert_eq!([burst.serve(1, 5_000, 5_000), burst.serve(60, 100, 0)], [None; 2]);
     }
-    burst.counts = RequestCounts::default();
-    assert_eq!(burst.serve(3, 100, 1), None, "the load balancer has restarted");
 }
 
 #[test]
-fn failed_requests_end_with_good_requests_or_a_quiet_trial() {
-    let degraded = || {
-        let mut target = Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
-        target.serve(3, 5, 5);
-        target
+fn failed_requests_end_with_good_requests_or_after_an_idle_hour() {
+    let after = |times, requests, errors| {
+        let mut target = limited();
+        target.serve(5, 5, 5);
+        target.serve(times, requests, errors).is_some()
     };
-    assert_eq!(degraded().serve(100, 1_000, 11), Some(RequestErrors), "over half the limit");
-    assert_eq!(
-        [degraded().serve(9, 10, 0), degraded().serve(10, 10, 0)],
-        [Some(RequestErrors), None]
-    );
-    assert_eq!(
-        [degraded().serve(59, 0, 0), degraded().serve(61, 0, 0)],
-        [Some(RequestErrors), None]
-    );
-    let mut standby = degraded();
-    standby.around.is_ignored = true;
-    assert_eq!(standby.serve(1_000, 0, 0), Some(RequestErrors));
+    assert!(after(100, 1_000, 11) && !after(100, 1_000, 10), "half the limit");
+    assert!(after(340, 0, 0) && !after(380, 0, 0));
 }
 
 /// The effect of a burst of failed probes: its duration, and the time during which the verdict is not healthy.

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use super::http::{Fetched, HttpProbe};
 use crate::probe::failure::Failure;
-use crate::probe::observation::{Passed, RequestCounts};
+use crate::probe::observation::Passed;
 use crate::probe::target::LegacyFigures;
 use crate::probe::tls::TlsSettings;
 use counted::CounterHistory;
@@ -91,12 +91,8 @@ impl BalancerProbe {
         if stats.load.connections.is_some() {
             self.history.update_rates(clock::now(), stats.counters, &mut stats.load);
         }
-        let requests = Some(RequestCounts {
-            requests: stats.counters.requests,
-            errors: stats.counters.errors,
-        });
         let passed = stats.evaluate()?;
-        Ok(Passed { warning: passed.warning.clone().or(warning), requests, ..passed })
+        Ok(Passed { warning: passed.warning.clone().or(warning), ..passed })
     }
 
     async fn fetch(&self, path: &str) -> Result<Fetched, Failure> {
