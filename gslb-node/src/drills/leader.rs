@@ -45,7 +45,7 @@ pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
             }
             last_evaluated = Some(served);
         }
-        start_due_drills(supervisor, &drills).await;
+        start_due_drills(supervisor, &drills, clock::unix_ms()).await;
         let ended = drills.ended.iter().rev().take(1).map(AsRef::as_ref);
         if let Some(drill) =
             drills.running.values().chain(ended).find(|drill| unrecorded_step(drill).is_some())
@@ -61,8 +61,7 @@ pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
 
 /// Starts the weekly drills that are due. A drill that is too late or is refused is recorded as skipped. Each
 /// occurrence is started or skipped only once, even if the leader changes.
-async fn start_due_drills(supervisor: &Supervisor<'_>, drills: &Drills) {
-    let now_ms = clock::unix_ms();
+pub(crate) async fn start_due_drills(supervisor: &Supervisor<'_>, drills: &Drills, now_ms: u64) {
     for (name, schedule) in &drills.schedules {
         let Some(due_ms) = schedule.due_ms(now_ms) else { continue };
         let reason = if schedule.is_in_time(due_ms, now_ms) {

@@ -62,7 +62,7 @@ pub(crate) async fn change(
 }
 
 /// Stores a change, and passes it to the reachable nodes. Returns its effect and the nodes that serve it.
-async fn emergency_change(
+pub(crate) async fn emergency_change(
     changes: &Changes,
     operator: Operator,
     proposal: Proposal,

@@ -32,16 +32,24 @@ pub(crate) async fn plan(
     operator: Operator,
     Body(request): Body<ChangeRequest>,
 ) -> Result<Json<PlanReply>> {
-    let context = &changes.context;
-    if !request.is_emergency() || has_quorum(context).await {
-        return Ok(Json(match preview(&changes, operator, &request, false).await {
-            Err(refusal) => already_removed(&changes, &request, refusal).await?.into_plan(),
-            Ok(plan) => plan,
-        }));
+    if request.is_emergency() && !has_quorum(&changes.context).await {
+        return emergency_plan(&changes, operator, &request).await.map(Json);
     }
-    let proposal = make::proposal(&changes, &request)?;
-    let mut plan = match already_cleared(&context.cluster, &proposal) {
-        None => preview(&changes, operator, &request, true).await?,
+    Ok(Json(match preview(&changes, operator, &request, false).await {
+        Err(refusal) => already_removed(&changes, &request, refusal).await?.into_plan(),
+        Ok(plan) => plan,
+    }))
+}
+
+/// Previews a change that the reachable nodes would serve without a quorum.
+pub(crate) async fn emergency_plan(
+    changes: &Changes,
+    operator: Operator,
+    request: &ChangeRequest,
+) -> Result<PlanReply> {
+    let proposal = make::proposal(changes, request)?;
+    let mut plan = match already_cleared(&changes.context.cluster, &proposal) {
+        None => preview(changes, operator, request, true).await?,
         Some((cleared, false)) => cleared.into_plan(),
         Some((cleared, true)) => PlanReply {
             change: proposal.summary(),
@@ -49,8 +57,8 @@ pub(crate) async fn plan(
             ..cleared.into_plan()
         },
     };
-    plan.notes.extend(caveats::notes(context));
-    Ok(Json(plan))
+    plan.notes.extend(caveats::notes(&changes.context));
+    Ok(plan)
 }
 
 async fn preview(

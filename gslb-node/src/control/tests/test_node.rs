@@ -23,7 +23,9 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
 use gslb_api::ACCEPT_HEADER;
-use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Origin, Role, Timers, WallClock};
+use gslb_consensus::raft::{
+    Cluster, ClusterConfig, FeedConfig, Gate, Origin, Role, Timers, WallClock,
+};
 use gslb_consensus::trail::Trail;
 use gslb_data_path::compile::Steered;
 use gslb_data_path::demand::{ClientPrefix, Sample, SampledQuery};
@@ -84,6 +86,11 @@ pub(crate) struct TestNode {
 impl TestNode {
     /// Starts the node and waits until it is the leader.
     pub(crate) async fn start() -> Self {
+        Self::start_with(WallClock::system(), None).await
+    }
+
+    /// Like [`Self::start`], but sets the source of cluster time and the leader's last check of each command.
+    pub(crate) async fn start_with(clock: WallClock, gate: Option<Gate>) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let [raft, listener] = [(), ()].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         listener.set_nonblocking(true).unwrap();
@@ -105,8 +112,8 @@ impl TestNode {
             timers: Timers::Patient,
             extra: peer_routes(Arc::clone(&slot)),
             space: gslb_consensus::raft::SpaceLimits::default(),
-            clock: WallClock::system(),
-            gate: None,
+            clock,
+            gate,
             feed: FeedConfig::default(),
         };
         let start = tokio::task::spawn_blocking(|| Cluster::start(config, raft));
