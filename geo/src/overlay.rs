@@ -10,7 +10,6 @@ use crate::location::point::Point;
 use crate::places::PlaceTable;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
-use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -39,31 +38,18 @@ pub struct PlacePatch {
 }
 
 /// The reason why a prefix cannot be used in an overlay.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OverlayError {
     /// An IPv6 prefix is longer than 64 bits.
+    #[error("{0}: IPv6 prefixes can have at most 64 bits")]
     TooLong(Prefix),
     /// The prefix is inside an IPv6 range that embeds IPv4 addresses.
+    #[error("{0}: these addresses represent IPv4 hosts; use the IPv4 prefix")]
     EmbedsIpv4(Prefix),
     /// The prefix is listed twice.
+    #[error("{0}: is listed twice")]
     Twice(Prefix),
 }
-
-impl fmt::Display for OverlayError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooLong(prefix) => {
-                write!(f, "{prefix}: IPv6 prefixes can have at most 64 bits")
-            }
-            Self::EmbedsIpv4(prefix) => {
-                write!(f, "{prefix}: these addresses represent IPv4 hosts; use the IPv4 prefix")
-            }
-            Self::Twice(prefix) => write!(f, "{prefix}: is listed twice"),
-        }
-    }
-}
-
-impl std::error::Error for OverlayError {}
 
 impl OverlayError {
     /// Returns the reason why `prefix` cannot be used in an overlay, or `None` if the prefix is supported.

@@ -14,13 +14,16 @@ pub struct Prefix {
 }
 
 /// An error from parsing a prefix.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PrefixError {
     /// The text does not have the form `ADDRESS/LENGTH`.
+    #[error("expected ADDRESS/LENGTH, such as 192.0.2.0/24")]
     Syntax,
     /// The length is over 32 (IPv4) or 128 (IPv6).
+    #[error("the prefix length exceeds 32 (IPv4) or 128 (IPv6)")]
     Length,
     /// Bits are set past the prefix length. Contains the prefix with those bits cleared.
+    #[error("bits are set past the prefix length; did you mean {0}?")]
     HostBits(Prefix),
 }
 
@@ -99,20 +102,6 @@ impl TryFrom<String> for Prefix {
         text.parse()
     }
 }
-
-impl fmt::Display for PrefixError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Syntax => f.write_str("expected ADDRESS/LENGTH, such as 192.0.2.0/24"),
-            Self::Length => f.write_str("the prefix length exceeds 32 (IPv4) or 128 (IPv6)"),
-            Self::HostBits(suggestion) => {
-                write!(f, "bits are set past the prefix length; did you mean {suggestion}?")
-            }
-        }
-    }
-}
-
-impl std::error::Error for PrefixError {}
 
 #[cfg(test)]
 mod tests {

@@ -7,19 +7,12 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 /// An error from parsing a continent, country or subdivision code.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected {expected}")]
 pub struct CodeError {
     /// Human-readable description of the expected format.
     pub expected: &'static str,
 }
-
-impl fmt::Display for CodeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected {}", self.expected)
-    }
-}
-
-impl std::error::Error for CodeError {}
 
 /// Declares a type for a short upper-case code, stored in a fixed-size array.
 macro_rules! code {

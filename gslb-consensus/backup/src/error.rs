@@ -1,31 +1,19 @@
 //! Errors from reading or writing a backup.
 
-use std::fmt;
 use std::path::PathBuf;
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// A file operation failed.
+    #[error("{}: {source}", .path.display())]
     File { path: PathBuf, source: std::io::Error },
     /// The file is not a backup, or is corrupt.
+    #[error("the backup is damaged: {0}; use another one")]
     Damaged(String),
     /// The backup is intact, but has a format that this version cannot read.
+    #[error("cannot read the backup: {0}; use the version that wrote it")]
     UnknownFormat(String),
     /// The backup's secrets cannot be encrypted or decrypted.
+    #[error("{0}")]
     Sealed(String),
 }
-
-impl fmt::Display for BackupError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Damaged(reason) => write!(f, "the backup is damaged: {reason}; use another one"),
-            Self::Sealed(reason) => f.write_str(reason),
-            Self::UnknownFormat(reason) => {
-                write!(f, "cannot read the backup: {reason}; use the version that wrote it")
-            }
-        }
-    }
-}
-
-impl std::error::Error for BackupError {}

@@ -6,7 +6,6 @@
 //! which keeps short commands fast. The provider's source is used only for ECDSA signatures, key generation and
 //! encrypting secrets.
 
-use std::fmt;
 use std::sync::Arc;
 
 use aws_lc_rs::agreement::{PrivateKey, PublicKey, UnparsedPublicKey, X25519, agree};
@@ -17,16 +16,9 @@ use rustls::crypto::{
 use rustls::{Error, NamedGroup, PeerMisbehaved};
 use zeroize::Zeroizing;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the system gave no random bytes")]
 pub struct NoRandomBytes;
-
-impl fmt::Display for NoRandomBytes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the system gave no random bytes")
-    }
-}
-
-impl std::error::Error for NoRandomBytes {}
 
 pub fn random(buffer: &mut [u8]) -> Result<(), NoRandomBytes> {
     getrandom::fill(buffer).map_err(|_| NoRandomBytes)

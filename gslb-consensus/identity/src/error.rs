@@ -3,17 +3,22 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// A file could not be read or written.
+    #[error("{}: {source}", .path.display())]
     File { path: PathBuf, source: std::io::Error },
     /// A file exists, but its content is invalid.
+    #[error("{}: {reason}", .path.display())]
     Broken { path: PathBuf, reason: String },
     /// A name is not valid for use in a certificate.
+    #[error("the name \"{given}\" {rule}")]
     Name { given: String, rule: &'static str },
     /// A certificate was not issued by this cluster, or contains no role.
+    #[error("certificate refused: {0}")]
     Certificate(String),
     /// Creating a key, a certificate or a TLS configuration failed.
+    #[error("keys or certificates: {0}")]
     Crypto(String),
 }
 
@@ -37,17 +42,3 @@ pub(crate) fn crypto(error: impl fmt::Display) -> IdentityError {
 pub(crate) fn refused(reason: impl fmt::Display) -> IdentityError {
     IdentityError::Certificate(reason.to_string())
 }
-
-impl fmt::Display for IdentityError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Broken { path, reason } => write!(f, "{}: {reason}", path.display()),
-            Self::Name { given, rule } => write!(f, "the name \"{given}\" {rule}"),
-            Self::Certificate(reason) => write!(f, "certificate refused: {reason}"),
-            Self::Crypto(reason) => write!(f, "keys or certificates: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for IdentityError {}

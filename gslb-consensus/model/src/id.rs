@@ -7,19 +7,11 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "an identifier is 1 to {ID_LEN_MAX} of a-z, 0-9, '-', '_' and '.', first a letter or digit"
+)]
 pub struct IdError;
-
-impl fmt::Display for IdError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "an identifier is 1 to {ID_LEN_MAX} of a-z, 0-9, '-', '_' and '.', first a letter or digit"
-        )
-    }
-}
-
-impl std::error::Error for IdError {}
 
 fn is_id(text: &str) -> bool {
     text.len() <= ID_LEN_MAX

@@ -48,27 +48,12 @@ impl fmt::Display for Gap {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FillError {
+    #[error("the records do not belong to the chain: {0}")]
     Forged(String),
-    File(io::Error),
-}
-
-impl fmt::Display for FillError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Forged(reason) => write!(f, "the records do not belong to the chain: {reason}"),
-            Self::File(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for FillError {}
-
-impl From<io::Error> for FillError {
-    fn from(error: io::Error) -> Self {
-        Self::File(error)
-    }
+    #[error(transparent)]
+    File(#[from] io::Error),
 }
 
 /// Finds the gaps and returns them newest first, so that recent records are fetched first.

@@ -30,23 +30,13 @@ pub struct Accepted {
     pub removed_names: usize,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AcceptError {
+    #[error("there is no finding {0:?}: expected {codes}", codes = all_codes())]
     UnknownCode(String),
+    #[error("give the number of removed names, as in removal=3")]
     MissingCount,
 }
-
-impl fmt::Display for AcceptError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let codes = Vec::from_iter(Risk::ALL.iter().map(|risk| risk.code())).join(", ");
-        match self {
-            Self::UnknownCode(code) => write!(f, "there is no finding {code:?}: expected {codes}"),
-            Self::MissingCount => f.write_str("give the number of removed names, as in removal=3"),
-        }
-    }
-}
-
-impl std::error::Error for AcceptError {}
 
 impl FromStr for Accepted {
     type Err = AcceptError;
@@ -74,6 +64,10 @@ impl fmt::Display for Accepted {
         });
         f.write_str(&Vec::from_iter(codes).join(","))
     }
+}
+
+fn all_codes() -> String {
+    Vec::from_iter(Risk::ALL.iter().map(|risk| risk.code())).join(", ")
 }
 
 #[cfg(test)]

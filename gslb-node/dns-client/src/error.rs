@@ -1,9 +1,8 @@
 //! The error of a query.
 
-use std::fmt;
-
 /// The reason why a server provided no usable answer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[error("{message}")]
 pub struct QueryError {
     pub kind: QueryErrorKind,
     pub message: String,
@@ -21,11 +20,5 @@ pub enum QueryErrorKind {
 impl From<String> for QueryError {
     fn from(message: String) -> Self {
         Self { kind: QueryErrorKind::Other, message }
-    }
-}
-
-impl fmt::Display for QueryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
     }
 }

@@ -1,18 +1,30 @@
 //! Errors that prevent the data path from starting.
 
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 
 /// An error that prevents the data path from starting. Each message is one sentence that includes the remedy.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ServeError {
+    #[error("no DNS address is configured: add at least one")]
     NoAddress,
+    #[error("more than {0} DNS addresses are configured")]
     TooManyAddresses(usize),
+    #[error("{1} {0} is used by another program: stop it, or configure another DNS address")]
     AddressInUse(SocketAddr, &'static str),
+    #[error(
+        "no permission to listen on {0}: ports below 1024 need root or \
+         CAP_NET_BIND_SERVICE"
+    )]
     PermissionDenied(SocketAddr),
+    #[error(
+        "this machine does not have the address {0}: add it to an interface, or allow \
+         binding to absent addresses"
+    )]
     AddressNotAvailable(SocketAddr),
+    #[error("cannot listen on {0}: {1}")]
     Socket(SocketAddr, io::Error),
+    #[error("cannot start the DNS threads: {0}")]
     Thread(io::Error),
 }
 
@@ -30,32 +42,3 @@ impl ServeError {
         }
     }
 }
-
-impl fmt::Display for ServeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoAddress => f.write_str("no DNS address is configured: add at least one"),
-            Self::TooManyAddresses(max) => {
-                write!(f, "more than {max} DNS addresses are configured")
-            }
-            Self::AddressInUse(address, transport) => write!(
-                f,
-                "{transport} {address} is used by another program: stop it, or configure another DNS address"
-            ),
-            Self::PermissionDenied(address) => write!(
-                f,
-                "no permission to listen on {address}: ports below 1024 need root or \
-                 CAP_NET_BIND_SERVICE"
-            ),
-            Self::AddressNotAvailable(address) => write!(
-                f,
-                "this machine does not have the address {address}: add it to an interface, or allow \
-                 binding to absent addresses"
-            ),
-            Self::Socket(address, error) => write!(f, "cannot listen on {address}: {error}"),
-            Self::Thread(error) => write!(f, "cannot start the DNS threads: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for ServeError {}

@@ -2,16 +2,21 @@
 
 use gslb_identity::IdentityError;
 use gslb_model::Faults;
-use std::fmt;
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum JoinError {
+    #[error(transparent)]
     Config(Faults),
     /// The token file is invalid, or was issued for another cluster or node.
+    #[error("cannot use the token file: {0}")]
     Token(String),
-    Identity(IdentityError),
+    #[error("cannot use the identity directory: {0}")]
+    Identity(#[from] IdentityError),
+    #[error("{0}")]
     File(String),
+    #[error("cannot join through any node of the cluster: {0}")]
     Unreachable(String),
+    #[error("the cluster refused this node: {0}")]
     Refused(String),
 }
 
@@ -22,28 +27,5 @@ impl JoinError {
             Self::Config(_) | Self::Token(_) | Self::Identity(_) => 2,
             Self::File(_) | Self::Unreachable(_) | Self::Refused(_) => 1,
         }
-    }
-}
-
-impl fmt::Display for JoinError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Config(errors) => errors.fmt(f),
-            Self::Token(reason) => write!(f, "cannot use the token file: {reason}"),
-            Self::Identity(error) => write!(f, "cannot use the identity directory: {error}"),
-            Self::File(reason) => f.write_str(reason),
-            Self::Unreachable(reason) => {
-                write!(f, "cannot join through any node of the cluster: {reason}")
-            }
-            Self::Refused(reason) => write!(f, "the cluster refused this node: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for JoinError {}
-
-impl From<IdentityError> for JoinError {
-    fn from(error: IdentityError) -> Self {
-        Self::Identity(error)
     }
 }

@@ -2,35 +2,40 @@
 
 use gslb_consensus::raft;
 use gslb_identity::IdentityError;
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use gslb_serve::ServeError;
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StartError {
+    #[error("{0}")]
     Log(String),
+    #[error("cannot use the node's identity: {0}")]
     Identity(IdentityError),
     /// The node name in the configuration file differs from the name in the identity.
-    Name {
-        file: String,
-        identity: String,
-    },
+    #[error(
+        "the configuration names node {file}, but the identity directory belongs to node {identity}"
+    )]
+    Name { file: String, identity: String },
     /// The configuration file has settings that do not fit the node's role as a member or an observer.
+    #[error("{0}")]
     Role(&'static str),
     /// The configuration file of a witness has settings that only a serving node can use.
+    #[error("{0}")]
     Witness(String),
+    #[error("cannot write to the data directory {path}: {1}", path = .0.display())]
     Directory(PathBuf, io::Error),
-    Listen {
-        what: &'static str,
-        address: SocketAddr,
-        reason: String,
-    },
+    #[error("{what} at {address}: {reason}")]
+    Listen { what: &'static str, address: SocketAddr, reason: String },
+    #[error(transparent)]
     Dns(ServeError),
+    #[error("cannot use the files of [dns.tls]: {0}")]
     DnsCertificate(String),
+    #[error(transparent)]
     Cluster(raft::StartError),
+    #[error("the operating system refused: {0}")]
     System(String),
 }
 
@@ -50,31 +55,3 @@ impl StartError {
         }
     }
 }
-
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Log(reason) | Self::Witness(reason) => f.write_str(reason),
-            Self::Identity(error) => write!(f, "cannot use the node's identity: {error}"),
-            Self::Name { file, identity } => {
-                write!(
-                    f,
-                    "the configuration names node {file}, but the identity directory belongs to node {identity}"
-                )
-            }
-            Self::Role(message) => f.write_str(message),
-            Self::Directory(directory, error) => {
-                write!(f, "cannot write to the data directory {}: {error}", directory.display())
-            }
-            Self::Listen { what, address, reason } => write!(f, "{what} at {address}: {reason}"),
-            Self::Dns(error) => error.fmt(f),
-            Self::DnsCertificate(reason) => {
-                write!(f, "cannot use the files of [dns.tls]: {reason}")
-            }
-            Self::Cluster(error) => write!(f, "{error}"),
-            Self::System(reason) => write!(f, "the operating system refused: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for StartError {}

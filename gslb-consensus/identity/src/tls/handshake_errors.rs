@@ -1,42 +1,34 @@
 //! Explains why a TLS handshake failed and how to fix it.
 
 use std::error::Error;
-use std::fmt;
 
 /// The reason for a failed TLS handshake, as seen by the local end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsTrouble {
     /// The peer's certificate is not valid yet by the local clock.
+    #[error("its certificate is not valid yet by the clock here: this clock is behind")]
     PeerNotValidYet,
     /// The peer's certificate has expired by the local clock.
+    #[error("its certificate has expired, or the clock here is ahead")]
     PeerExpired,
     /// The local certificate is outside its validity period by the peer's clock.
+    #[error(
+        "it rejects the certificate used here as expired or not valid yet: its clock is wrong, or the \
+         certificate has expired"
+    )]
     OwnExpired,
     /// The peer's certificate was issued by another CA.
+    #[error("its certificate belongs to another cluster")]
     OtherCluster,
     /// The peer's certificate does not cover the address that the local end connected to.
+    #[error("its certificate is not valid for this address")]
     WrongAddress,
     /// The peer does not speak TLS.
+    #[error("this port does not speak TLS")]
     NotTls,
     /// The peer rejected the local certificate.
+    #[error("it refuses the certificate used here")]
     OwnRejected,
-}
-
-impl fmt::Display for TlsTrouble {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::PeerNotValidYet => "its certificate is not valid yet by the clock here: this clock is behind",
-            Self::PeerExpired => "its certificate has expired, or the clock here is ahead",
-            Self::OwnExpired => {
-                "it rejects the certificate used here as expired or not valid yet: its clock is wrong, or the \
-                 certificate has expired"
-            }
-            Self::OtherCluster => "its certificate belongs to another cluster",
-            Self::WrongAddress => "its certificate is not valid for this address",
-            Self::NotTls => "this port does not speak TLS",
-            Self::OwnRejected => "it refuses the certificate used here",
-        })
-    }
 }
 
 /// Substrings of rustls errors, each with an explanation for the side that reports the error. The first match wins.

@@ -17,23 +17,33 @@ pub const LABEL_MAX: usize = 63;
 pub struct DnsName(Arc<[u8]>);
 
 /// The reason why a text or byte sequence is not a valid domain name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
     /// The name contains an empty label, as in `a..b`.
+    #[error("a domain name cannot hold an empty label")]
     EmptyLabel,
     /// A label is longer than 63 bytes.
+    #[error("a label of a domain name has at most 63 bytes")]
     LabelTooLong,
     /// The name is longer than 255 bytes in wire format.
+    #[error("a domain name has at most 255 bytes")]
     NameTooLong,
     /// A backslash does not start a valid escape sequence (RFC 1035 5.1).
+    #[error("a backslash must be followed by a character or by three digits up to 255")]
     BadEscape,
     /// The name contains non-ASCII bytes that are not valid UTF-8.
+    #[error("write non-ASCII characters in a domain name as UTF-8 or as \\DDD")]
     NotUtf8,
     /// A label contains both non-ASCII letters and escape sequences.
+    #[error(
+        "a label cannot mix non-ASCII letters and escapes: write all of it as \\DDD, or as xn--"
+    )]
     MixedLabel,
     /// The name contains non-ASCII characters that IDNA does not allow (RFC 5892).
+    #[error("a domain name cannot hold these characters (RFC 5892)")]
     NoLetters,
     /// The wire format is truncated, has trailing bytes, or contains a compression pointer.
+    #[error("these bytes are not an uncompressed domain name")]
     Wire,
 }
 
@@ -158,27 +168,6 @@ impl TryFrom<String> for DnsName {
         text.parse()
     }
 }
-
-impl fmt::Display for NameError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::EmptyLabel => "a domain name cannot hold an empty label",
-            Self::LabelTooLong => "a label of a domain name has at most 63 bytes",
-            Self::NameTooLong => "a domain name has at most 255 bytes",
-            Self::BadEscape => {
-                "a backslash must be followed by a character or by three digits up to 255"
-            }
-            Self::NotUtf8 => "write non-ASCII characters in a domain name as UTF-8 or as \\DDD",
-            Self::MixedLabel => {
-                "a label cannot mix non-ASCII letters and escapes: write all of it as \\DDD, or as xn--"
-            }
-            Self::NoLetters => "a domain name cannot hold these characters (RFC 5892)",
-            Self::Wire => "these bytes are not an uncompressed domain name",
-        })
-    }
-}
-
-impl std::error::Error for NameError {}
 
 #[cfg(test)]
 mod tests {

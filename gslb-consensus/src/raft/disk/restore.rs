@@ -8,7 +8,6 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -55,34 +54,19 @@ pub struct Restored {
     pub new_cluster: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// The restore needs confirmation, because it would discard everything that the cluster has committed since the
     /// backup. Only a founder that has never run may restore without confirmation.
+    #[error(
+        "this node belongs to an existing cluster, which would lose every change since the \
+         backup: confirmation is required"
+    )]
     NeedsConfirmation,
-    Open(OpenError),
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error("{path}: {1}", path = .0.display())]
     File(PathBuf, io::Error),
-}
-
-impl fmt::Display for RestoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NeedsConfirmation => f.write_str(
-                "this node belongs to an existing cluster, which would lose every change since the \
-                 backup: confirmation is required",
-            ),
-            Self::Open(error) => error.fmt(f),
-            Self::File(path, source) => write!(f, "{}: {source}", path.display()),
-        }
-    }
-}
-
-impl std::error::Error for RestoreError {}
-
-impl From<OpenError> for RestoreError {
-    fn from(error: OpenError) -> Self {
-        Self::Open(error)
-    }
 }
 
 /// Restores a backup into a data directory.

@@ -1,7 +1,6 @@
 //! The plans, status and errors that the takeover methods of `Cluster` return.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -69,48 +68,39 @@ pub struct TakeoverStatus {
 }
 
 /// The reason why a takeover or a choice was not carried out. Nodes are identified by their names.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum TakeoverError {
     /// The request was sent to an observer.
+    #[error("this node is an observer: send the request to a member")]
     Observer,
     /// A witness cannot lead the new history.
-    Witness {
-        node: String,
-    },
+    #[error("{node} is a witness and cannot lead: use another member of its side")]
+    Witness { node: String },
     /// The reachable `nodes` have a quorum, or can form one.
-    QuorumReachable {
-        nodes: Vec<String>,
-    },
+    #[error("a quorum is reachable through {}, so a takeover is not needed", .nodes.join(", "))]
+    QuorumReachable { nodes: Vec<String> },
     /// A reachable node belongs to a later takeover, which this node will rejoin.
-    NewerHistory {
-        node: String,
-    },
+    #[error("{node} belongs to a later takeover: send the request to {node}")]
+    NewerHistory { node: String },
     /// A node takes part in another takeover or choice.
-    Busy {
-        node: String,
-    },
+    #[error("{node} takes part in another takeover: check the status, then try again")]
+    Busy { node: String },
+    #[error("there is no conflict, so there is no side to choose")]
     NoConflict,
-    UnknownNode {
-        node: String,
-    },
+    #[error("neither side has a member {node}")]
+    UnknownNode { node: String },
     /// The node that would lead the new history has been removed, on its own side or on another side.
-    Removed {
-        node: String,
-    },
+    #[error("{node} has been removed from the cluster: use another member")]
+    Removed { node: String },
     /// A required node did not respond. Nothing has changed.
-    Unreachable {
-        node: String,
-        reason: String,
-    },
+    #[error("{node} did not respond, and nothing has changed: {reason}")]
+    Unreachable { node: String, reason: String },
     /// The replicated state refuses the change, for example because the caller is not an admin.
-    Refused {
-        code: RefusalCode,
-        message: String,
-    },
+    #[error("{message}")]
+    Refused { code: RefusalCode, message: String },
     /// The outcome is unknown, or a node could not stop Raft or write its data directory.
-    Failed {
-        reason: String,
-    },
+    #[error("{reason}; check the status before you try again")]
+    Failed { reason: String },
 }
 
 impl TakeoverError {
@@ -127,37 +117,3 @@ impl TakeoverError {
         }
     }
 }
-
-impl fmt::Display for TakeoverError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Observer => f.write_str("this node is an observer: send the request to a member"),
-            Self::Witness { node } => {
-                write!(f, "{node} is a witness and cannot lead: use another member of its side")
-            }
-            Self::QuorumReachable { nodes } => write!(
-                f,
-                "a quorum is reachable through {}, so a takeover is not needed",
-                nodes.join(", ")
-            ),
-            Self::NewerHistory { node } => {
-                write!(f, "{node} belongs to a later takeover: send the request to {node}")
-            }
-            Self::Busy { node } => {
-                write!(f, "{node} takes part in another takeover: check the status, then try again")
-            }
-            Self::NoConflict => f.write_str("there is no conflict, so there is no side to choose"),
-            Self::UnknownNode { node } => write!(f, "neither side has a member {node}"),
-            Self::Removed { node } => {
-                write!(f, "{node} has been removed from the cluster: use another member")
-            }
-            Self::Unreachable { node, reason } => {
-                write!(f, "{node} did not respond, and nothing has changed: {reason}")
-            }
-            Self::Refused { message, .. } => f.write_str(message),
-            Self::Failed { reason } => write!(f, "{reason}; check the status before you try again"),
-        }
-    }
-}
-
-impl std::error::Error for TakeoverError {}

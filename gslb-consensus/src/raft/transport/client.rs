@@ -1,6 +1,5 @@
 //! Sends requests to other nodes over HTTP/2 with mutual TLS. The peer's certificate must be that of the intended node.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -43,33 +42,24 @@ const LOG_QUEUE_DELAY: Duration = Duration::from_secs(2);
 /// Extra keep-alive timeout on the snapshot connection, which may be as slow as 64 KiB/s.
 const SNAPSHOT_QUEUE_DELAY: Duration = Duration::from_secs(20);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
     /// The node was not reached, or did not accept the request. The request had no effect.
+    #[error("unreachable: {0}")]
     Unreachable(String),
     /// The node's host refused the connection. The request had no effect.
+    #[error("connection refused: {0}")]
     Refused(String),
     /// One of the two nodes rejected the other's certificate. The request had no effect.
+    #[error("certificate problem: {0}")]
     Distrusted(String),
     /// The connection broke during the request, which may have taken effect.
+    #[error("cut off: {0}")]
     Broken(String),
     /// No response arrived in time. The request may have taken effect.
+    #[error("timed out: {0}")]
     Timeout(String),
 }
-
-impl fmt::Display for CallError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreachable(reason) => write!(f, "unreachable: {reason}"),
-            Self::Refused(reason) => write!(f, "connection refused: {reason}"),
-            Self::Distrusted(reason) => write!(f, "certificate problem: {reason}"),
-            Self::Broken(reason) => write!(f, "cut off: {reason}"),
-            Self::Timeout(reason) => write!(f, "timed out: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for CallError {}
 
 pub(crate) struct Messenger {
     carrier: Carrier,

@@ -14,7 +14,8 @@ use crate::raft::types::{
     Dial, Entry, LeaderId, LogData, LogId, Membership, SnapshotMeta, StoredMembership, Vote,
 };
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("not a message of version 1: {0}")]
 pub(crate) struct WireError(String);
 
 impl WireError {
@@ -22,14 +23,6 @@ impl WireError {
         Self(reason.to_string())
     }
 }
-
-impl fmt::Display for WireError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not a message of version 1: {}", self.0)
-    }
-}
-
-impl std::error::Error for WireError {}
 
 /// An openraft type that has a version 1 wire layout.
 pub(crate) trait Wire: Sized {

@@ -22,10 +22,10 @@ use hosts_file::HostsFile;
 use response::{CNAMES_MAX, ChainEnd};
 use servers::{Question, Servers};
 use std::collections::BTreeSet;
+use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
-use std::{fmt, io};
 use tokio::time::Instant;
 
 /// Minimum time between two checks for changes of the system's files.
@@ -41,31 +41,22 @@ pub enum Answer {
 }
 
 /// The reason why no resolver returned an answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LookupError {
+    #[error("the resolver did not respond in time")]
     Timeout,
+    #[error("the resolver is unreachable: {0}")]
     Io(io::ErrorKind),
+    #[error("over TCP, {0}")]
     OverTcp(Box<Self>),
+    #[error("the resolver returned {}", rcode::name(*.0))]
     Rcode(u16),
+    #[error("the resolver does not offer recursion")]
     NoRecursion,
+    #[error("the resolver returned a malformed response")]
     Malformed,
+    #[error("the CNAME chain is a loop, or longer than {CNAMES_MAX} records")]
     CnameLoop,
-}
-
-impl fmt::Display for LookupError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Timeout => f.write_str("the resolver did not respond in time"),
-            Self::Io(kind) => write!(f, "the resolver is unreachable: {kind}"),
-            Self::OverTcp(error) => write!(f, "over TCP, {error}"),
-            Self::Rcode(code) => write!(f, "the resolver returned {}", rcode::name(*code)),
-            Self::NoRecursion => f.write_str("the resolver does not offer recursion"),
-            Self::Malformed => f.write_str("the resolver returned a malformed response"),
-            Self::CnameLoop => {
-                write!(f, "the CNAME chain is a loop, or longer than {CNAMES_MAX} records")
-            }
-        }
-    }
 }
 
 /// A stub resolver without a cache. It follows changes of `/etc/resolv.conf` and `/etc/hosts`.

@@ -5,34 +5,23 @@ use gslb_api::TakenBack;
 use gslb_state::history::AppliedConfig;
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 /// The check for reverted changes is skipped if more than this many configurations were applied since the file was
 /// exported.
 const STEPS_MAX: usize = 100;
+const UNKNOWN: &str = "later changes by other users cannot be determined";
 
 /// The reason why the reverted changes cannot be determined.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum HistoryError {
+    #[error("{text}: {reason}")]
     InvalidRevision { text: String, reason: &'static str },
+    #[error(
+        "the file was exported from {since}, and {UNKNOWN}: {steps} configurations were applied since"
+    )]
     TooManySteps { since: Revision, steps: usize },
+    #[error("the file was exported from {since}, and {UNKNOWN}: {reason}")]
     ConfigUnavailable { since: Revision, reason: String },
-}
-
-impl fmt::Display for HistoryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (since, reason) = match self {
-            Self::InvalidRevision { text, reason } => return write!(f, "{text}: {reason}"),
-            Self::TooManySteps { since, steps } => {
-                (since, format!("{steps} configurations were applied since"))
-            }
-            Self::ConfigUnavailable { since, reason } => (since, reason.clone()),
-        };
-        write!(
-            f,
-            "the file was exported from {since}, and later changes by other users cannot be determined: {reason}"
-        )
-    }
 }
 
 /// Returns the changes by other users that applying a file would revert. An object in `changed` is reported if its last

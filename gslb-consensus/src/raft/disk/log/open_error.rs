@@ -1,56 +1,30 @@
 //! Errors from opening a data directory.
 
-use std::fmt;
 use std::path::PathBuf;
 
 /// The reason why a data directory cannot be used. The messages include the remedy.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process is using the data directory.
+    #[error("{}: another process uses this data directory", .dir.display())]
     Locked { dir: PathBuf },
     /// A file operation failed.
+    #[error("{}: {source}", .path.display())]
     File { path: PathBuf, source: std::io::Error },
     /// The data directory belongs to another node or another cluster.
+    #[error("{}: this data directory is not this node's: {reason}", .dir.display())]
     Foreign { dir: PathBuf, reason: String },
     /// The node has used this data directory before, but its log is missing.
+    #[error("{}: the log is missing, although this node has been used; {QUARANTINE}", .path.display())]
     Missing { path: PathBuf },
     /// The log is an old copy that lacks a later vote or purge of this node.
+    #[error("{}: the log is an old copy ({reason}); {QUARANTINE}", .path.display())]
     Older { path: PathBuf, reason: String },
     /// A file in the data directory is corrupt.
+    #[error("{}: the log is damaged ({reason}); {QUARANTINE}", .path.display())]
     Damaged { path: PathBuf, reason: String },
 }
 
 /// Instructions for the operator of a node whose log cannot be trusted.
 const QUARANTINE: &str = "the node could contradict its earlier votes, so it does not start. Remove it (gslbctl node remove), empty its \
      directories and add it again";
-
-impl fmt::Display for OpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Locked { dir } => {
-                write!(f, "{}: another process uses this data directory", dir.display())
-            }
-            Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Foreign { dir, reason } => {
-                write!(f, "{}: this data directory is not this node's: {reason}", dir.display())
-            }
-            Self::Missing { path } => {
-                let path = path.display();
-                write!(
-                    f,
-                    "{path}: the log is missing, although this node has been used; {QUARANTINE}"
-                )
-            }
-            Self::Older { path, reason } => {
-                let path = path.display();
-                write!(f, "{path}: the log is an old copy ({reason}); {QUARANTINE}")
-            }
-            Self::Damaged { path, reason } => {
-                let path = path.display();
-                write!(f, "{path}: the log is damaged ({reason}); {QUARANTINE}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for OpenError {}
