@@ -1,7 +1,31 @@
-//! Escapes the characters of untrusted text that would affect a terminal, or break a line of a log or file.
+//! Formats lists and numbers for messages. Escapes the characters of untrusted text that would affect a terminal, or
+//! break a line of a log or file.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
+
+/// Joins the first `listed_max` items with commas, and counts the others, as in `a, b and 3 more`.
+pub fn abbreviated_list(items: impl IntoIterator<Item: Display>, listed_max: usize) -> String {
+    let mut items = items.into_iter();
+    let listed = Vec::from_iter(items.by_ref().take(listed_max).map(|item| item.to_string()));
+    match items.count() {
+        0 => listed.join(", "),
+        more => format!("{} and {} more", listed.join(", "), count(more)),
+    }
+}
+
+/// Formats a number with thousands separators.
+pub fn count(number: usize) -> String {
+    let digits = number.to_string();
+    let mut out = String::with_capacity(digits.len() + digits.len() / 3);
+    for (position, digit) in digits.chars().enumerate() {
+        if position > 0 && (digits.len() - position).is_multiple_of(3) {
+            out.push(',');
+        }
+        out.push(digit);
+    }
+    out
+}
 
 /// Returns whether `c` is a control character, a line separator or a bidirectional formatting character. Terminals and
 /// editors interpret these characters instead of displaying them.
@@ -47,6 +71,12 @@ pub fn escape_json(json: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn list_is_abbreviated_past_its_limit() {
+        let lists = [0, 2, 3, 1_002].map(|length| abbreviated_list(0..length, 2));
+        assert_eq!(lists, ["", "0, 1", "0, 1 and 1 more", "0, 1 and 1,000 more"]);
+    }
 
     #[test]
     fn control_and_bidi_characters_are_escaped() {

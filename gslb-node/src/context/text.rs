@@ -1,5 +1,6 @@
 //! Formats names, lists and durations for messages.
 
+use gslb_model::text::abbreviated_list;
 use gslb_state::State;
 use std::fmt::Display;
 
@@ -13,12 +14,8 @@ pub(crate) fn attribution(owner: &str, reason: &str) -> String {
     if owner.is_empty() { String::new() } else { format!(" (by {owner}: {reason})") }
 }
 
-pub(crate) fn first_and_more(items: &[impl Display]) -> String {
-    match items {
-        [] => String::new(),
-        [only] => only.to_string(),
-        [first, others @ ..] => format!("{first} and {} more", others.len()),
-    }
+pub(crate) fn first_and_more(items: impl IntoIterator<Item: Display>) -> String {
+    abbreviated_list(items, 1)
 }
 
 /// Formats a duration in a single unit. Uses the largest unit that gives a value of at least 2, so 90 seconds is `90

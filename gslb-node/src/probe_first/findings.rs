@@ -5,7 +5,8 @@ use super::judge::{FailingName, Observed};
 use super::names::Source;
 use super::round::{Probed, Round, Votes};
 use gslb_api::{ProbeResult, ProbeSummary};
-use gslb_model::{Endpoint, PoolId};
+use gslb_model::text::abbreviated_list;
+use gslb_model::{DnsName, Endpoint, PoolId};
 use gslb_state::health::{FirstProbes, FirstVerdict};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,13 +149,9 @@ fn reason(Votes { passed, failed, inconclusive, .. }: &Votes) -> String {
 fn describe(failing: &[FailingName]) -> Option<String> {
     let failing = failing.iter().flat_map(|it| it.names.iter().map(|name| (name, &it.answers)));
     let failing = BTreeMap::from_iter(failing);
-    let listed = failing
-        .iter()
-        .take(NAMES_LISTED_MAX)
-        .map(|(name, answers)| format!("{} ({answers})", name.to_string().trim_end_matches('.')));
-    let mut names = listed.reduce(|all, name| format!("{all}, {name}"))?;
-    if failing.len() > NAMES_LISTED_MAX {
-        names = format!("{names} and {} more", failing.len() - NAMES_LISTED_MAX);
-    }
-    Some(format!("this change leaves {names} with only failing endpoints"))
+    let describe = |(name, answers): (&DnsName, _)| {
+        format!("{} ({answers})", name.to_string().trim_end_matches('.'))
+    };
+    let names = abbreviated_list(failing.into_iter().map(describe), NAMES_LISTED_MAX);
+    (!names.is_empty()).then(|| format!("this change leaves {names} with only failing endpoints"))
 }

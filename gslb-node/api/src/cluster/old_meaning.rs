@@ -1,6 +1,7 @@
 //! The settings that keep the meaning that they had before an upgrade.
 
 use gslb_model::Config;
+use gslb_model::text::abbreviated_list;
 use gslb_state::legacy::{OldSettings, pools_that_count_addresses};
 use serde::{Deserialize, Serialize};
 
@@ -61,13 +62,8 @@ impl OldMeaning {
 
     /// Formats IDs as in `pools a, b and 3 more`. Returns `None` if there are none.
     pub fn list(noun: &str, ids: &[String], listed_max: usize) -> Option<String> {
-        let (listed, others) = ids.split_at(ids.len().min(listed_max));
         let plural = if ids.len() == 1 { "" } else { "s" };
-        let more = match others.len() {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        (!ids.is_empty()).then(|| format!("{noun}{plural} {}{more}", listed.join(", ")))
+        (!ids.is_empty()).then(|| format!("{noun}{plural} {}", abbreviated_list(ids, listed_max)))
     }
 }
 

@@ -6,6 +6,7 @@ use super::shares::{Shares, SideStats};
 use crate::print::{Output, Tone, count, plural};
 use geo::Prefix;
 use gslb_model::DnsName;
+use gslb_model::text::abbreviated_list;
 use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +108,7 @@ impl Finding {
             let example = first.network.filter(|network| network.to_string() != first.place);
             let example =
                 example.map(|network| format!(" (such as {network})")).unwrap_or_default();
-            o.line(&format!("  from {}{example}", abbreviated_list(&locations, o)));
+            o.line(&format!("  from {}{example}", list(&locations, o)));
         }
         for (side, shares) in [("old", &self.old), ("new", &self.new)] {
             let item = |(item, share): (&String, &f64)| match self.clients {
@@ -123,13 +124,8 @@ impl Finding {
     }
 }
 
-fn abbreviated_list(all: &[String], o: Output) -> String {
-    match all.split_at_checked(LISTED_MAX) {
-        Some((first, rest)) if !rest.is_empty() && !o.wide() => {
-            format!("{} and {} more", first.join(", "), count(rest.len()))
-        }
-        _ => all.join(", "),
-    }
+fn list(all: &[String], o: Output) -> String {
+    abbreviated_list(all, if o.wide() { usize::MAX } else { LISTED_MAX })
 }
 
 #[derive(Debug, Serialize)]
@@ -194,10 +190,10 @@ impl Report {
                 Kind::Expected => o.paragraph(Tone::Faint, &format!("note: {note}")),
                 _ => o.paragraph(Tone::Warn, &format!("not compared: {note}")),
             }
-            o.line(&format!("  {}", abbreviated_list(&names, o)));
+            o.line(&format!("  {}", list(&names, o)));
         }
         if !self.places_not_asked.is_empty() {
-            let places = abbreviated_list(&self.places_not_asked, o);
+            let places = list(&self.places_not_asked, o);
             let warning =
                 format!("! not queried from {places}: the GeoIP database has no address there");
             o.paragraph(Tone::Warn, &warning);

@@ -8,7 +8,9 @@ use crate::delegation::Findings;
 use crate::print::{count, plural};
 use gslb_api::{CriticalSite, MemberKind, NodeReport, NodeSettings, NodeStatus};
 use gslb_model::Config;
+use gslb_model::text::abbreviated_list;
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 /// The number of voters that survives the loss of one.
 const VOTERS_MIN: usize = 3;
@@ -154,14 +156,8 @@ impl<'c> Cluster<'c> {
 }
 
 /// Formats the first few names, and the number of the others. Returns `None` if there are no names.
-fn list(names: impl IntoIterator<Item = impl ToString>) -> Option<String> {
-    let mut names = names.into_iter();
-    let first: Vec<String> = names.by_ref().take(LISTED_MAX).map(|name| name.to_string()).collect();
-    match names.count() {
-        _ if first.is_empty() => None,
-        0 => Some(first.join(", ")),
-        more => Some(format!("{} and {} more", first.join(", "), count(more))),
-    }
+fn list(names: impl IntoIterator<Item: Display>) -> Option<String> {
+    Some(abbreviated_list(names, LISTED_MAX)).filter(|list| !list.is_empty())
 }
 
 /// Returns `problem`, followed by the names, as an error. Succeeds if there are no names.

@@ -4,6 +4,7 @@ use crate::print::{Output, Tone, count, plural};
 use gslb_import::note::grouped;
 use gslb_import::sites::MappedSite;
 use gslb_import::{Effect, Imported, Note, NoteKind};
+use gslb_model::text::abbreviated_list;
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::path::PathBuf;
@@ -117,11 +118,7 @@ fn print_notes(output: Output, notes: &[Note], effect: Effect) {
 fn describe(group: &[&Note], objects_max: usize) -> Option<String> {
     let first = group.first()?;
     let same: Vec<_> = group.iter().filter(|note| note.text == first.text).collect();
-    let objects = same.iter().take(objects_max).map(|note| note.origin.to_string());
-    let mut objects = objects.collect::<Vec<_>>().join(", ");
-    if same.len() > objects_max {
-        objects.push_str(&format!(" and {} more", count(same.len() - objects_max)));
-    }
+    let objects = abbreviated_list(same.iter().map(|note| &note.origin), objects_max);
     let similar = match group.len() - same.len() {
         0 => String::new(),
         others => format!(" (and {})", plural(others, "similar note")),

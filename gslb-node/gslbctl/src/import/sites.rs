@@ -4,6 +4,7 @@ use crate::print::{Output, Table, Tone, count};
 use crate::{CtlError, Result};
 use gslb_import::Input;
 use gslb_import::sites::{MappedSite, SITE_FILE, SiteFile};
+use gslb_model::text::abbreviated_list;
 use std::path::{Path, PathBuf};
 
 /// Maximum number of sites, and of the servers and pieces of evidence of each site, without `--wide`.
@@ -31,12 +32,7 @@ pub(super) fn print(output: Output, sites: &[MappedSite], files: &[PathBuf]) {
     output.styled_line(Tone::Strong, &format!("Sites ({}):", count(sites.len())));
     let mut table = Table::new(&["SITE", "NAMES", "SERVERS", "EVIDENCE"]);
     for site in sites.iter().take(rows) {
-        let servers: Vec<&str> =
-            site.servers.iter().take(items).map(|server| server.target.as_str()).collect();
-        let servers = match site.servers.len() - servers.len() {
-            0 => servers.join(", "),
-            more => format!("{} and {} more", servers.join(", "), count(more)),
-        };
+        let servers = abbreviated_list(site.servers.iter().map(|server| &server.target), items);
         table.row(&[&site.name, &count(site.names), &servers, &site.evidence_text(items)]);
     }
     output.table(&table);

@@ -1,6 +1,7 @@
 //! The site map that an import reports: each site with its servers, and the evidence for it.
 
 use geo::Point;
+use gslb_model::text::abbreviated_list;
 use serde::Serialize;
 use std::fmt;
 
@@ -103,12 +104,9 @@ impl fmt::Display for Evidence {
 impl MappedSite {
     /// Formats the strongest `count` pieces of evidence.
     pub fn evidence_text(&self, count: usize) -> String {
-        let shown: Vec<String> =
-            self.evidence.iter().take(count).map(Evidence::to_string).collect();
-        match (shown.join(", "), self.evidence.len() - shown.len()) {
-            (text, _) if text.is_empty() => "no link to other servers".to_owned(),
-            (text, 0) => text,
-            (text, more) => format!("{text} and {more} more"),
+        if self.evidence.is_empty() {
+            return "no link to other servers".to_owned();
         }
+        abbreviated_list(&self.evidence, count)
     }
 }

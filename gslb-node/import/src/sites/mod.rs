@@ -23,6 +23,7 @@ use crate::write::Ids;
 use crate::{Draft, Origin};
 use additions::Additions;
 use file::Lookup;
+use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Target};
 use infer::Inferred;
 use parts::Parts;
@@ -112,10 +113,7 @@ fn regions_note(site: &MappedSite, causes: &BTreeSet<DnsName>) -> Option<String>
         return Some(text.to_owned());
     }
     let shown = |name: &DnsName| name.to_string().trim_end_matches('.').to_owned();
-    let mut cause = causes.iter().take(CAUSES_MAX).map(shown).collect::<Vec<_>>().join(", ");
-    if causes.len() > CAUSES_MAX {
-        cause = format!("{cause} and {} more", causes.len() - CAUSES_MAX);
-    }
+    let cause = abbreviated_list(causes.iter().map(shown), CAUSES_MAX);
     (site.regions.len() > 1).then(|| {
         format!(
             "to keep the answers of {cause}, its servers are in the regions {}. A drain of {} covers them all",

@@ -154,19 +154,17 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
     let plain = |name: &DnsName| format_names(&[name]);
     if !returning.is_empty() {
         let targets = returning.iter().map(|(target, name)| format!("{target} of {}", plain(name)));
+        let targets = first_and_more(targets);
         let problem = format!(
-            "this returns clients to {}: a drain, drill or weight does not follow an endpoint to a new ID, region or pool",
-            first_and_more(&Vec::from_iter(targets))
+            "this returns clients to {targets}: a drain, drill or weight does not follow an endpoint to a new ID, \
+             region or pool"
         );
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
     }
     if !switching.is_empty() {
         let names =
-            Vec::from_iter(switching.iter().map(|(name, to)| format!("{} to {to}", plain(name))));
-        let problem = format!(
-            "this switches the active site despite manual failback: {}",
-            first_and_more(&names)
-        );
+            first_and_more(switching.iter().map(|(name, to)| format!("{} to {to}", plain(name))));
+        let problem = format!("this switches the active site despite manual failback: {names}");
         let probes = case.report.probes.iter().flat_map(ProbeSummary::result_lines);
         let details = probes.fold(problem.clone(), |text, line| text + "\n  " + &line);
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, &details);
@@ -178,8 +176,7 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
 fn unnamed_nodes_note(comparison: &Comparison) -> Option<String> {
     let unnamed = comparison.unnamed_nodes();
     let hosts: BTreeSet<&Host> = unnamed.values().flatten().collect();
-    let zones = first_and_more(&Vec::from_iter(unnamed.keys()));
-    let hosts = first_and_more(&Vec::from_iter(hosts));
+    let (zones, hosts) = (first_and_more(unnamed.keys()), first_and_more(hosts));
     (!unnamed.is_empty()).then(|| {
         format!(
             "the NS records of zone {zones} name fewer nodes of this cluster: resolvers stop querying {hosts}"

@@ -15,6 +15,7 @@ use crate::control::status::clients::clients_now;
 use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::percent::Rounding;
+use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::AddressAction;
 use gslb_state::{Checks, Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
@@ -323,12 +324,8 @@ fn describe_other_regions(
         [(only, _)] => format!(", all {direction} {only}"),
         [(most, part), ..] if *part * 2.0 > moved => format!(", most {direction} {most}"),
         several => {
-            let named = several
-                .iter()
-                .take(LISTED_REGIONS_MAX)
-                .map(|(id, _)| id.as_str())
-                .collect::<Vec<_>>();
-            format!(", {direction} {}", named.join(", "))
+            let named = several.iter().take(LISTED_REGIONS_MAX).map(|(id, _)| id);
+            format!(", {direction} {}", abbreviated_list(named, LISTED_REGIONS_MAX))
         }
     };
     let remaining = if own.after < NEGLIGIBLE_SHARE && own.before >= NEGLIGIBLE_SHARE {
@@ -343,14 +340,8 @@ fn describe_remaining(shares: &BTreeMap<RegionId, RegionShare>) -> String {
     let mut remaining: Vec<_> =
         shares.iter().filter(|(_, share)| share.after >= NEGLIGIBLE_SHARE).collect();
     remaining.sort_by(|a, b| b.1.after.total_cmp(&a.1.after));
-    let named = remaining
-        .iter()
-        .take(LISTED_REGIONS_MAX)
-        .map(|(id, share)| format!("{id} {}", percent(share.after)));
-    let mut named = named.collect::<Vec<_>>().join(", ");
-    if remaining.len() > LISTED_REGIONS_MAX {
-        named.push_str(&format!(" and {} more", remaining.len() - LISTED_REGIONS_MAX));
-    }
+    let named = remaining.iter().map(|(id, share)| format!("{id} {}", percent(share.after)));
+    let named = abbreviated_list(named, LISTED_REGIONS_MAX);
     if named.is_empty() { "; no region remains".to_owned() } else { format!("; now {named}") }
 }
 

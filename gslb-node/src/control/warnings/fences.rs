@@ -51,7 +51,7 @@ pub(crate) fn describe(fenced: &[FencedClients<'_>], names: &str) -> String {
     }));
     format!(
         "clients of {names} in {} get {}: no region in their fence is up ({})",
-        first_and_more(&places),
+        first_and_more(places),
         answers.join(" or "),
         regions.join(", ")
     )

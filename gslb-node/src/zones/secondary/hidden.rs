@@ -2,6 +2,7 @@
 
 use crate::zones::warnings::listed;
 use crate::zones::{Zones, lock};
+use gslb_model::text::abbreviated_list;
 use gslb_model::{Config, DnsName};
 use gslb_state::secondary_zones::{HiddenNames, SecondaryZones};
 use gslb_state::{Differing, State};
@@ -123,11 +124,7 @@ fn more_hidden(names: &str) -> String {
 }
 
 fn list(names: &[DnsName]) -> String {
-    let first: Vec<String> = names.iter().take(NAMES_LISTED_MAX).map(DnsName::to_string).collect();
-    match names.len() - first.len() {
-        0 => first.join(", "),
-        more => format!("{} and {more} more", first.join(", ")),
-    }
+    abbreviated_list(names, NAMES_LISTED_MAX)
 }
 
 #[cfg(test)]
