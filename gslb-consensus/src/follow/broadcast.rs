@@ -304,14 +304,9 @@ impl FeedBroadcast {
             first.extend(all.iter().cloned());
         }
         first.extend(self.beat_at(mark));
-        let follower_state = FollowerState { state: sent.state, sum: mark.sum };
-        Joined {
-            messages,
-            first,
-            probes: sent.probes,
-            address_probes: sent.address_probes,
-            follower_state,
-        }
+        let Sent { state, probes, address_probes, .. } = sent;
+        let follower_state = FollowerState { state, sum: mark.sum };
+        Joined { messages, first, probes, address_probes, follower_state }
     }
 
     /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. The full state is
@@ -327,14 +322,9 @@ impl FeedBroadcast {
         let Ok((changes, _)) = encoded else { return self.join(None).await };
         let mut first = vec![sent.places.clone(), changes];
         first.extend(self.beat_at(mark));
-        let follower_state = FollowerState { state: sent.state, sum: mark.sum };
-        Joined {
-            messages,
-            first,
-            probes: sent.probes,
-            address_probes: sent.address_probes,
-            follower_state,
-        }
+        let Sent { state, probes, address_probes, .. } = sent;
+        let follower_state = FollowerState { state, sum: mark.sum };
+        Joined { messages, first, probes, address_probes, follower_state }
     }
 
     /// Returns the encoded full state. Followers that need the same revision at the same time share one encoding.

@@ -3,7 +3,7 @@
 //! A panic ends one query or one task, never the process. Other threads must therefore be able to use a lock that was
 //! held during the panic.
 
-use std::sync::{LockResult, PoisonError};
+use std::sync::{LockResult, Mutex, MutexGuard, PoisonError};
 
 /// Extends the result of locking a `Mutex` or `RwLock`.
 pub trait IgnorePoison<T> {
@@ -16,6 +16,11 @@ impl<T> IgnorePoison<T> for LockResult<T> {
     fn ignore_poison(self) -> T {
         self.unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Locks a mutex, even if a thread panicked while it held the lock.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().ignore_poison()
 }
 
 #[cfg(test)]

@@ -114,7 +114,7 @@ async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
     let mut found = Vec::new();
     for rtype in [RecordType::A, RecordType::AAAA] {
         if let Ok(answer) = lookup(resolver, host, rtype, QueryMode::Recursive).await {
-            found.extend(answer.answers.iter().filter_map(address));
+            found.extend(answer.answers.iter().filter_map(|record| record.data.ip_addr()));
         }
     }
     found
@@ -132,7 +132,7 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
     let ns = both().filter(|r| r.name == *zone).filter_map(ns_host).collect();
     let mut glue: BTreeMap<Name, BTreeSet<IpAddr>> = BTreeMap::new();
     for record in &answer.additionals {
-        if let Some(ip) = address(record) {
+        if let Some(ip) = record.data.ip_addr() {
             glue.entry(record.name.to_lowercase()).or_default().insert(ip);
         }
     }
@@ -154,14 +154,6 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
 pub fn ns_host(record: &Record) -> Option<Name> {
     match &record.data {
         RData::NS(ns) => Some(ns.0.to_lowercase()),
-        _ => None,
-    }
-}
-
-pub fn address(record: &Record) -> Option<IpAddr> {
-    match &record.data {
-        RData::A(a) => Some(IpAddr::V4(a.0)),
-        RData::AAAA(aaaa) => Some(IpAddr::V6(aaaa.0)),
         _ => None,
     }
 }

@@ -1,12 +1,12 @@
 //! API handlers that list and verify the audit trail, and send its records to other nodes.
 
 use super::AuditTrail;
-use crate::context::{ApiError, Context, Params, Result, now_ms};
+use crate::context::{ApiError, Params, Read, Result, now_ms};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use gslb_api::{
     AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, EmergencyOrigin,
-    ErrorCode, ReadParams, RecordsParams, duration,
+    ErrorCode, RecordsParams, duration,
 };
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
@@ -99,13 +99,9 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
 }
 
 /// `GET /v1/audit/retention`: returns how long the nodes keep audit records.
-pub(crate) async fn retention(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<AuditRetentionReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn retention(Read { state, read }: Read) -> Json<AuditRetentionReply> {
     let Limits { max_records, max_age_ms } = state.audit_retention.limits;
-    Ok(Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms }))
+    Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms })
 }
 
 /// `GET /v1/audit/records`: returns a page of the records that another node lacks, one per line. Only members may call

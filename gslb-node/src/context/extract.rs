@@ -2,15 +2,18 @@
 //! `ApiError`.
 
 use super::error::ApiError;
-use super::lenient_json;
+use super::{Context, lenient_json};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
-use gslb_api::ErrorCode;
+use gslb_api::{ErrorCode, ReadLabel, ReadParams};
 use gslb_model::document::input::decode_text;
+use gslb_state::State;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use std::convert::Infallible;
+use std::sync::Arc;
 
 pub(crate) struct Body<T>(pub(crate) T);
 
@@ -103,4 +106,24 @@ pub(crate) fn depth(json: &[u8]) -> usize {
         }
     }
     deepest
+}
+
+/// Extractor for the replicated state, read with the `consistency` that the query string requests.
+pub(crate) struct Read {
+    pub(crate) state: Arc<State>,
+    pub(crate) read: ReadLabel,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Read
+where
+    Arc<Context>: FromRequestParts<S, Rejection = Infallible>,
+{
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, router: &S) -> Result<Self, ApiError> {
+        let Ok(context) = Arc::<Context>::from_request_parts(parts, router).await;
+        let Params(ReadParams { consistency }) = Params::from_request_parts(parts, router).await?;
+        let (state, read) = context.read(consistency).await?;
+        Ok(Self { state, read })
+    }
 }

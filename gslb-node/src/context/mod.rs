@@ -34,7 +34,7 @@ use tokio::time::Instant;
 pub(crate) use caller::{Operator, Principal};
 pub(crate) use consistency::now_ms;
 pub(crate) use error::{ApiError, Result};
-pub(crate) use extract::{Body, Params, Text};
+pub(crate) use extract::{Body, Params, Read, Text};
 
 pub(crate) struct Context {
     pub(crate) cluster: Cluster,

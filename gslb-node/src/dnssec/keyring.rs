@@ -11,10 +11,10 @@ use gslb_model::limits::REGIONS_MAX;
 use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
 use gslb_state::State;
 use gslb_state::dnssec::{KeptKey, SignedZone};
-use gslb_sync::IgnorePoison;
+use gslb_sync::lock;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use super::served_keys::ServedKeys;
 use super::signatures::validity::SigningTime;
@@ -62,10 +62,6 @@ pub(crate) fn signatures_needed(state: &State, keys: &ZoneKeys) -> usize {
     let is_double_signed = keys.values().flatten().any(|key| key.second_full_signer().is_some());
     let all = records + names.map(|name| 3 * (2 + regions(name))).sum::<usize>();
     if is_double_signed { 2 * all } else { all }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().ignore_poison()
 }
 
 impl Keyring {

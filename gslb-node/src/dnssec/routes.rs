@@ -1,11 +1,11 @@
 //! The API route that lists the signed zones.
 
 use super::Dnssec;
-use crate::context::{Params, Result, now_ms};
+use crate::context::{Read, now_ms};
 use axum::Json;
 use gslb_api::{
-    DisablingLine, DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine,
-    ZoneKeyLine, ZoneSigningLine,
+    DisablingLine, DnssecReply, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine,
+    ZoneSigningLine,
 };
 use gslb_data_path::compile::built_names::ds_rdata;
 use gslb_data_path::compile::signing::key_tag;
@@ -21,9 +21,8 @@ const DNSKEY: u16 = 48;
 /// `GET /v1/dnssec`: returns the zones with their signing keys.
 pub(crate) async fn signed_zones(
     dnssec: Arc<Dnssec>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<DnssecReply>> {
-    let (state, read) = dnssec.context.read(params.consistency).await?;
+    Read { state, read }: Read,
+) -> Json<DnssecReply> {
     let mut zones: Vec<&DnsName> = state.config.zones.keys().chain(state.dnssec.keys()).collect();
     zones.sort_unstable();
     zones.dedup();
@@ -34,13 +33,13 @@ pub(crate) async fn signed_zones(
         is_served: state.config.zones.contains_key(zone),
         key: state.dnssec.get(zone).map(|signed| key_line(zone, signed)),
     };
-    Ok(Json(DnssecReply {
+    Json(DnssecReply {
         revision: state.revision(),
         rollovers_paused: state.rollovers_paused(),
         read,
         now_ms: now_ms(&state),
         zones: zones.into_iter().map(line).collect(),
-    }))
+    })
 }
 
 fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {

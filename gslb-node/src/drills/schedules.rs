@@ -1,24 +1,19 @@
 //! Lists the weekly drill schedules, and warns about skipped drills.
 
-use crate::context::{Context, Params, Result, now_ms};
+use crate::context::{Read, now_ms};
 use axum::Json;
-use gslb_api::{ReadParams, ScheduleLine, SchedulesReply};
+use gslb_api::{ScheduleLine, SchedulesReply};
 use gslb_state::State;
 use gslb_state::drill::{Schedule, ScheduleOutcome};
 use gslb_state::safety::week::WEEK_MS;
-use std::sync::Arc;
 
 /// `GET /v1/drill-schedules`: lists the weekly drill schedules.
-pub(crate) async fn list(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<SchedulesReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn list(Read { state, read }: Read) -> Json<SchedulesReply> {
     let now_ms = now_ms(&state);
     let schedules =
         state.drills.schedules.iter().map(|(name, schedule)| line(name, schedule, now_ms));
     let (revision, schedules) = (state.revision(), schedules.collect());
-    Ok(Json(SchedulesReply { revision, read, now_ms, schedules }))
+    Json(SchedulesReply { revision, read, now_ms, schedules })
 }
 
 pub(crate) fn skipped_warnings(state: &State) -> Vec<String> {

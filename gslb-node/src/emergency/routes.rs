@@ -2,21 +2,20 @@
 
 use super::lines;
 use super::submit::delivery;
-use crate::context::{ApiError, Context, Params, Result, now_ms};
+use crate::context::{ApiError, Context, Read, Result, now_ms};
 use axum::Json;
 use axum::extract::Path;
-use gslb_api::{EmergencyDelivery, EmergencyReply, ReadParams};
+use gslb_api::{EmergencyDelivery, EmergencyReply};
 use gslb_state::emergency::EmergencyId;
 use std::sync::Arc;
 
 /// `GET /v1/emergency-changes`: lists the emergency changes that are not committed yet, and those that were dropped.
 pub(crate) async fn list(
     context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<EmergencyReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+    Read { state, read }: Read,
+) -> Json<EmergencyReply> {
     let changes = lines::all(&context);
-    Ok(Json(EmergencyReply { revision: state.revision(), read, now_ms: now_ms(&state), changes }))
+    Json(EmergencyReply { revision: state.revision(), read, now_ms: now_ms(&state), changes })
 }
 
 /// `GET /v1/emergency-changes/{id}`: returns the nodes that serve an uncommitted emergency change.

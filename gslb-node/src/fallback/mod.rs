@@ -23,10 +23,10 @@ use gslb_api::ServingPart;
 use gslb_clock as clock;
 use gslb_data_path::compile::pending_change::{with_structure_of, with_zones_of};
 use gslb_state::{Revision, State};
-use gslb_sync::IgnorePoison;
+use gslb_sync::lock;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -313,8 +313,4 @@ impl Drop for Attempt {
             lock(&self.fallback.0.journal).end(&self.suspects);
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().ignore_poison()
 }

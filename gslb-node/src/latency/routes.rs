@@ -3,11 +3,11 @@
 use super::LatencyTables;
 use super::rtt::hour;
 use crate::context::peers::PEER_TIMEOUT;
-use crate::context::{ApiError, Body, Operator, Params, Result};
+use crate::context::{ApiError, Body, Operator, Read, Result};
 use axum::Json;
 use gslb_api::{
     DetourLine, LatencyReply, LatencyReport, LatencyTaken, MeasuredLatency, MeasuredNetwork,
-    ReadParams, RegionReports, RolledBack,
+    RegionReports, RolledBack,
 };
 use gslb_model::latency::{Detour, Measured, Sample, min_rtt_tenths};
 use gslb_state::Role;
@@ -69,9 +69,8 @@ pub(crate) async fn report(
 /// nearest.
 pub(crate) async fn latency(
     tables: Arc<LatencyTables>,
-    Params(params): Params<ReadParams>,
+    Read { state, read }: Read,
 ) -> Result<Json<LatencyReply>> {
-    let (state, read) = tables.context.read(params.consistency).await?;
     let samples = if tables.context.cluster.is_observer() {
         None
     } else {

@@ -2,12 +2,12 @@
 
 use super::overview::{Overview, discarded_line};
 use crate::context::text::node_name;
-use crate::context::{ApiError, Body, Context, Operator, Params, Result};
+use crate::context::{ApiError, Body, Context, Operator, Read, Result};
 use axum::Json;
 use axum::http::StatusCode;
 use gslb_api::{
-    ChooseSideReply, ChooseSideRequest, ErrorCode, ReadParams, SurvivorLine, TakeOverReply,
-    TakeOverRequest, TakeoverLine, TakeoversReply,
+    ChooseSideReply, ChooseSideRequest, ErrorCode, SurvivorLine, TakeOverReply, TakeOverRequest,
+    TakeoverLine, TakeoversReply,
 };
 use gslb_consensus::raft::{Survivor, TakeoverError};
 use gslb_model::limits::REASON_LEN_MAX;
@@ -18,9 +18,8 @@ use std::sync::Arc;
 /// `GET /v1/takeovers`: lists past takeovers, lost nodes, conflicts and discarded changes.
 pub(crate) async fn list_takeovers(
     context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<TakeoversReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+    Read { state, read }: Read,
+) -> Json<TakeoversReply> {
     let Overview { lost, rollovers_paused, conflicts, discarded } = Overview::new(&context, &state);
     let line = |takeover: &Takeover| TakeoverLine {
         history: takeover.history,
@@ -30,7 +29,7 @@ pub(crate) async fn list_takeovers(
         reason: takeover.by.reason.clone(),
         survivors: takeover.survivors.iter().map(|id| node_name(&state, *id)).collect(),
     };
-    Ok(Json(TakeoversReply {
+    Json(TakeoversReply {
         revision: state.revision(),
         read,
         takeovers: state.takeovers.records.iter().map(line).collect(),
@@ -38,7 +37,7 @@ pub(crate) async fn list_takeovers(
         rollovers_paused,
         conflicts,
         discarded,
-    }))
+    })
 }
 
 /// `POST /v1/takeovers`: turns the members that this node reaches into a working cluster, if they have no quorum.

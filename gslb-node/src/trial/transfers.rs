@@ -9,9 +9,9 @@ use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};
 use gslb_model::{DnsName, Zone};
 use gslb_serve::release_free_memory;
 use gslb_state::{Reply, State};
-use gslb_sync::IgnorePoison;
+use gslb_sync::lock;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::Trials;
@@ -40,10 +40,6 @@ struct Pending {
     base: u64,
     growth_bytes: u64,
     since: Instant,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().ignore_poison()
 }
 
 impl Transfers {

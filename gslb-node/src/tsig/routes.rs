@@ -1,19 +1,14 @@
 //! API handler that lists the TSIG keys with which clients sign DNS updates.
 
-use crate::context::{Context, Params, Result};
+use crate::context::Read;
 use axum::Json;
-use gslb_api::{KeyLine, KeysReply, ReadParams};
+use gslb_api::{KeyLine, KeysReply};
 use gslb_model::DnsName;
 use gslb_model::zone::type_mnemonic;
 use gslb_state::tsig::TsigKey;
-use std::sync::Arc;
 
 /// `GET /v1/keys`: lists the TSIG keys for DNS updates, without their secrets.
-pub(crate) async fn keys(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<KeysReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn keys(Read { state, read }: Read) -> Json<KeysReply> {
     let line = |(name, key): (&DnsName, &TsigKey)| KeyLine {
         name: name.to_string(),
         algorithm: key.algorithm.to_string(),
@@ -25,5 +20,5 @@ pub(crate) async fn keys(
         at_ms: key.at_ms,
     };
     let keys = state.tsig_keys.iter().map(line).collect();
-    Ok(Json(KeysReply { revision: state.revision(), read, keys }))
+    Json(KeysReply { revision: state.revision(), read, keys })
 }

@@ -31,7 +31,7 @@ use crate::geoip::Geoip;
 use crate::serving::Serving;
 use crate::telemetry::{Exposition, by};
 use crate::trial::runner::TrialRunner;
-use gslb_sync::IgnorePoison;
+use gslb_sync::lock;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
@@ -123,8 +123,4 @@ impl Zones {
     pub(crate) fn silent(&self) -> MutexGuard<'_, BTreeSet<(String, SocketAddr)>> {
         lock(&self.silent)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().ignore_poison()
 }

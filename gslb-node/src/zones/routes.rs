@@ -1,11 +1,11 @@
 //! The routes that list zones, dynamic records and secondary servers.
 
 use super::Zones;
-use crate::context::{Context, Params, Result};
+use crate::context::Read;
 use axum::Json;
 use gslb_api::{
-    HeldLine, PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
-    ZoneLine, ZonesReply,
+    HeldLine, PrimaryLine, RecordLine, RecordsReply, SecondariesReply, SecondaryLine, ZoneLine,
+    ZonesReply,
 };
 use gslb_model::DnsName;
 use gslb_model::zone::write::presentation;
@@ -15,11 +15,7 @@ use gslb_state::secondaries::{Client, Secondary};
 use std::sync::Arc;
 
 /// `GET /v1/zones`: returns every zone with its serial, and the primaries of the secondary zones.
-pub(crate) async fn zones(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<ZonesReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn zones(Read { state, read }: Read) -> Json<ZonesReply> {
     let line = |apex: &DnsName| {
         let zone = state.zone(apex);
         let servers = zone.map(|zone| zone.name_servers()).unwrap_or_default().into_iter();
@@ -34,7 +30,7 @@ pub(crate) async fn zones(
     let mut apexes: Vec<&DnsName> = state.apexes().collect();
     apexes.sort();
     let zones = apexes.into_iter().map(line).collect();
-    Ok(Json(ZonesReply { revision: state.revision(), read, zones }))
+    Json(ZonesReply { revision: state.revision(), read, zones })
 }
 
 fn primary(state: &State, apex: &DnsName) -> Option<PrimaryLine> {
@@ -57,30 +53,25 @@ fn primary(state: &State, apex: &DnsName) -> Option<PrimaryLine> {
 }
 
 /// `GET /v1/records`: returns the dynamic records, which are stored outside the traffic file.
-pub(crate) async fn records(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<RecordsReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn records(Read { state, read }: Read) -> Json<RecordsReply> {
     let line = |DynamicRecordRef { zone, record, hidden }: DynamicRecordRef<'_>| {
         let (rtype, data) = presentation(record);
         let (zone, name) = (zone.to_string(), record.owner_name().to_string());
         RecordLine { zone, name, ttl: record.ttl, rtype, data, hidden }
     };
     let records = state.dynamic_records().map(line).collect();
-    Ok(Json(RecordsReply { revision: state.revision(), read, records }))
+    Json(RecordsReply { revision: state.revision(), read, records })
 }
 
 /// `GET /v1/secondaries`: returns the secondary servers, their lag, and the last transfer of each zone to each server.
 pub(crate) async fn secondaries(
     zones: Arc<Zones>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<SecondariesReply>> {
-    let (state, read) = zones.context.read(params.consistency).await?;
+    Read { state, read }: Read,
+) -> Json<SecondariesReply> {
     let mut transfers = zones.transfers_of_members().await;
     transfers.retain(|transfer| state.secondaries.contains_key(&transfer.secondary));
     let serial = |(zone, serial): &(DnsName, u32)| (zone.to_string(), *serial);
-    Ok(Json(SecondariesReply {
+    Json(SecondariesReply {
         revision: state.revision(),
         read,
         secondaries: state
@@ -91,7 +82,7 @@ pub(crate) async fn secondaries(
         transfers,
         serials: state.serials.iter().map(serial).collect(),
         lags: zones.secondary_lags(),
-    }))
+    })
 }
 
 fn line(name: &str, secondary: &Secondary) -> SecondaryLine {

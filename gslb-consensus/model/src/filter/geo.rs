@@ -148,7 +148,7 @@ fn write_rule(out: &mut String, rule: &GeoRule) {
 }
 
 /// Formats a location selector as the TOML fields that [`read_selector`] reads.
-pub(super) fn format_selector(selector: &Selector) -> String {
+pub fn format_selector(selector: &Selector) -> String {
     match selector {
         Selector::Anywhere => "anywhere = true".to_owned(),
         Selector::Continent(continent) => format!("continent = \"{continent}\""),
@@ -188,13 +188,8 @@ fn ranks_by(rules: &[GeoRule], regions: &[&Region], location: &Place) -> PerRegi
 
 pub(super) fn describe_selector(selector: &Selector) -> String {
     match selector {
-        Selector::Anywhere => "anywhere".to_owned(),
-        Selector::Continent(continent) => format!("continent {continent}"),
-        Selector::Country(country) => format!("country {country}"),
-        Selector::Subdivision(country, subdivision) => {
-            format!("subdivision {country}-{subdivision}")
-        }
         Selector::City(country, city) => format!("city {city}, {country}"),
+        wider => wider.to_string(),
     }
 }
 

@@ -21,7 +21,7 @@ pub use asn::{Asn, AsnRule};
 pub use client::{Client, as_ipv4};
 pub use failover::{Failover, FailoverTier, Return, Spill};
 pub use fence::{FENCED_OFF, Fence, FenceRule};
-pub use geo::{Geo, GeoRule};
+pub use geo::{Geo, GeoRule, format_selector};
 pub use latency::Latency;
 pub use subnet::Subnet;
 pub use subnet_order::{SubnetOrder, format_subnet_rule};

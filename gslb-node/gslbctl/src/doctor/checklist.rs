@@ -5,7 +5,7 @@
 
 use super::reports::steers_by_location;
 use crate::delegation::Findings;
-use crate::print::{count, plural};
+use crate::print::plural;
 use gslb_api::{CriticalSite, MemberKind, NodeReport, NodeSettings, NodeStatus};
 use gslb_model::Config;
 use gslb_model::text::abbreviated_list;

@@ -2,7 +2,7 @@
 
 use super::text::{key, list, quoted, scaled};
 use crate::draft::{Filter, GeoRule, Rule, SubnetRule, Tier};
-use geo::Selector;
+use gslb_model::filter::format_selector;
 use gslb_model::format_subnet_rule;
 use std::collections::{BTreeSet, HashSet};
 
@@ -23,7 +23,7 @@ pub(super) fn format_filter(filter: &Filter, regions: &BTreeSet<&str>) -> Option
                 let regions = known(&rule.regions)?;
                 let is_order = rule.is_order && regions.len() > 1;
                 let field = if is_order { "order" } else { "regions" };
-                Some(format!("{}, {field} = {}", format_location(&rule.location), list(regions)))
+                Some(format!("{}, {field} = {}", format_selector(&rule.location), list(regions)))
             };
             ("rules", rules.iter().filter_map(row).collect())
         }
@@ -92,18 +92,4 @@ fn weights(rule: &Rule<String, (String, u64)>, regions: &BTreeSet<&str>) -> Opti
     };
     let pairs: Vec<String> = known().map(pair).collect();
     Some(format!("clients = {}, weights = {{ {} }}", list(rule.clients.iter()), pairs.join(", ")))
-}
-
-fn format_location(selector: &Selector) -> String {
-    match selector {
-        Selector::Anywhere => "anywhere = true".to_owned(),
-        Selector::Continent(continent) => format!("continent = \"{continent}\""),
-        Selector::Country(country) => format!("country = \"{country}\""),
-        Selector::Subdivision(country, subdivision) => {
-            format!("country = \"{country}\", subdivision = \"{subdivision}\"")
-        }
-        Selector::City(country, city) => {
-            format!("country = \"{country}\", city = {}", quoted(city))
-        }
-    }
 }

@@ -93,7 +93,7 @@ struct Impact {
 async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact> {
     let old = Arc::clone(&case.before);
     let mut new = case.after.clone().unwrap_or_else(|| State::clone(&old));
-    let nodes = NodeHosts::new(&changes.context, &old, changes.dns.addresses());
+    let nodes = NodeHosts::new(&changes.context, &old, changes.features.dns.addresses());
     let is_config = case.put().is_some();
     let work = move || {
         if is_config {
@@ -109,7 +109,7 @@ async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact>
         (old, new, comparison)
     };
     let (old, new, comparison) = case.compute(work).await?;
-    let demand = changes.capacity.fresh_demand();
+    let demand = changes.features.capacity.fresh_demand();
     let demand = match comparison.has_losses() {
         true => Some(demand.await),
         false if case.is_preview() && !comparison.is_empty() => {

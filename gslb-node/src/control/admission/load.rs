@@ -15,7 +15,7 @@ pub(super) async fn check_capacity(changes: &Changes, case: &mut Case) -> Result
         (case.put().is_some() || moves_clients(&case.command)) && !case.accepts(Risk::Overload);
     let states = case.settled().filter(|[_, after]| applies && !capacities(after).is_empty());
     let Some([before, after]) = states else { return Ok(()) };
-    let Demand { cells, tally, .. } = changes.capacity.demand_for_check().await;
+    let Demand { cells, tally, .. } = changes.features.capacity.demand_for_check().await;
     let work = move || {
         let later = if after.config_index == before.config_index {
             &*cells
@@ -35,7 +35,7 @@ pub(super) async fn check_abort_condition(changes: &Changes, case: &mut Case) ->
     if let Command::StartDrill(StartDrill { abort_if: Some(condition), .. }) = &case.command
         && condition.tests().iter().any(|test| matches!(test, Test::Share(..)))
         && let Some([_, after]) = case.settled()
-        && let Projection { shares, is_measured } = changes.capacity.project(after).await?
+        && let Projection { shares, is_measured } = changes.features.capacity.project(after).await?
         && let Some(mut reason) = exceeded_share(condition.tests(), &shares)
     {
         if !is_measured {

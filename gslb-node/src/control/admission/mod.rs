@@ -257,7 +257,7 @@ impl Case {
         }
         let (state, actor) = (Arc::clone(&self.before), self.operator.principal.name.clone());
         let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
-        let own_verdicts = self.is_emergency.then(|| changes.probes.board.verdicts());
+        let own_verdicts = self.is_emergency.then(|| changes.features.probes.board.verdicts());
         let rehearse = move || match own_verdicts {
             Some(own) => state.rehearse_emergency(&actor, &proposal, now_ms(&state), &own),
             None => state.rehearse(&actor, &proposal, now_ms(&state)),
@@ -293,8 +293,8 @@ impl Case {
             LargeChange::from_config_change(&self.before, next, &self.proposal, purpose)
         }) {
             _ if self.refused().is_some() => Ok(()),
-            Some(change) => changes.trial_runner.try_change(change).await,
-            None => changes.trial_runner.try_command(&self.proposal, purpose).await,
+            Some(change) => changes.features.trial_runner.try_change(change).await,
+            None => changes.features.trial_runner.try_command(&self.proposal, purpose).await,
         };
         match tried {
             Err(error) if error.body.code == ErrorCode::Limit => {

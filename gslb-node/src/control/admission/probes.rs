@@ -33,7 +33,8 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     if mode != Mode::Preview && !case.is_revert() {
         case.turn = None;
         let within = if case.params.no_probe { NO_PROBE_LOOKUP_TIMEOUT } else { LOOKUP_TIMEOUT };
-        lookups = resolve_new(context, &changes.host_names, &before, &put.config, within).await;
+        lookups =
+            resolve_new(context, &changes.features.host_names, &before, &put.config, within).await;
     }
     let mut after = State { config: Arc::clone(&put.config), ..State::clone(&before) };
     if before.has(Feature::ApplyDetails) {
@@ -50,7 +51,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     }
     let caller = &case.operator.principal;
     let proposed = Proposed { before, put, grant: caller.grant.clone(), lookups, mode };
-    let found = changes.probe_first.examine(proposed, caller).await?;
+    let found = changes.features.probe_first.examine(proposed, caller).await?;
     if case.before.has(Feature::ApplyDetails) && mode != Mode::Preview {
         case.proposal.details.probes = found.first_probes;
     }

@@ -124,9 +124,10 @@ async fn find_node_removal(
         }
         _ => None,
     };
-    let entry =
-        find_newest(&changes.audit.trail, &state.audit, |entry| removed_id(entry).is_some())
-            .await?;
+    let entry = find_newest(&changes.features.audit.trail, &state.audit, |entry| {
+        removed_id(entry).is_some()
+    })
+    .await?;
     Some((Command::RemoveNode(RemoveNode { id: removed_id(&entry)? }).into(), removal_note(&entry)))
 }
 
@@ -155,7 +156,7 @@ async fn already_removed_note(
     let is_removal = |entry: &AuditEntry| {
         entry.describes(&summary) || (expired.is_some() && entry.removal() == expired)
     };
-    let entry = find_newest(&changes.audit.trail, &state.audit, is_removal).await?;
+    let entry = find_newest(&changes.features.audit.trail, &state.audit, is_removal).await?;
     Some(match proposal.command {
         Command::ConfirmConfig(_) => {
             format!("{} confirmed the change at revision {}", entry.actor, entry.revision())

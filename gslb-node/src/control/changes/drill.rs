@@ -20,7 +20,7 @@ pub(crate) async fn start(
     let Json(Applied { id, revision, change, stays, .. }) =
         change(&changes, operator, &ChangeRequest::Drill(request)).await?;
     let after = with_region_out(&before, 0, &start.region, start.pool.as_ref());
-    let projection = timeout(summaries::TIMEOUT, changes.capacity.project(after))
+    let projection = timeout(summaries::TIMEOUT, changes.features.capacity.project(after))
         .await
         .ok()
         .and_then(Result::ok);

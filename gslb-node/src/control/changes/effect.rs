@@ -79,7 +79,7 @@ impl Changes {
             }
         };
         let (measured, found) = tokio::join!(
-            self.capacity.recent_demand(DEMAND_TIMEOUT),
+            self.features.capacity.recent_demand(DEMAND_TIMEOUT),
             self.summaries.compute(find_stays)
         );
         let Some(Some((stays, after))) = found else {
@@ -90,7 +90,7 @@ impl Changes {
             return Summary { stays, ..Summary::default() };
         }
         let keeps_clients = stays.iter().any(StayingNames::are_answered);
-        let uniform = Arc::clone(&self.capacity.uniform_demand);
+        let uniform = Arc::clone(&self.features.capacity.uniform_demand);
         let work = move || {
             let cells = measured.clone().unwrap_or_else(|| uniform.cells(&now));
             let (failing, failing_note) = failing_after([(&cells, &now), (&cells, &after)]);

@@ -78,7 +78,8 @@ pub(crate) async fn emergency_change(
     if case.after.is_some() {
         case.refuse_if(|_| true)?;
     }
-    let (origin, own_verdicts) = (case.operator.origin.clone(), changes.probes.board.verdicts());
+    let (origin, own_verdicts) =
+        (case.operator.origin.clone(), changes.features.probes.board.verdicts());
     let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
     let receipt = cluster.submit_emergency(request).await.map_err(api_error)?;
     let before = receipt.plan.before;
@@ -93,7 +94,7 @@ async fn ordinary_change(
     operator: Operator,
     request: &ChangeRequest,
 ) -> Result<Json<Applied>> {
-    if let Some(repaired) = repaired_rollout(&changes.geoip, &operator, request) {
+    if let Some(repaired) = repaired_rollout(&changes.features.geoip, &operator, request) {
         return Ok(Json(repaired));
     }
     let principal = operator.principal.clone();
@@ -159,7 +160,7 @@ pub(crate) fn steps(
     request: &ChangeRequest,
     accepted: Option<&Accepted>,
 ) -> Result<Steps> {
-    let (state, parents) = (changes.context.cluster.state(), changes.dnssec.parents());
+    let (state, parents) = (changes.context.cluster.state(), changes.features.dnssec.parents());
     let context =
         RequestContext { state: &state, parents: &parents, keys: &KeyGenerator(&changes.context) };
     let mut proposal = request.proposal(&context)?;

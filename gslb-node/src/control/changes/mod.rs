@@ -23,17 +23,8 @@ pub(crate) mod staying;
 pub(crate) mod summaries;
 mod weights_and_overrides;
 
-use crate::audit::AuditTrail;
-use crate::capacity::Capacity;
 use crate::context::{Context, Principal};
-use crate::dns::server::Dns;
-use crate::dnssec::Dnssec;
 use crate::features::Features;
-use crate::geoip::Geoip;
-use crate::health::Probes;
-use crate::hosts::HostNames;
-use crate::probe_first::ProbeFirst;
-use crate::trial::runner::TrialRunner;
 use gslb_model::document::parts::PartChecksums;
 use std::sync::{Arc, Mutex};
 use tokio::sync::OwnedMutexGuard;
@@ -41,15 +32,7 @@ use tokio::sync::OwnedMutexGuard;
 /// The components of the node that are needed to make a change, and the limits on concurrent changes.
 pub(crate) struct Changes {
     pub(super) context: Arc<Context>,
-    pub(super) trial_runner: Arc<TrialRunner>,
-    pub(super) audit: Arc<AuditTrail>,
-    pub(super) capacity: Arc<Capacity>,
-    pub(super) dns: Arc<Dns>,
-    pub(super) dnssec: Arc<Dnssec>,
-    pub(super) geoip: Arc<Geoip>,
-    pub(super) host_names: Arc<HostNames>,
-    pub(super) probe_first: Arc<ProbeFirst>,
-    pub(super) probes: Arc<Probes>,
+    pub(super) features: Arc<Features>,
     pub(super) summaries: summaries::Summaries,
     /// Lock that lets only one memory-intensive request run at a time.
     large_request_lock: Arc<tokio::sync::Mutex<()>>,
@@ -62,18 +45,10 @@ pub(crate) struct Changes {
 pub(crate) type Turn = (OwnedMutexGuard<()>, OwnedMutexGuard<()>);
 
 impl Changes {
-    pub(super) fn new(features: &Features) -> Self {
+    pub(super) fn new(features: &Arc<Features>) -> Self {
         Self {
             context: Arc::clone(&features.context),
-            trial_runner: Arc::clone(&features.trial_runner),
-            audit: Arc::clone(&features.audit),
-            capacity: Arc::clone(&features.capacity),
-            dns: Arc::clone(&features.dns),
-            dnssec: Arc::clone(&features.dnssec),
-            geoip: Arc::clone(&features.geoip),
-            host_names: Arc::clone(&features.host_names),
-            probe_first: Arc::clone(&features.probe_first),
-            probes: Arc::clone(&features.probes),
+            features: Arc::clone(features),
             summaries: summaries::Summaries::default(),
             large_request_lock: Arc::default(),
             sums: Mutex::default(),

@@ -82,7 +82,8 @@ async fn preview(
     let (mut plan, command) = (verdict(&case)?, &case.command);
     if is_emergency {
         // Check the limits of emergency changes. Every role may preview a change, so use the rights of the node.
-        let (origin, own_verdicts) = (Operator::leader().origin, changes.probes.board.verdicts());
+        let (origin, own_verdicts) =
+            (Operator::leader().origin, changes.features.probes.board.verdicts());
         let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
         case.refuse_if(|finding| finding.is_replicated)?;
         cluster.plan_emergency(&request).map_err(api_error)?;
@@ -95,7 +96,7 @@ async fn preview(
         if let Command::SetSiteRoute(set) = command
             && set.kind.is_some()
         {
-            plan.notes.extend(clients_of_site(&changes.capacity, &now, &set.site).await);
+            plan.notes.extend(clients_of_site(&changes.features.capacity, &now, &set.site).await);
         }
         plan.notes.extend(case.refusal_notes());
         let (now, after) = command.before_and_after(&now, after);
@@ -126,9 +127,9 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
     let mut plan = verdict(case)?;
     let Some(states) = case.settled() else { return Ok(plan) };
     let ClusterDemand { tally, nodes, missing, observers, missing_observers, .. } =
-        changes.capacity.collect_demand().await;
+        changes.features.capacity.collect_demand().await;
     let ([now, after], region) = (states.clone(), affected_region(&case.before, &case.command));
-    let uniform = Arc::clone(&changes.capacity.uniform_demand);
+    let uniform = Arc::clone(&changes.features.capacity.uniform_demand);
     let work = move || {
         plan.stays = staying_after(&now, &after, region.as_ref());
         plan.notes.extend(StayingNames::describe(&plan.stays));
@@ -159,7 +160,7 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
     let mut plan = run_low_priority("cannot preview the change: see the node's log", work).await?;
     drop(turn);
     if !case.is_emergency {
-        changes.capacity.preview_region_loss(states, &mut plan).await;
+        changes.features.capacity.preview_region_loss(states, &mut plan).await;
     }
     Ok(PlanReply { nodes, missing, observers, missing_observers, ..plan })
 }

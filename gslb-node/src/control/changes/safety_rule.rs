@@ -1,19 +1,15 @@
 //! Lists the safety rules, and warns about active change freezes.
 
-use crate::context::{Context, Params, Result};
+use crate::context::Read;
 use axum::Json;
-use gslb_api::{ReadParams, RuleLine, RulesReply};
+use gslb_api::{RuleLine, RulesReply};
 use gslb_model::moment::format_timestamps;
 use gslb_state::State;
 use gslb_state::safety::Rule;
 use std::sync::Arc;
 
 /// `GET /v1/rules`: lists the safety rules.
-pub(crate) async fn list(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<RulesReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn list(Read { state, read }: Read) -> Json<RulesReply> {
     let rules = state.rules.iter().map(|(name, entry)| RuleLine {
         text: String::new(),
         name: name.clone(),
@@ -22,7 +18,7 @@ pub(crate) async fn list(
         reason: entry.reason.clone(),
         changed: entry.changed,
     });
-    Ok(Json(RulesReply { revision: state.revision(), read, rules: rules.collect() }))
+    Json(RulesReply { revision: state.revision(), read, rules: rules.collect() })
 }
 
 /// Returns a warning for each active change freeze, during which changes are refused.

@@ -1,12 +1,11 @@
 //! API handlers that list users and tokens, and identify the caller.
 
-use crate::context::{Context, Params, Principal, Result};
+use crate::context::{Principal, Read};
 use axum::{Extension, Json};
-use gslb_api::{GrantShape, ReadParams, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
+use gslb_api::{GrantShape, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
 use gslb_model::document::input::closest;
 use gslb_state::command::{PutToken, PutUser};
 use gslb_state::{Command, State, Token, User};
-use std::sync::Arc;
 
 /// `GET /v1/whoami`: returns the caller's identity and permissions.
 pub(crate) async fn whoami(Extension(principal): Extension<Principal>) -> Json<WhoReply> {
@@ -20,33 +19,25 @@ pub(crate) async fn whoami(Extension(principal): Extension<Principal>) -> Json<W
 }
 
 /// `GET /v1/users`: lists the users and their roles.
-pub(crate) async fn users(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<UsersReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn users(Read { state, read }: Read) -> Json<UsersReply> {
     let line = |(name, user): (&String, &User)| {
         let User { changed, by, at_ms, .. } = user.clone();
         let grant = user.grant.as_ref().map(GrantShape::from);
         UserLine { name: name.clone(), grant, changed, by, at_ms }
     };
     let users = state.access.users.iter().map(line).collect();
-    Ok(Json(UsersReply { revision: state.revision(), read, users }))
+    Json(UsersReply { revision: state.revision(), read, users })
 }
 
 /// `GET /v1/tokens`: lists the bearer tokens, without their hashes.
-pub(crate) async fn tokens(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<TokensReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn tokens(Read { state, read }: Read) -> Json<TokensReply> {
     let line = |(name, token): (&String, &Token)| {
         let Token { grant, by, at_ms, expires_ms, .. } = token.clone();
         TokenLine { name: name.clone(), grant: (&grant).into(), by, at_ms, expires_ms }
     };
     let tokens = state.access.tokens.iter().map(line).collect();
     let (revision, time_ms) = (state.revision(), state.time_ms);
-    Ok(Json(TokensReply { revision, read, time_ms, tokens }))
+    Json(TokensReply { revision, read, time_ms, tokens })
 }
 
 /// Returns a note for each region or zone of a grant that is not in the configuration, and suggests a similar name.

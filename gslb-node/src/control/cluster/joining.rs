@@ -3,7 +3,7 @@
 use super::nodes::missing_node_id;
 use crate::certificates::issuing::{issuing_key, joining_origin, sign_granted};
 use crate::context::caller::unauthorized;
-use crate::context::{ApiError, Body, Context, Operator, Params, Result};
+use crate::context::{ApiError, Body, Context, Operator, Read, Result};
 use crate::control::admission::propose;
 use crate::control::changes::Changes;
 use crate::control::changes::make::change;
@@ -15,7 +15,7 @@ use crate::tsig::keys::KeyRotation;
 use axum::{Extension, Json};
 use gslb_api::{
     Applied, ChangeRequest, ErrorCode, InviteLine, InviteRequest, Invited, InvitesReply,
-    IssuerRequest, JoinReply, JoinRequest, ReadParams, duration,
+    IssuerRequest, JoinReply, JoinRequest, duration,
 };
 use gslb_identity::{ClusterKey, IssuingKey, key_of_request};
 use gslb_model::digest::unhex;
@@ -25,11 +25,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 /// `GET /v1/invites`: lists the invites that have not been used yet.
-pub(crate) async fn list(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<InvitesReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn list(Read { state, read }: Read) -> Json<InvitesReply> {
     let line = |(name, invite): (&String, &Invite)| InviteLine {
         name: name.clone(),
         raft: invite.record.raft.clone(),
@@ -38,13 +34,13 @@ pub(crate) async fn list(
         expires_ms: invite.expires_ms,
         spent_by: invite.spent.map(|spent| spent.node),
     };
-    Ok(Json(InvitesReply {
+    Json(InvitesReply {
         revision: state.revision(),
         read,
         time_ms: state.time_ms,
         issuer_ends_s: state.joining.issuer.as_ref().map(|issuer| issuer.ends_s),
         invites: state.joining.invites.iter().map(line).collect(),
-    }))
+    })
 }
 
 /// `POST /v1/invites`: invites a new node. The request contains only the hash of the invite token.

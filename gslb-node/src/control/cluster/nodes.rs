@@ -3,22 +3,18 @@
 use crate::context::reports::{
     Reports, known_nodes, member_lines, observer_line, own_observer_line,
 };
-use crate::context::{ApiError, Body, Operator, Params, Result};
+use crate::context::{ApiError, Body, Operator, Read, Result};
 use crate::control::changes::Changes;
 use crate::control::changes::make::change;
 use axum::Json;
 use axum::extract::Path;
 use gslb_api::{
-    Applied, ChangeRequest, NewNode, NodeAdded, NodeLine, NodesReply, ReadParams, RemoveNodeRequest,
+    Applied, ChangeRequest, NewNode, NodeAdded, NodeLine, NodesReply, RemoveNodeRequest,
 };
 use std::sync::Arc;
 
 /// `GET /v1/nodes`: lists the nodes with their addresses, roles and versions.
-pub(crate) async fn list(
-    reports: Arc<Reports>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<NodesReply>> {
-    let (state, read) = reports.context.read(params.consistency).await?;
+pub(crate) async fn list(reports: Arc<Reports>, Read { state, read }: Read) -> Json<NodesReply> {
     let raft = reports.context.cluster.status();
     let mut nodes = member_lines(&state, &raft);
     if reports.context.cluster.is_observer() {
@@ -33,7 +29,7 @@ pub(crate) async fn list(
     }
     let (members, observers) = known_nodes(&reports, &state, &raft).await;
     NodeLine::add_versions(&mut nodes, &[members, observers].concat());
-    Ok(Json(NodesReply { revision: state.revision(), read, nodes }))
+    Json(NodesReply { revision: state.revision(), read, nodes })
 }
 
 /// `POST /v1/nodes`: adds a node and assigns its ID. The node joins the cluster once it is running.

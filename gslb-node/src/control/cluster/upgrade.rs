@@ -99,7 +99,7 @@ async fn changed_answers(
     state: Arc<State>,
     command: Command,
 ) -> Result<Option<AnswerChanges>> {
-    let tally = changes.capacity.collect_demand().await.tally;
+    let tally = changes.features.capacity.collect_demand().await.tally;
     let work = move || {
         let answers =
             compare_all_answers(&state, &state.dry_run(command)?).with_demand(&tally, &state);

@@ -59,7 +59,7 @@ pub(super) async fn read(
     }
     let sent = sent_parts(params, before)?;
     let (current, text, geoip_table) =
-        (Arc::clone(before), Arc::clone(text), changes.geoip.table());
+        (Arc::clone(before), Arc::clone(text), changes.features.geoip.table());
     let parse = move || -> Result<_, Faults> {
         let parsed = match (&zone, &sent) {
             (Some(apex), _) => {

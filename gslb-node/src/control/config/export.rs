@@ -2,13 +2,13 @@
 
 use super::dynamic_records;
 use super::notes::runtime_notes;
-use crate::context::{ApiError, Context, Params, Result};
+use crate::context::{ApiError, Read, Result};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use gslb_api::{EXPORT_HEADER_PREFIX, PolicyReply, ReadParams};
+use gslb_api::{EXPORT_HEADER_PREFIX, PolicyReply};
 use gslb_model::text::sanitize;
 use gslb_model::{Config, document};
 use std::fmt::Write as _;
@@ -18,11 +18,7 @@ use std::sync::Arc;
 const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
 
 /// `GET /v1/config`: returns the configuration as a traffic file. Runtime weights appear as comments at the top.
-pub(crate) async fn export(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<impl IntoResponse> {
-    let (state, _) = context.read(params.consistency).await?;
+pub(crate) async fn export(Read { state, .. }: Read) -> impl IntoResponse {
     let at = state.config_revision();
     let mut text = format!("{EXPORT_HEADER_PREFIX}{at}\n");
     for note in runtime_notes(&state, &state.config)
@@ -36,16 +32,14 @@ pub(crate) async fn export(
     text.push_str(&document::write(&redacted));
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
-    Ok((headers, text))
+    (headers, text)
 }
 
 /// `GET /v1/policies/{policy}`: returns the declaration of one policy.
 pub(crate) async fn policy(
-    context: Arc<Context>,
     Path(policy): Path<String>,
-    Params(params): Params<ReadParams>,
+    Read { state, read }: Read,
 ) -> Result<Json<PolicyReply>> {
-    let (state, read) = context.read(params.consistency).await?;
     let Some(declared) = state.config.policies.get(policy.as_str()) else {
         return Err(ApiError::not_found(format!("there is no policy {policy}")));
     };

@@ -5,7 +5,7 @@ use super::replace::{Source, replace};
 use super::revision::parse_revision;
 use crate::context::budget::run_low_priority;
 use crate::context::text::format_span;
-use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
+use crate::context::{ApiError, Context, Operator, Params, Principal, Read, Result, now_ms};
 use crate::control::changes::Changes;
 use crate::rollback::bare_undo_refusal;
 use crate::trial::runner::rollback_warning;
@@ -13,18 +13,14 @@ use axum::extract::Path;
 use axum::{Extension, Json};
 use gslb_api::{
     AppliedLine, ChangeLine, ConfigApplied, ConfigParams, HistoryDiff, HistoryDiffParams,
-    HistoryReply, ReadParams,
+    HistoryReply,
 };
 use gslb_state::history::{AppliedConfig, Inverse, RevertTarget};
 use gslb_state::{RefusalCode, Revision, State};
 use std::sync::Arc;
 
 /// `GET /v1/history`: lists the changes that can be undone.
-pub(crate) async fn list(
-    context: Arc<Context>,
-    Params(params): Params<ReadParams>,
-) -> Result<Json<HistoryReply>> {
-    let (state, read) = context.read(params.consistency).await?;
+pub(crate) async fn list(Read { state, read }: Read) -> Result<Json<HistoryReply>> {
     check_history_supported(&state)?;
     let applied = state.applied.iter().rev().map(|applied| applied_line(&state, applied)).collect();
     Ok(Json(HistoryReply {
