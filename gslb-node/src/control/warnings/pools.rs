@@ -3,10 +3,12 @@
 use crate::context::text::format_span;
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
+use gslb_data_path::compile::pool_view::{Kind, PoolView};
 use gslb_data_path::outlook::shortage::{ShortTier, all_down_names, short_tiers};
+use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName, Target};
-use gslb_state::{EndpointState, State};
+use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName};
+use gslb_state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -20,57 +22,29 @@ pub(crate) fn family_warnings(state: &State) -> Vec<String> {
     pools.flat_map(|pool| pool_family_warnings(state, pool, fenced.contains(&pool.id))).collect()
 }
 
-fn pool_family_warnings(state: &State, pool: &Pool, has_fence: bool) -> Vec<String> {
-    let is_up = |endpoint: &Endpoint| {
-        state.endpoint_state(pool, endpoint).0 == EndpointState::Up
-            && state.exclusion(pool, endpoint).is_none()
-    };
-    let up: Vec<&RegionId> = state
-        .regions_in(pool)
-        .into_iter()
-        .filter(|(_, region)| region.is_up())
-        .map(|(id, _)| id)
-        .collect();
+fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec<String> {
     // The addresses behind a host name count for their families if the nodes probe them individually.
     let has_addresses = |endpoint: &Endpoint| {
         state.address_health.contains_key(&endpoint.id)
             || state.excluded_addresses.contains_key(&endpoint.id)
     };
-    let resolved = pool.endpoints.iter().any(has_addresses).then(|| state.with_addresses(pool));
-    let pool = resolved.as_deref().unwrap_or(pool);
+    let view = PoolView::with_resolution(state, pool, pool.endpoints.iter().any(has_addresses));
     let mut warnings = Vec::new();
-    for (family, rtype, is_v4) in [("IPv4", "A", true), ("IPv6", "AAAA", false)] {
-        let (served, lacking): (Vec<&RegionId>, Vec<&RegionId>) =
-            up.iter().copied().partition(|region| endpoints(pool, region, is_v4).any(is_up));
-        let instead = match served.is_empty() {
+    for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
+        let Some(Serving { healthy, up, .. }) = view.serving(kind) else { continue };
+        let instead = match healthy.is_empty() {
             true => "still contain these endpoints, because no other region has one that is up",
             false if has_fence => "use other regions, unless a fence excludes those",
             false => "use other regions",
         };
-        // A region that declares no endpoint of this address family is not expected to serve it.
-        for region in lacking {
-            if endpoints(pool, region, is_v4).next().is_none() {
-                continue;
-            }
+        for region in up.without(healthy).iter().filter_map(|at| view.regions.get(at)) {
             warnings.push(format!(
-                "region {region} of pool {} has no {family} endpoint that is up: {rtype} answers {instead}",
-                pool.id
+                "region {} of pool {} has no {family} endpoint that is up: {rtype} answers {instead}",
+                region.id, pool.id
             ));
         }
     }
     warnings
-}
-
-fn endpoints<'p>(
-    pool: &'p Pool,
-    region: &'p RegionId,
-    is_v4: bool,
-) -> impl Iterator<Item = &'p Endpoint> {
-    let is_match = move |endpoint: &&Endpoint| match endpoint.target {
-        Target::Address(address) => address.is_ipv4() == is_v4 && endpoint.region == *region,
-        Target::Alias(_) => false,
-    };
-    pool.endpoints.iter().filter(is_match)
 }
 
 pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
