@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! background  threads for blocking work
+//! crash_file  the record of work in progress, from which the next start counts a crash
 //! dial        HTTP clients for calls to other nodes
 //! emergency   the changes that a node has accepted or received without a quorum
 //! follow      the feed to observers: sending and receiving side
@@ -18,6 +19,7 @@
 )]
 
 pub mod background;
+pub mod crash_file;
 pub mod dial;
 pub mod emergency;
 pub mod follow;

@@ -162,9 +162,10 @@ const NODE: &[Row] = &[
 const CONSENSUS: &[Row] = &[
     ("background", &[]),
     ("trail", &[]),
+    ("crash_file", &[]),
     ("dial", &[]),
     ("emergency", &["background"]),
-    ("follow", &["dial"]),
+    ("follow", &["crash_file", "dial"]),
     ("raft", &["background", "dial", "emergency", "follow"]),
 ];
 

@@ -11,20 +11,16 @@
 //!                                          `------------------'                              crash count reset
 //! ```
 //!
-//! The feed sends the configuration's index after the objects, so the index is unknown at the first crash. The file
-//! `feed-deaths` is overwritten in place without fsync, because it only has to survive a process crash, not a machine
-//! crash.
+//! The feed sends the configuration's index after the objects, so the index is unknown at the first crash. The count is in
+//! the file `feed-deaths`.
 
+use crate::crash_file::CrashFile;
 use gslb_sync::IgnorePoison;
-use std::fs::{File, OpenOptions};
-use std::io::Read as _;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
 
-const FORMAT: u8 = 1;
 const FILE_BYTES: usize = 32;
 /// Number of crashes after which the observer stops fetching the large objects of a configuration, such as large zones.
 /// A single crash may have another cause, such as an operator or another process.
@@ -36,7 +32,7 @@ pub(crate) struct Deaths(Arc<Mutex<Journal>>);
 
 #[derive(Debug, Default)]
 struct Journal {
-    file: Option<File>,
+    file: CrashFile<FILE_BYTES>,
     record: Record,
     skips_large: bool,
 }
@@ -57,16 +53,7 @@ pub(super) struct Attempt(Deaths);
 impl Deaths {
     /// Opens the file of the crash counter. Counts a crash if the previous process died while it handled a full state.
     pub(super) fn open(path: &Path) -> Self {
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create(true).truncate(false).open(path);
-        let mut file =
-            file.inspect_err(|error| tracing::warn!(%error, "cannot open the feed journal")).ok();
-        let mut bytes = Vec::new();
-        file.iter_mut().for_each(|file| drop(file.read_to_end(&mut bytes)));
-        let mut record: Record = match bytes.split_first() {
-            Some((&FORMAT, body)) => postcard::from_bytes(body).unwrap_or_default(),
-            _ => Record::default(),
-        };
+        let (file, mut record) = CrashFile::open::<Record>(path);
         if record.running > 0 {
             (record.deaths, record.running) = (record.deaths.saturating_add(1), 0);
             tracing::warn!(
@@ -126,13 +113,7 @@ impl Deaths {
 
 impl Journal {
     fn save(&self) {
-        let Some(file) = &self.file else { return };
-        let mut bytes = vec![FORMAT];
-        bytes.extend(postcard::to_stdvec(&self.record).unwrap_or_default());
-        bytes.resize(FILE_BYTES, 0);
-        if let Err(error) = file.write_all_at(&bytes, 0) {
-            tracing::debug!(%error, "cannot write the feed journal");
-        }
+        self.file.save(&self.record);
     }
 }
 

@@ -1,17 +1,12 @@
 //! The crash journal, which counts how often the node has crashed while building a serving set.
-//!
-//! The file `builds` has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. The
-//! file is not synced, because it only has to survive a crash of the process, not of the machine.
+//! It is stored in the file `builds`.
 
+use gslb_consensus::crash_file::CrashFile;
 use serde::{Deserialize, Serialize};
-use std::fs::{File, OpenOptions};
-use std::io::Read as _;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use super::parts::{Suspect, Versions};
 
-const FORMAT: u8 = 1;
 const FILE_BYTES: usize = 1_024;
 /// Maximum number of entries in the file. An entry takes up to 50 bytes.
 const ENTRIES_MAX: usize = 16;
@@ -20,8 +15,7 @@ const ENTRIES_MAX: usize = 16;
 const DEATHS_MAX: u8 = 2;
 
 pub(super) struct Journal {
-    /// `None` if the file cannot be written, or the node is stopping.
-    file: Option<File>,
+    file: CrashFile<FILE_BYTES>,
     entries: Vec<Entry>,
 }
 
@@ -36,17 +30,7 @@ struct Entry {
 impl Journal {
     /// Opens the journal, and counts a crash for each build that the previous process did not finish.
     pub(super) fn open(data: &Path) -> Self {
-        let mut options = OpenOptions::new();
-        let file =
-            options.read(true).write(true).create(true).truncate(false).open(data.join("builds"));
-        let mut file =
-            file.inspect_err(|error| tracing::warn!(%error, "cannot open the build journal")).ok();
-        let mut bytes = Vec::new();
-        file.iter_mut().for_each(|file| drop(file.read_to_end(&mut bytes)));
-        let mut entries: Vec<Entry> = match bytes.split_first() {
-            Some((&FORMAT, body)) => postcard::from_bytes(body).unwrap_or_default(),
-            _ => Vec::new(),
-        };
+        let (file, mut entries) = CrashFile::open::<Vec<Entry>>(&data.join("builds"));
         for entry in entries.iter_mut().filter(|entry| entry.running > 0) {
             (entry.deaths, entry.running) = (entry.deaths.saturating_add(1), 0);
             let parts: Vec<_> = entry.suspects.iter().map(|suspect| suspect.part).collect();
@@ -103,18 +87,11 @@ impl Journal {
 
     /// Empties the file and stops writing to it.
     pub(super) fn close(&mut self) {
-        if let Some(file) = self.file.take() {
-            let _ = file.write_all_at(&[0; FILE_BYTES], 0);
-        }
+        self.file.close();
     }
 
     fn save(&self) {
-        let Some(file) = &self.file else { return };
-        let mut bytes = postcard::to_extend(&self.entries, vec![FORMAT]).unwrap_or_default();
-        bytes.resize(FILE_BYTES, 0);
-        if let Err(error) = file.write_all_at(&bytes, 0) {
-            tracing::debug!(%error, "cannot write the build journal");
-        }
+        self.file.save(&self.entries);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The `asn` filter: prefers the regions that a rule lists for the client's autonomous system number.
 
 use super::client::Client;
-use super::{Kind, KindInfo};
+use super::{Kind, KindInfo, rule_tables};
 use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
@@ -44,13 +44,8 @@ impl FromStr for AsNumber {
 }
 
 pub(super) fn read(fields: &Fields<'_, '_>) -> Asn {
-    let declared = fields.tables("rules", "");
-    if declared.is_empty() || declared.len() > limits::ASN_RULES_MAX {
-        let message = format!("an asn filter needs 1 to {} rules", limits::ASN_RULES_MAX);
-        fields.error("rules", message);
-    }
     let (mut named, mut rules) = (BTreeSet::new(), Vec::new());
-    for table in declared {
+    for table in rule_tables(fields, "an asn filter", limits::ASN_RULES_MAX) {
         let mut asn: Vec<u32> = table.list("asn").into_iter().map(|AsNumber(asn)| asn).collect();
         asn.sort_unstable();
         let mut regions: Vec<RegionId> = table.list("regions");

@@ -2,7 +2,7 @@
 
 use super::client::Client;
 use super::geo::{describe_selector, format_selector, read_selector};
-use super::{Kind, KindInfo};
+use super::{Kind, KindInfo, rule_tables};
 use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
@@ -31,13 +31,8 @@ pub struct FenceRule {
 }
 
 pub(super) fn read(fields: &Fields<'_, '_>) -> Fence {
-    let declared = fields.tables("rules", "");
-    if declared.is_empty() || declared.len() > limits::GEO_RULES_MAX {
-        let message = format!("a fence needs 1 to {} rules", limits::GEO_RULES_MAX);
-        fields.error("rules", message);
-    }
     let mut rules = Vec::new();
-    for table in declared {
+    for table in rule_tables(fields, "a fence", limits::GEO_RULES_MAX) {
         let selector = read_selector(&table);
         let mut regions: Vec<RegionId> = table.list("regions");
         regions.sort();

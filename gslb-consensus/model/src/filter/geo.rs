@@ -1,7 +1,7 @@
 //! The `geo` filter: prefers the regions listed in the most specific rules that match the client's location.
 
 use super::client::Client;
-use super::{Kind, KindInfo};
+use super::{Kind, KindInfo, rule_tables};
 use crate::document::input::Fields;
 use crate::document::read_location;
 use crate::document::write::{quoted, region_list};
@@ -36,13 +36,8 @@ const NARROWEST: u8 = 4;
 const ORDER_RANKS: u8 = 50;
 
 pub(super) fn read(fields: &Fields<'_, '_>) -> Geo {
-    let declared = fields.tables("rules", "");
-    if declared.is_empty() || declared.len() > limits::GEO_RULES_MAX {
-        let message = format!("a geo filter needs 1 to {} rules", limits::GEO_RULES_MAX);
-        fields.error("rules", message);
-    }
     let mut rules = Vec::new();
-    for table in declared {
+    for table in rule_tables(fields, "a geo filter", limits::GEO_RULES_MAX) {
         rules.extend(rule(&table));
         table.finish();
     }

@@ -3,7 +3,6 @@
 //! Each filter has one file with its settings, parsing, formatting, ranking and the reason that `explain` shows. To add
 //! a filter, create its file and register it in [`Filter`].
 
-mod all;
 mod asn;
 mod by_cost;
 mod client;
@@ -15,6 +14,7 @@ mod proximity;
 pub(crate) mod subnet;
 mod subnet_order;
 mod table;
+mod unranked;
 mod weighted;
 
 pub use asn::{Asn, AsnRule};
@@ -28,4 +28,4 @@ pub use subnet_order::{SubnetOrder, format_subnet_rule};
 pub use table::Filter;
 pub use weighted::OWN_WEIGHT;
 
-use table::{Kind, KindInfo};
+use table::{Kind, KindInfo, rule_tables};

@@ -2,7 +2,7 @@
 
 use super::client::{Client, as_ipv4};
 use super::subnet_order::{Order, SubnetOrder};
-use super::{Filter, Kind, KindInfo};
+use super::{Filter, Kind, KindInfo, rule_tables};
 use crate::document::input::Fields;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
@@ -49,14 +49,9 @@ impl FromStr for Network {
 /// Reads a `subnet` filter. The result is a [`SubnetOrder`] only if a rule has a second choice, because that form needs
 /// format generation 15.
 pub(super) fn read(fields: &Fields<'_, '_>) -> Filter {
-    let declared = fields.tables("rules", "");
-    if declared.is_empty() || declared.len() > limits::SUBNET_RULES_MAX {
-        let message = format!("a subnet filter needs 1 to {} rules", limits::SUBNET_RULES_MAX);
-        fields.error("rules", message);
-    }
     let mut rules: BTreeMap<Order, Vec<Prefix>> = BTreeMap::new();
     let mut listed = BTreeSet::new();
-    for table in declared {
+    for table in rule_tables(fields, "a subnet filter", limits::SUBNET_RULES_MAX) {
         let networks: Vec<Network> = table.list("prefixes");
         let prefixes = rules.entry(read_order(&table)).or_default();
         if networks.is_empty() && !table.has_errors() {

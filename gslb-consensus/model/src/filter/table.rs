@@ -1,6 +1,5 @@
 //! The registry of filter kinds, and the trait that they implement.
 
-use super::all::All;
 use super::asn::{self, Asn};
 use super::client::Client;
 use super::failover::{self, Failover};
@@ -10,7 +9,8 @@ use super::latency::{self, Latency};
 use super::proximity::{self, Proximity};
 use super::subnet::{self, Subnet};
 use super::subnet_order::SubnetOrder;
-use super::weighted::{self, Weighted, Weights};
+use super::unranked;
+use super::weighted::{self, Weights};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
@@ -99,13 +99,13 @@ impl Filter {
             Self::Geo(filter) => filter,
             Self::Proximity => &Proximity,
             Self::Failover(filter) => filter,
-            Self::Weighted => &Weighted("weighted"),
-            Self::Sticky => &Weighted("sticky"),
+            Self::Weighted => &unranked::WEIGHTED,
+            Self::Sticky => &unranked::STICKY,
             Self::Asn(filter) => filter,
             Self::Subnet(filter) => filter,
             Self::Latency(filter) => filter,
             Self::Fence(filter) => filter,
-            Self::All => &All,
+            Self::All => &unranked::ALL,
             Self::Weights(filter) => filter,
             Self::SubnetOrder(filter) => filter,
         }
@@ -222,4 +222,17 @@ impl Filter {
     pub fn reason<'c>(&self, region: &Region, client: impl Into<Client<'c>>) -> Option<String> {
         self.kind().reason(region, &client.into())
     }
+}
+
+/// Returns the tables in the `rules` of a filter, and reports an error unless there are 1 to `max`.
+pub(super) fn rule_tables<'a, 'i>(
+    fields: &Fields<'a, 'i>,
+    filter: &str,
+    max: usize,
+) -> Vec<Fields<'a, 'i>> {
+    let tables = fields.tables("rules", "");
+    if tables.is_empty() || tables.len() > max {
+        fields.error("rules", format!("{filter} needs 1 to {max} rules"));
+    }
+    tables
 }

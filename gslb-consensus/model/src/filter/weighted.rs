@@ -1,5 +1,4 @@
-//! The `weighted` and `sticky` filters: select among tied regions by weight. Rules can override a region's weight for
-//! certain clients.
+//! The rules of the `weighted` filter, which override a region's weight for certain clients.
 
 use super::client::Client;
 use super::{Kind, KindInfo};
@@ -11,29 +10,6 @@ use crate::limits;
 use crate::traffic::region::{PerRegion, Region};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-
-/// A `weighted` or `sticky` filter without rules. The field holds the filter's keyword.
-pub(super) struct Weighted(pub(super) &'static str);
-
-impl Kind for Weighted {
-    fn info(&self) -> KindInfo {
-        KindInfo { keyword: self.0, depends_on_location: false, needs_locations: false }
-    }
-
-    fn write(&self, _: &mut String) {}
-
-    fn regions(&self) -> Vec<&RegionId> {
-        Vec::new()
-    }
-
-    fn ranks(&self, _: &[&Region], _: &Client<'_>) -> Option<PerRegion<u8>> {
-        None
-    }
-
-    fn reason(&self, _: &Region, _: &Client<'_>) -> Option<String> {
-        None
-    }
-}
 
 /// A sentinel weight, which means that no rule sets the region's weight for this client. The region's normal weight
 /// then applies.

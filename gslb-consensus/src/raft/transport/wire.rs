@@ -3,9 +3,10 @@
 //! openraft's types have no stable layout, so each is converted field by field. The field order defines the format. Any
 //! change needs a new version alongside this one, under a new URL path.
 
+use gslb_state::ChunkBytes;
 use openraft::EntryPayload;
-use serde::de::{DeserializeOwned, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -142,37 +143,8 @@ impl Wire for Membership {
 pub(crate) struct EntryV1 {
     log_id: LogIdV1,
     kind: u8,
-    body: Body,
-}
-
-/// The body of a log entry. It has the layout of a byte vector, but is serialised as one block.
-#[derive(Clone)]
-struct Body(Arc<[u8]>);
-
-impl Serialize for Body {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Body {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct BodyVisitor;
-
-        impl Visitor<'_> for BodyVisitor {
-            type Value = Body;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("bytes")
-            }
-
-            fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Body, E> {
-                Ok(Body(bytes.into()))
-            }
-        }
-
-        deserializer.deserialize_bytes(BodyVisitor)
-    }
+    /// Has the layout of a byte vector, but is serialised as one block.
+    body: ChunkBytes,
 }
 
 impl Wire for Entry {
@@ -185,7 +157,7 @@ impl Wire for Entry {
             // Encoding a membership cannot fail, because it consists only of strings and numbers.
             EntryPayload::Membership(members) => (2, members.encode().unwrap_or_default().into()),
         };
-        EntryV1 { log_id: self.log_id.to_v1(), kind, body: Body(body) }
+        EntryV1 { log_id: self.log_id.to_v1(), kind, body: ChunkBytes(body) }
     }
 
     fn from_v1(v1: EntryV1) -> Result<Self, WireError> {
@@ -252,7 +224,8 @@ mod tests {
 
     #[test]
     fn unknown_entry_kind_is_an_error() {
-        let v1 = EntryV1 { log_id: log_id(1, 1, 1).to_v1(), kind: 3, body: Body(Arc::default()) };
+        let v1 =
+            EntryV1 { log_id: log_id(1, 1, 1).to_v1(), kind: 3, body: ChunkBytes(Arc::default()) };
         assert!(Entry::from_v1(v1).is_err());
     }
 

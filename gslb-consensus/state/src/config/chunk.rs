@@ -11,7 +11,7 @@ pub type ChunkName = [u8; 32];
 
 /// The bytes of a chunk, shared between clones.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct ChunkBytes(Arc<[u8]>);
+pub struct ChunkBytes(pub Arc<[u8]>);
 
 impl ChunkBytes {
     pub fn name(&self) -> ChunkName {
