@@ -3,12 +3,14 @@
 use super::projector::Projector;
 use super::shift::{Shift, Shifts};
 use super::tally::Tally;
+use crate::compile::pool_view::PoolView;
 use crate::compile::{Group, changed_pools, names_by_group};
 use crate::outlook::Outlooks;
 use crate::steer::{MapKey, MapKeys, Ranks};
 use gslb_model::{PolicyId, PoolId, RegionId};
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 /// Maximum number of cells that [`Cells::largest`] keeps.
 const LARGEST_CELLS_MAX: usize = 4_096;
@@ -157,23 +159,31 @@ impl Cells {
     /// Returns how the demand moves between regions when `now` changes to `after`: all of it, and only that of the names
     /// with clients that move. Both states must have the same configuration.
     pub fn shift(&self, now: &State, after: &State) -> Shifts {
-        let (mut shifts, mut touched, names) =
-            (Shifts::default(), BTreeSet::new(), &now.config.names);
-        let (mut now, mut after) = (Outlooks::new(now), Outlooks::new(after));
+        let (mut shifts, mut touched) = (Shifts::default(), BTreeSet::new());
+        let pools = changed_pools(now, after);
+        let is_changed =
+            |view: &Arc<PoolView>| pools.as_ref().is_none_or(|all| all.contains(&view.pool.id));
+        let (mut old, mut new) = (Outlooks::new(now), Outlooks::new(after));
         for (group, cells) in self.classes() {
-            let (Some(before), Some(later)) = (now.get(group), after.get(group)) else { continue };
-            let count = |shift: &mut Shift| -> f64 {
-                let shares = cells
-                    .iter()
-                    .map(|(ranks, rate)| (rate, before.shares(ranks), later.shares(ranks)));
-                shares.map(|(rate, old, new)| shift.count(*rate, &old, &new)).sum()
-            };
-            if count(&mut shifts.all) > 0.0 {
-                count(&mut shifts.touched);
+            let Some(before) = old.get(group) else { continue };
+            let may_move =
+                before.source.fallback.iter().chain([&before.source.view]).any(is_changed);
+            let later = if may_move { new.get(group).unwrap_or(before) } else { before };
+            let mut own = Shift::default();
+            for (ranks, rate) in cells {
+                own.count(*rate, &before.shares(ranks), &later.shares(ranks));
+            }
+            shifts.all.add(&own);
+            if own.moved > 0.0 {
+                shifts.touched.add(&own);
                 touched.insert((group.pool, group.policy));
             }
         }
-        let names = names.values().filter(|it| touched.contains(&(&it.pool, it.policy.as_ref())));
+        let names = now
+            .config
+            .names
+            .values()
+            .filter(|it| touched.contains(&(&it.pool, it.policy.as_ref())));
         Shifts { names: names.map(|it| it.name.clone()).collect(), ..shifts }
     }
 

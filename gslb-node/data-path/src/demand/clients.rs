@@ -52,11 +52,27 @@ impl ClientAnswers {
         checks: &Checks,
         servfail: &BTreeSet<DnsName>,
     ) -> Option<Self> {
-        let (baseline, all) = (baseline_state(state), cells.queries());
+        Self::summarize(cells, state, checks, servfail, Some(&baseline_state(state)))
+    }
+
+    /// Returns the shares with the committed health. Leaves out `away`, which takes as long as all other shares.
+    pub fn shares_by_quality(cells: &Cells, state: &State) -> ClientShares {
+        let found =
+            Self::summarize(cells, state, &Checks::from_state(state), &BTreeSet::new(), None);
+        found.unwrap_or_default().shares
+    }
+
+    fn summarize(
+        cells: &Cells,
+        state: &State,
+        checks: &Checks,
+        servfail: &BTreeSet<DnsName>,
+        baseline: Option<&State>,
+    ) -> Option<Self> {
+        let all = cells.queries();
         let refused = fraction_in_zones(state, servfail);
         let mut found = Self::default();
-        let (mut outlooks, mut baseline_outlooks) =
-            (Outlooks::new(state), Outlooks::new(&baseline));
+        let (mut outlooks, mut baseline) = (Outlooks::new(state), baseline.map(Outlooks::new));
         for (group, classes) in cells.classes() {
             let Some(pool) = state.config.pools.get(group.pool) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();
@@ -71,16 +87,15 @@ impl ClientAnswers {
                     part * (1.0 - refused);
                 continue;
             }
-            let (Some(now), Some(before)) = (outlooks.get(group), baseline_outlooks.get(group))
-            else {
-                continue;
-            };
+            let Some(now) = outlooks.get(group) else { continue };
+            let before = baseline.as_mut().and_then(|usual| usual.get(group));
             for (ranks, queries) in classes {
                 found.shares.unanswered += queries / all * refused;
                 let part = queries / all * (1.0 - refused);
                 // A dual-stack client queries all address families.
                 let answers = now.answers(ranks);
                 answers.iter().for_each(|it| found.count(it, checks, part / answers.len() as f64));
+                let Some(before) = before else { continue };
                 let (now, before) = (now.shares(ranks), before.shares(ranks));
                 let lost =
                     before.iter().map(|(region, share)| (share - share_of(&now, region)).max(0.0));

@@ -45,6 +45,15 @@ impl Shift {
         moved
     }
 
+    pub(super) fn add(&mut self, other: &Self) {
+        self.queries += other.queries;
+        self.moved += other.moved;
+        for (region, RegionLoad { now, after }) in &other.regions {
+            let sum = self.load(region);
+            (sum.now, sum.after) = (sum.now + now, sum.after + after);
+        }
+    }
+
     fn load(&mut self, region: &RegionId) -> &mut RegionLoad {
         self.regions.entry(region.clone()).or_default()
     }

@@ -12,15 +12,15 @@ use crate::capacity::uniform::UniformDemand;
 use crate::context::now_ms;
 use crate::control::status::affected_names::format_names;
 use crate::control::status::clients::clients_now;
-use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
+use gslb_api::{ClientsNow, Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::AddressAction;
-use gslb_state::{Checks, Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
+use gslb_state::{Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
 use jiff::Timestamp;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of regions that a summary lists by name.
@@ -245,18 +245,16 @@ fn shares_of(shift: &Shift) -> (f64, BTreeMap<RegionId, RegionShare>) {
 
 /// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
 /// returns a description of their answers.
-pub(crate) fn failing_after(states: [(&Cells, &State); 2]) -> (f64, Option<String>) {
-    let clients = states.map(|(cells, state)| {
-        let found = ClientAnswers::new(cells, state, &Checks::from_state(state), &BTreeSet::new());
-        clients_now(&found.unwrap_or_default().shares, true)
-    });
-    let [before, after] = clients
-        .each_ref()
-        .map(|shares| (shares.failing + shares.fallback + shares.unanswered) / 100.0);
+pub(crate) fn failing_after([before, after]: [(&Cells, &State); 2]) -> (f64, Option<String>) {
+    let clients =
+        |(cells, state)| clients_now(&ClientAnswers::shares_by_quality(cells, state), true);
+    let failing = |it: &ClientsNow| (it.failing + it.fallback + it.unanswered) / 100.0;
     // Endpoints without a health check are no harm that the change causes.
-    let [_, mut harmed] = clients;
-    harmed.unchecked = 0.0;
-    (after, (after > before + NEGLIGIBLE_SHARE).then(|| harmed.describe_unhealthy()))
+    let harmed = ClientsNow { unchecked: 0.0, ..clients(after) };
+    let share = failing(&harmed);
+    let has_risen =
+        share > NEGLIGIBLE_SHARE && share > failing(&clients(before)) + NEGLIGIBLE_SHARE;
+    (share, has_risen.then(|| harmed.describe_unhealthy()))
 }
 
 fn describe_expiry(state: &State, command: &Command) -> Option<String> {
