@@ -161,7 +161,7 @@ fn list(names: impl IntoIterator<Item: Display>) -> Option<String> {
 }
 
 /// Returns `problem`, followed by the names, as an error. Succeeds if there are no names.
-fn require_none(problem: &str, names: impl IntoIterator<Item = impl ToString>) -> Result<(), Gap> {
+fn require_none(problem: &str, names: impl IntoIterator<Item: Display>) -> Result<(), Gap> {
     list(names).map_or(Ok(()), |names| Err(Gap::Missed(format!("{problem} {names}"))))
 }
 

@@ -9,7 +9,8 @@
 
 use super::fit::{ColumnWidths, GAP, fit};
 use super::output::{Tone, paint};
-use super::text::{count, width, word_width, wrap};
+use super::text::{width, word_width, wrap};
+use gslb_model::text::count;
 use gslb_model::text::sanitize;
 use std::borrow::Cow;
 use std::iter::repeat_n;
