@@ -13,18 +13,23 @@ pub struct LoadError {
 }
 
 /// The reason why a GeoIP database file cannot be loaded.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LoadFault {
     /// The file cannot be read.
+    #[error("cannot be read: {0}")]
     Read(io::Error),
     /// The file exceeds the size limit, given in bytes.
+    #[error("is larger than {} MiB", *.0 >> 20)]
     TooLarge(u64),
     /// The file is not a MaxMind DB file, or is truncated.
+    #[error("is not a valid MaxMind DB file: {0}")]
     Format(String),
     /// The search tree is corrupt: it yields more networks than its node count allows.
+    #[error("is corrupt: the search tree contains too many networks")]
     Tree,
     /// The record of a network cannot be decoded.
+    #[error("is corrupt: cannot decode the record of {address}: {reason}")]
     Record {
         /// The first address of the network.
         address: std::net::IpAddr,
@@ -32,32 +37,16 @@ pub enum LoadFault {
         reason: String,
     },
     /// The file is valid but contains no locations. The string lists the database type and its field names.
+    #[error(
+        "has no known field for continent, country, location or ASN (its type is {0}). Known fields are \
+         country_code, region_code, city, latitude, longitude, asn and those of MaxMind"
+    )]
     NoPlaces(String),
 }
 
 impl fmt::Display for LoadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.file, self.fault)
-    }
-}
-
-impl fmt::Display for LoadFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Read(error) => write!(f, "cannot be read: {error}"),
-            Self::TooLarge(limit) => write!(f, "is larger than {} MiB", limit >> 20),
-            Self::Format(reason) => write!(f, "is not a valid MaxMind DB file: {reason}"),
-            Self::Tree => f.write_str("is corrupt: the search tree contains too many networks"),
-            Self::Record { address, reason } => {
-                write!(f, "is corrupt: cannot decode the record of {address}: {reason}")
-            }
-            Self::NoPlaces(description) => write!(
-                f,
-                "has no known field for continent, country, location or ASN (its type is {description}). \
-                 Known fields are country_code, region_code, city, latitude, longitude, asn and those \
-                 of MaxMind"
-            ),
-        }
     }
 }
 
