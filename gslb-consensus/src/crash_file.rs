@@ -1,7 +1,7 @@
 //! A small file that records the work in progress, so that the next start can count a crash.
 //!
-//! The file has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. It is not synced,
-//! because it only has to survive a crash of the process, not of the machine.
+//! The file has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. It is not
+//! synced, because it only has to survive a crash of the process, not of the machine.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

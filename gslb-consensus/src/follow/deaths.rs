@@ -11,8 +11,8 @@
 //!                                          `------------------'                              crash count reset
 //! ```
 //!
-//! The feed sends the configuration's index after the objects, so the index is unknown at the first crash. The count is in
-//! the file `feed-deaths`.
+//! The feed sends the configuration's index after the objects, so the index is unknown at the first crash. The count is
+//! in the file `feed-deaths`.
 
 use crate::crash_file::CrashFile;
 use gslb_sync::IgnorePoison;
