@@ -214,7 +214,8 @@ impl Run {
         let committed = Arc::clone(&settled.await.unwrap().unwrap());
         assert!(committed.emergencies.dropped.is_empty(), "{}", self.position);
         assert_eq!(served::loads(&committed), served::loads(&view.state), "{}", self.position);
-        self.seen.extend((view.changes.len() > 1).then(|| "emergency changes committed".into()));
+        self.seen
+            .extend((view.changes.len() > 1).then(|| "emergency changes committed".to_owned()));
     }
 }
 
