@@ -6,7 +6,6 @@ use gslb_api::{RuleLine, RulesReply};
 use gslb_model::moment::format_timestamps;
 use gslb_state::State;
 use gslb_state::safety::Rule;
-use std::sync::Arc;
 
 /// `GET /v1/rules`: lists the safety rules.
 pub(crate) async fn list(Read { state, read }: Read) -> Json<RulesReply> {
