@@ -47,10 +47,6 @@ impl Change for ReportAnnouncer {
         format!("node {} {status} at the anycast addresses of {}", self.node, self.site)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if !state.nodes.contains_key(&self.node) && !state.observers.contains_key(&self.node) {
             refuse!(NotFound, "there is no node {}", self.node);

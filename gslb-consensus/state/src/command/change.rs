@@ -6,13 +6,15 @@ use gslb_model::{Config, Pool, PoolId, RegionId};
 use std::sync::Arc;
 
 /// The behaviour of one kind of command. The command's entry in `command::table` defines its required role, its scope
-/// and whether it can be undone. No method has a default, so a new command must implement every method to compile.
+/// and whether it can be undone.
 pub(crate) trait Change {
     /// Returns a short description for the audit trail and logs, worded as the given format generation requires.
     fn summary(&self, generation: Generation) -> String;
 
-    /// Describes the affected object before and after the change.
-    fn before_and_after(&self, before: &State, after: &State) -> (String, String);
+    /// Describes the affected object before and after the change. Automatic reports describe none.
+    fn before_and_after(&self, _before: &State, _after: &State) -> (String, String) {
+        Default::default()
+    }
 
     /// Applies the command. Returns the ID of the node or drill that it created, if any.
     ///

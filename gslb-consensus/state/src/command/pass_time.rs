@@ -13,10 +13,6 @@ impl Change for PassTime {
         "time passes".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, _: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         Ok(None)
     }

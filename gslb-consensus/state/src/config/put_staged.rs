@@ -23,10 +23,6 @@ impl Change for PutStaged {
         format!("apply what {} chunks hold", self.chunks.len())
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, _: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         refuse!(Invalid, "a configuration that is staged or from the history is put by itself")
     }

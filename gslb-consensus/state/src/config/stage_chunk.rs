@@ -16,10 +16,6 @@ impl Change for StageChunk {
         format!("stage {:?}", self.bytes)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         state.stage(&self.bytes)?;
         Ok(None)

@@ -17,10 +17,6 @@ impl Change for AllowDs {
         format!("dnssec: {zone} is ready for its DS record in the parent zone")
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let now_ms = state.time_ms;
         match state

@@ -19,10 +19,6 @@ impl Change for SealZoneKeys {
         "private keys of signed zones re-encrypted for the new cluster key".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         for (public, sealed) in &self.sealed {
             check_key(public, sealed)?;

@@ -18,10 +18,6 @@ impl Change for AbortDrill {
         format!("drill {} aborted: {}", self.id, self.reason)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let drill = state.running_drill(self.id)?;
         if drill.taken.len() != self.taken as usize {

@@ -24,10 +24,6 @@ impl Change for NoteDrill {
         format!("drill {}: what became of a step", self.id)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let drills = Arc::make_mut(&mut state.drills);
         let ended = drills.ended.iter_mut().find(|drill| drill.id == self.id).map(Arc::make_mut);

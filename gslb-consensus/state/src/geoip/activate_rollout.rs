@@ -18,10 +18,6 @@ impl Change for UsePlaces {
             .to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let at_ms = state.time_ms;
         let places = Arc::make_mut(&mut state.places);

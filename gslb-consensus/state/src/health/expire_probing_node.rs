@@ -20,10 +20,6 @@ impl Change for ExpireProbingNode {
         format!("vantage {} went silent", self.node)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let is_unchanged =
             |v: &ProbingNode| v.live && v.incarnation == self.incarnation && v.seq == self.seq;

@@ -19,10 +19,6 @@ impl Change for PutServerShares {
         "servers behind load balancers went down or came back".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let all = Arc::make_mut(&mut state.server_shares);
         for (endpoint, share) in &self.shares {

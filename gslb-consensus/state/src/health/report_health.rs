@@ -25,10 +25,6 @@ impl Change for Report {
         format!("vantage {} reports {} verdicts", self.node, self.changes.len())
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         state.report_health(self, &BTreeSet::new(), &BTreeMap::new())?;
         Ok(None)

@@ -53,10 +53,6 @@ impl Change for ReportProbes {
         format!("vantage {} reports {count} verdicts", self.report.node)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let is_current = |id: &EndpointId| self.targets.get(id) == state.probed_target(id).as_ref();
         let mut report = self.report.clone();

@@ -21,10 +21,6 @@ impl Change for PutHosts {
         format!("new addresses of {}{more}", names.join(", "))
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         // A configuration that was committed after the leader chose the names to remove may use them again.
         let removes = self.hosts.values().any(Option::is_none);

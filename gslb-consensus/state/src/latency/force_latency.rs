@@ -18,10 +18,6 @@ impl Change for ForceLatency {
         "accept the next latency table beyond the budget".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if state.latency.held.is_some() {
             Arc::make_mut(&mut state.latency).held = None;

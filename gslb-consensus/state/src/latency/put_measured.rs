@@ -27,10 +27,6 @@ impl Change for PutMeasured {
         "new table of measured round trips".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if state.latency.held.is_some() {
             refuse!(Conflict, "an operator rolled the table of measured round trips back");

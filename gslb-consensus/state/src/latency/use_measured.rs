@@ -14,10 +14,6 @@ impl Change for UseMeasured {
         "answer by the new table of measured round trips".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let latency = &state.latency;
         let Some(measured) = latency.next.clone() else {

@@ -47,10 +47,6 @@ impl Change for AdvanceSerials {
         format!("advance the serials of {} zones past those of a secondary", self.past.len())
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         for (apex, theirs) in &self.past {
             if let Some(serial) = state.serial_past(apex, *theirs) {

@@ -22,10 +22,6 @@ impl Change for RaiseSerials {
         format!("raise the serials of {} zones", self.digests.len())
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let known = Arc::make_mut(&mut state.transfer_digests);
         for (zone, digest) in &self.digests {

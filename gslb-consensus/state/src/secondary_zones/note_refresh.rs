@@ -24,10 +24,6 @@ impl Change for NoteRefresh {
         format!("refresh of zone {}", self.zone)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let Some(mut known) = state.secondary_zones.get(&self.zone).cloned() else {
             refuse!(NotFound, "{} is no secondary zone", self.zone);

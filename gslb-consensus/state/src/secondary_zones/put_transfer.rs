@@ -172,10 +172,6 @@ impl Change for PutTransfer {
         format!("transfer of zone {}", self.zone)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (known, received) = self.receive(state, |known| known.zone.as_ref())?;
         let entry = SecondaryZone {

@@ -18,10 +18,6 @@ impl Change for Retransfer {
         format!("retransfer zone {}", self.zone)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let Some(mut known) = state.secondary_zones.get(&self.zone).cloned() else {
             refuse!(NotFound, "{} is no secondary zone: see gslbctl zone list", self.zone);

@@ -20,10 +20,6 @@ impl Change for ReportUplink {
         format!("node {} reports on its uplink", self.node)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let uplinks = Arc::make_mut(&mut state.uplinks);
         uplinks.retain(|node, _| *node != self.node && state.nodes.contains_key(node));

@@ -20,10 +20,6 @@ impl Change for MarkSilent {
         format!("no member reaches node {}", self.node)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         state.mark_votes(|node| (node == self.node).then_some(true));
         state.recount_votes();

@@ -18,10 +18,6 @@ impl Change for SealTsigKeys {
         "keys for DNS updates re-encrypted for the new cluster key".to_owned()
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if state.tsig_keys.keys().any(|name| !self.sealed.contains_key(name)) {
             refuse!(Conflict, "a key was added meanwhile: run the command again");

@@ -17,10 +17,6 @@ impl Change for StepZoneSigning {
         format!("dnssec: next step for the zone-signing key of {}", self.zone)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (now_ms, longest_ms) = (state.time_ms, state.longest_ttl_ms(&self.zone));
         let is_due =

@@ -41,10 +41,6 @@ impl Change for HoldTransfer {
         format!("transfer of zone {} is held", self.transfer.zone)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (known, received) = self.transfer.receive(state, SecondaryZone::last_received)?;
         state.check_room_to_hold(&received.zone)?;

@@ -29,10 +29,6 @@ impl Change for NoteTransferLoss {
         format!("transfer of zone {} removed {}", self.zone, self.description)
     }
 
-    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        Default::default()
-    }
-
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let Some(mut known) = state.secondary_zones.get(&self.zone).cloned() else {
             refuse!(NotFound, "{} is not a secondary zone", self.zone);
