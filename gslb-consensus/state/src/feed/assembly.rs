@@ -5,53 +5,27 @@ use super::serving::Serving;
 use super::sum::Sum;
 use crate::{Revision, State, Subject};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 /// An error in the feed. The follower recovers by requesting all objects again.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FeedError {
     /// The checksum of the received objects differs from the sender's checksum.
-    Differs {
-        revision: Revision,
-        theirs: Sum,
-        ours: Sum,
-    },
+    #[error("the checksum of revision {revision} is {ours} here and {theirs} there")]
+    Differs { revision: Revision, theirs: Sum, ours: Sum },
     /// Some intermediate changes are missing.
+    #[error("received changes since {from}{}", .ours.map_or(" before the whole state".into(), |at| format!(", but this node is at {at}")))]
     Gap {
         /// The revision that the received changes are based on.
         from: Revision,
         ours: Option<Revision>,
     },
     /// The sender's revision is older than the follower's. Committed changes are never rolled back.
-    Older {
-        theirs: Revision,
-        ours: Revision,
-    },
+    #[error("it is behind: it is at {theirs}, this node at {ours}")]
+    Older { theirs: Revision, ours: Revision },
+    #[error("{0}")]
     Order(&'static str),
 }
-
-impl fmt::Display for FeedError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Differs { revision, theirs, ours } => {
-                write!(f, "the checksum of revision {revision} is {ours} here and {theirs} there")
-            }
-            Self::Gap { from, ours: Some(ours) } => {
-                write!(f, "received changes since {from}, but this node is at {ours}")
-            }
-            Self::Gap { from, ours: None } => {
-                write!(f, "received changes since {from} before the whole state")
-            }
-            Self::Older { theirs, ours } => {
-                write!(f, "it is behind: it is at {theirs}, this node at {ours}")
-            }
-            Self::Order(message) => f.write_str(message),
-        }
-    }
-}
-
-impl std::error::Error for FeedError {}
 
 #[derive(Clone, Debug)]
 pub enum FeedEvent {

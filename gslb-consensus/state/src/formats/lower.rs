@@ -4,20 +4,12 @@ use super::released;
 use crate::safety::SetRule;
 use crate::{Command, Feature, Generation, State};
 use gslb_model::check::required_generation;
-use std::fmt;
 use std::sync::Arc;
 
 /// The parts of a state that an older format generation cannot hold.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.join(", ").replace('_', " "))]
 pub struct NewerContent(Vec<&'static str>);
-
-impl fmt::Display for NewerContent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.join(", ").replace('_', " "))
-    }
-}
-
-impl std::error::Error for NewerContent {}
 
 impl State {
     /// Returns the state for a backup of at most the format generation `to`. Changes whose undo needs a newer

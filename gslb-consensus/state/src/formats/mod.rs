@@ -23,21 +23,13 @@ pub use lower::NewerContent;
 pub(crate) use snapshot::check_generation;
 
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// Error for data that this version cannot decode. The node must stop applying entries and report the error.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}; this node must be upgraded before it can follow")]
 pub struct UnknownFormat {
     pub message: String,
 }
-
-impl fmt::Display for UnknownFormat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; this node must be upgraded before it can follow", self.message)
-    }
-}
-
-impl std::error::Error for UnknownFormat {}
 
 impl UnknownFormat {
     /// Builds the error for an unknown command kind.

@@ -18,7 +18,6 @@ use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -27,24 +26,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const CACHED_BODIES_MAX: usize = 64;
 
 /// An error in compiling a state. For a state that passed model validation, such an error is a bug.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CompileError {
+    #[error("{0}")]
     Zone(ZoneError),
+    #[error("{0}: {1}")]
     Table(DnsName, TableError),
+    #[error("{0}")]
     GeoIp(OverlayError),
 }
-
-impl fmt::Display for CompileError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Zone(error) => error.fmt(f),
-            Self::Table(name, error) => write!(f, "{name}: {error}"),
-            Self::GeoIp(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for CompileError {}
 
 /// Compiles successive states and caches the parts that stay the same. Clones share the cached data.
 #[derive(Clone, Debug, Default)]

@@ -17,7 +17,8 @@ use std::fmt;
 /// Ends the fields of a struct.
 const END: u8 = 0;
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 struct Error(Box<str>);
 
 type Result<T = ()> = std::result::Result<T, Error>;
@@ -28,14 +29,6 @@ impl Error {
         Self(reason.to_string().into())
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Error {}
 
 impl serde::ser::Error for Error {
     fn custom<T: fmt::Display>(reason: T) -> Self {

@@ -52,26 +52,17 @@ pub struct WeightedAnswer {
     pub answers: Answers,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {
     /// A row has no answer, although every name must always have one.
+    #[error("some clients would get no answer")]
     EmptyRow,
+    #[error("an answer has more records than fit into a DNS message")]
     TooLarge,
     /// The table needs more than 2 GiB of bodies, or more than 2^32 answers.
+    #[error("the answers of one table need more memory than it can address")]
     Full,
 }
-
-impl std::fmt::Display for TableError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::EmptyRow => "some clients would get no answer",
-            Self::TooLarge => "an answer has more records than fit into a DNS message",
-            Self::Full => "the answers of one table need more memory than it can address",
-        })
-    }
-}
-
-impl std::error::Error for TableError {}
 
 /// The decision table of one pool and policy, with a row for each client class.
 #[derive(Debug, Default)]

@@ -59,32 +59,21 @@ pub(in crate::compile) struct Part<'a> {
 }
 
 /// An error in compiling zones. Zones that passed model validation must not cause one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ZoneError {
+    #[error("the zone {0} has no SOA record")]
     NoSoa(String),
+    #[error("{0} is outside its zone")]
     OutOfZone(String),
+    #[error("the zone {0} is declared twice")]
     Duplicate(String),
+    #[error("an answer for {0} does not fit into a DNS message")]
     TooLarge(String),
+    #[error("cannot sign the zone {0}: its key is not usable")]
     Unsigned(String),
+    #[error("the zones need more memory than the tables can address")]
     Full,
 }
-
-impl fmt::Display for ZoneError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoSoa(apex) => write!(f, "the zone {apex} has no SOA record"),
-            Self::OutOfZone(owner) => write!(f, "{owner} is outside its zone"),
-            Self::Duplicate(apex) => write!(f, "the zone {apex} is declared twice"),
-            Self::TooLarge(owner) => {
-                write!(f, "an answer for {owner} does not fit into a DNS message")
-            }
-            Self::Unsigned(apex) => write!(f, "cannot sign the zone {apex}: its key is not usable"),
-            Self::Full => f.write_str("the zones need more memory than the tables can address"),
-        }
-    }
-}
-
-impl std::error::Error for ZoneError {}
 
 impl From<ArenaFull> for ZoneError {
     fn from(_: ArenaFull) -> Self {
