@@ -82,6 +82,11 @@ impl Zone {
         Soa::from_record(self.soa_record()?)
     }
 
+    /// Returns the serial of the SOA record, or 0 if the zone has none.
+    pub fn serial(&self) -> u32 {
+        self.soa().map_or(0, |soa| soa.serial)
+    }
+
     /// Returns the targets of the apex NS records, each with the addresses that this zone has for it.
     pub fn name_servers(&self) -> BTreeMap<DnsName, Vec<IpAddr>> {
         let hosts = self

@@ -135,7 +135,7 @@ impl State {
     /// Serves a version of a zone and drops the held version. The other fields of the zone's entry come from `entry`.
     pub(super) fn serve_transfer(&mut self, entry: SecondaryZone, received: Received) {
         let Received { zone, removed, added } = received;
-        let (apex, theirs) = (zone.name.clone(), zone.soa().map_or(0, |soa| soa.serial));
+        let (apex, theirs) = (zone.name.clone(), zone.serial());
         let serial = match self.serials.get(&apex) {
             Some(own) if removed.is_empty() && added.is_empty() => *own,
             Some(own) => next_serial(*own, theirs),

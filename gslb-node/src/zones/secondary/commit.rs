@@ -48,7 +48,7 @@ impl<'a> Committer<'a> {
     /// Commits `zone` as the next version of `known`. Holds a harmful version if a safety rule requires that.
     pub(super) async fn commit(&self, known: SecondaryZone, zone: Arc<Zone>) -> Result<(), String> {
         let (apex, records) = (zone.name.clone(), zone.records.len());
-        let serial = zone.soa().map_or(0, |soa| soa.serial);
+        let serial = zone.serial();
         let state = self.zones.context.cluster.state();
         let zone = if state.keeps_letter_case() { zone } else { in_lower_case(zone).await? };
         // Validate the zone before its chunks are written to the Raft log. Otherwise each retry would write the chunks

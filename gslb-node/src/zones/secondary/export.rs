@@ -39,7 +39,7 @@ pub(crate) async fn export_zone(
         };
         return Err(ApiError::not_found(format!("there is no copy of {apex}: {reason}")));
     };
-    let (revision, serial) = (state.revision(), zone.soa().map_or(0, |soa| soa.serial));
+    let (revision, serial) = (state.revision(), zone.serial());
     let work = move || zone_file(&state, &zone);
     let (text, replaced) = run_low_priority("cannot export the zone", work).await?;
     let (zone, is_expired) = (apex.to_string(), known.zone.is_none());
@@ -49,7 +49,7 @@ pub(crate) async fn export_zone(
 /// Returns the zone file, and the lines of the records that steered names replace. The records that a traffic file must
 /// not contain become comments.
 fn zone_file(state: &State, zone: &Arc<Zone>) -> (String, String) {
-    let serial = zone.soa().map_or(0, |soa| soa.serial);
+    let serial = zone.serial();
     let mut text = format!("; Zone {}, transferred with serial {serial}\n", zone.name);
     if let Some(served) = state.serials.get(&zone.name).filter(|served| **served != serial) {
         let _ = writeln!(text, "; The nodes have served it with serial {served}.");

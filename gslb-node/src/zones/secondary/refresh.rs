@@ -144,13 +144,13 @@ pub(super) async fn transfer_highest<F: Future<Output = Result<Zone, String>>>(
     {
         match fetch(at, standing).await {
             Ok(fetched)
-                if [standing, Standing::Wanted].contains(&own.standing(serial_of(&fetched))) =>
+                if [standing, Standing::Wanted].contains(&own.standing(fetched.serial())) =>
             {
                 zone = Some(fetched);
             }
             // A load balancer in front of several servers can send the transfer to a server that is behind.
             Ok(fetched) => {
-                let serial = serial_of(&fetched);
+                let serial = fetched.serial();
                 survey.reject(at, format!("it sent serial {serial} instead of a newer one"));
             }
             Err(reason) => survey.reject(at, reason),
@@ -159,7 +159,7 @@ pub(super) async fn transfer_highest<F: Future<Output = Result<Zone, String>>>(
             survey.wait_for(is(standing)).await;
         }
     }
-    let reached = zone.as_ref().map(serial_of);
+    let reached = zone.as_ref().map(Zone::serial);
     let is_current = standing == Standing::Current
         || reached.is_some_and(|serial| !is_newer(highest, serial))
         || (reached.is_some() && survey.failures.is_empty());
@@ -167,10 +167,6 @@ pub(super) async fn transfer_highest<F: Future<Output = Result<Zone, String>>>(
     let newest = reached.filter(|serial| is_newer(*serial, highest)).unwrap_or(highest);
     let unanswered = (!survey.is_finished()).then_some((survey, newest));
     Refreshed { zone, failure, has_answered, unanswered }
-}
-
-fn serial_of(zone: &Zone) -> u32 {
-    zone.soa().map_or(0, |soa| soa.serial)
 }
 
 /// Describes a finished survey in which every primary has failed or is behind.

@@ -1,6 +1,6 @@
 //! Stores a transferred version of a zone without serving it.
 
-use super::{HeldTransfer, TransferLoss, serial_of};
+use super::{HeldTransfer, TransferLoss};
 use crate::command::change::{Change, Sender};
 use crate::secondary_zones::{PutTransfer, SecondaryZone};
 use crate::{Generation, Reply, State};
@@ -44,7 +44,7 @@ impl Change for HoldTransfer {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (known, received) = self.transfer.receive(state, SecondaryZone::last_received)?;
         state.check_room_to_hold(&received.zone)?;
-        let (apex, serial) = (&self.transfer.zone, serial_of(&received.zone));
+        let (apex, serial) = (&self.transfer.zone, received.zone.serial());
         let previous = known.held.as_deref();
         // Serials that went back cannot be compared, so such a version counts as a different loss.
         let same = previous.filter(|held| !self.is_worse && !is_newer(held.serial(), serial));

@@ -56,7 +56,7 @@ pub struct TransferLoss {
 
 impl HeldTransfer {
     pub fn serial(&self) -> u32 {
-        serial_of(&self.zone)
+        self.zone.serial()
     }
 
     /// Returns whether an operator who has seen the version `serial` has seen every loss of the held version.
@@ -70,10 +70,6 @@ impl HeldTransfer {
     }
 }
 
-fn serial_of(zone: &Zone) -> u32 {
-    zone.soa().map_or(0, |soa| soa.serial)
-}
-
 impl SecondaryZone {
     /// Returns the last version that was received from a primary, whether it is held or served.
     pub fn last_received(&self) -> Option<&Arc<Zone>> {
@@ -84,7 +80,7 @@ impl SecondaryZone {
     fn describe(&self) -> String {
         match (&self.held, &self.zone) {
             (Some(held), _) => held.describe(),
-            (None, Some(zone)) => format!("serial {} is served", serial_of(zone)),
+            (None, Some(zone)) => format!("serial {} is served", zone.serial()),
             (None, None) => "no records".to_owned(),
         }
     }
