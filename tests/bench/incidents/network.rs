@@ -101,7 +101,9 @@ fn connect(hosts: &Hosts, site: Site) -> OwnedFd {
     let name = hosts.name(index);
     ip(&format!("link set {device} nomaster"));
     ip(&format!("-n {name} link set eth0 address 02:00:00:00:00:0{index}"));
-    ip(&format!("-n {name} route add local {}/24 dev lo", site.address(0)));
+    // Without `src`, a local client would send from the endpoint's address, and packet loss would also hit the replies.
+    let (network, source) = (site.address(0), hosts.address(index));
+    ip(&format!("-n {name} route add local {network}/24 dev lo src {source}"));
     for other in site.others() {
         let gateway = hosts.address(other.index());
         ip(&format!("-n {name} route add {}/24 via {gateway}", other.address(0)));
