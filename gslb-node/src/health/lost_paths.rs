@@ -108,7 +108,14 @@ mod tests {
             health.probing_nodes.insert(node, known);
             for id in ["a", "b"] {
                 let (up, reason) = (!failing.contains(&(node, id)), "no answer".to_owned());
-                let vote = Vote { up, since_ms: 0, reason, is_confirmed: false, is_old: false };
+                let vote = Vote {
+                    up,
+                    since_ms: 0,
+                    reason,
+                    is_confirmed: false,
+                    is_old: false,
+                    degraded: None,
+                };
                 health.votes.entry(id.parse().unwrap()).or_default().insert(node, vote);
                 Arc::make_mut(&mut state.disputed).insert(id.parse().unwrap());
                 let phase = if up { ProbePhase::Up } else { phase.clone() };

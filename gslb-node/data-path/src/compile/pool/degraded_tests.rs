@@ -89,7 +89,7 @@ fn degradation_switches_no_name_with_manual_failback() {
 fn degraded_region_keeps_the_traffic_that_fits_nowhere_else() {
     let state = standby("", "capacity = 1\nclients_per_answer = 4", FailedProbes, FRA);
     let cells = Cells::uniform(&state);
-    let shed = state.with_load_shedding(spread(&cells, &state));
+    let shed = state.with_load_shedding(spread(&cells, &state, &Default::default()));
     let fits = (250.0 / cells.queries()) as u32;
     let [fra, _, iad, _] = shares(&shed).map(|share| share * 2);
     assert!(iad.abs_diff(fits) <= 2 && fra.abs_diff(1_000 - fits) <= 2, "{fra} {iad} {fits}");
