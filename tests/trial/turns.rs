@@ -118,7 +118,9 @@ impl Transitions {
             let is_healthy = |turn: &Transition| turn.up && !turn.is_degraded;
             let changes = transitions.chunk_by(|a, b| is_healthy(a) == is_healthy(b)).count();
             if changes > allowed {
-                board.report_violation(format!("{id} changed its health {changes} times, but at most {allowed} are explained: {transitions:?}"));
+                board.report_violation(format!(
+"{id} changed its health {changes} times, but at most {allowed} are explained: {transitions:?}"
+));
             }
             for cause in causes.iter().filter(|cause| cause.endpoint == endpoint) {
                 check_detected(board, cause, &transitions);

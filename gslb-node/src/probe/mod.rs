@@ -7,8 +7,9 @@
 //! ```
 //!
 //! A **target** is an endpoint together with a monitor that probes it. A **verdict** is this node's view of a target
-//! after the rise and fall thresholds; its **symptoms** decide whether a target that is up is degraded. The **board** holds this node's verdicts. The **reporter** keeps the node's
-//! committed votes in line with the board, despite errors, expiry or configuration changes.
+//! after the rise and fall thresholds; its **symptoms** decide whether a target that is up is degraded. The **board**
+//! holds this node's verdicts. The **reporter** keeps the node's committed votes in line with the board, despite
+//! errors, expiry or configuration changes.
 //!
 //! If answers contain the addresses behind an endpoint's host name, each address has a task and a verdict of its own, in
 //! addition to those of the endpoint.

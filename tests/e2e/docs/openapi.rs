@@ -311,6 +311,7 @@ impl Types {
                         all.into_iter().filter(|parameter| !is_in_path(path, &parameter["name"])),
                     );
                 }
+                "Read" => parameters.extend(self.parameters(&syn::parse_quote!(ReadParams))),
                 "Body" => {
                     let schema = self.body(path, inner[0]);
                     body = Some(json!({"application/json": {"schema": schema}}));

@@ -14,7 +14,10 @@ pub enum FeedError {
     #[error("the checksum of revision {revision} is {ours} here and {theirs} there")]
     Differs { revision: Revision, theirs: Sum, ours: Sum },
     /// Some intermediate changes are missing.
-    #[error("received changes since {from}{}", .ours.map_or(" before the whole state".into(), |at| format!(", but this node is at {at}")))]
+    #[error(
+        "received changes since {from}{}",
+        .ours.map_or(" before the whole state".into(), |at| format!(", but this node is at {at}"))
+    )]
     Gap {
         /// The revision that the received changes are based on.
         from: Revision,

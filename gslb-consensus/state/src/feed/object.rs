@@ -234,7 +234,7 @@ impl Object {
                 state.load_shedding.get(id).map(|kept| Self::LoadShedding(id.clone(), *kept))
             }
             Key::ManualShare(id) => {
-                state.manual_shares.get(id).map(|kept| Self::ManualShare(id.clone(), *kept))
+                Some(Self::ManualShare(id.clone(), *state.manual_shares.get(id)?))
             }
             Key::AwaitingFailback(pool, region) => {
                 let since_ms = state.awaiting_failback.get(&(pool.clone(), region.clone()));
@@ -262,8 +262,7 @@ impl Object {
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
             Key::ExcludedAddresses(id) => {
-                let found = state.excluded_addresses.get(id);
-                found.map(|all| Self::ExcludedAddresses(id.clone(), all.clone()))
+                Some(Self::ExcludedAddresses(id.clone(), state.excluded_addresses.get(id)?.clone()))
             }
             Key::ServerShare(id) => {
                 state.server_shares.get(id).map(|share| Self::ServerShare(id.clone(), *share))

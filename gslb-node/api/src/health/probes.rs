@@ -21,7 +21,8 @@ pub struct HealthParams {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub pool: String,
     /// Returns only endpoints in these states, separated by commas: `up`, `degraded`, `down`, `drained` or
-    /// `forced-down`. `up` includes `degraded`, and `down` matches every endpoint that fails its probes, regardless of overrides.
+    /// `forced-down`. `up` includes `degraded`, and `down` matches every endpoint that fails its probes, regardless of
+    /// overrides.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub state: String,
 }
