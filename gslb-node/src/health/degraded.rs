@@ -3,10 +3,14 @@
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
 use gslb_data_path::compile::pool_view::PoolView;
+use gslb_data_path::compile::{Group, names_by_group};
+use gslb_data_path::outlook::Outlook;
 use gslb_data_path::steer::Avoidance;
-use gslb_model::{Endpoint, EndpointId, Pool, RegionId};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, Region, RegionId};
 use gslb_state::{AvoidedEndpoints, Degradation, State};
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Returns the degradation of an endpoint. `avoided` belongs to its pool.
 pub(crate) fn line(
@@ -44,6 +48,7 @@ enum Effect {
     ManualFailback,
     RegionAvoided,
     EndpointAvoided,
+    IdleRegion,
 }
 
 impl Effect {
@@ -55,8 +60,41 @@ impl Effect {
                 "Names with manual failback do not switch; to move them, drain the region"
             }
             Self::RegionAvoided => "Clients get healthy regions where possible",
+            Self::IdleRegion => "The region is a standby, so no client is affected",
             Self::EndpointAvoided => "Clients get the healthy endpoints of the region",
         }
+    }
+}
+
+/// The answers that clients would get if no endpoint were degraded.
+struct UsualAnswers<'s> {
+    state: State,
+    groups: BTreeMap<&'s PoolId, Vec<Group<'s>>>,
+}
+
+impl<'s> UsualAnswers<'s> {
+    fn new(actual: &'s State) -> Self {
+        let (mut state, mut groups) = (actual.clone(), BTreeMap::<_, Vec<_>>::new());
+        Arc::make_mut(&mut state.health).agreed.values_mut().for_each(|it| it.degraded = None);
+        for group in names_by_group(&actual.config).into_keys() {
+            groups.entry(group.pool).or_default().push(group);
+        }
+        Self { state, groups }
+    }
+
+    /// Returns those of `regions` that get clients in a pool. A pool without names may be a fallback, so all count.
+    fn used_regions<'r>(
+        &self,
+        pool: &Pool,
+        mut regions: BTreeSet<&'r RegionId>,
+    ) -> BTreeSet<&'r RegionId> {
+        if let Some(groups) = self.groups.get(&pool.id) {
+            let outlooks =
+                Vec::from_iter(groups.iter().filter_map(|it| Outlook::for_group(&self.state, *it)));
+            let is_used = |region: &Arc<Region>| outlooks.iter().any(|it| it.uses(region));
+            regions.retain(|id| self.state.config.regions.get(*id).is_some_and(is_used));
+        }
+        regions
     }
 }
 
@@ -69,6 +107,7 @@ pub(crate) struct DegradedGroups<'s> {
 impl<'s> DegradedGroups<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let usual = LazyCell::new(|| UsualAnswers::new(state));
         for pool in state.config.pools.values() {
             let found =
                 pool.endpoints.iter().filter_map(|it| Some((it, state.degraded(pool, it)?)));
@@ -76,12 +115,14 @@ impl<'s> DegradedGroups<'s> {
             if found.is_empty() {
                 continue;
             }
+            let used = usual.used_regions(pool, found.iter().map(|(it, _)| &it.region).collect());
             let (view, avoided) = (PoolView::new(state, pool), state.avoided(pool));
             let regions = view.regions.iter().zip(&view.status);
             let healthy = regions.filter(|(_, it)| it.up && it.avoidance == Avoidance::None);
             let healthy = Vec::from_iter(healthy.map(|(region, it)| (&region.id, it.dial)));
             for (endpoint, degraded) in found {
                 let effect = match () {
+                    () if !used.contains(&endpoint.region) => Effect::IdleRegion,
                     () if !avoided.contains_key(&endpoint.id) => Effect::MostAreDegraded,
                     () if healthy.iter().any(|(id, _)| **id == endpoint.region) => {
                         Effect::EndpointAvoided
@@ -104,7 +145,7 @@ impl<'s> DegradedGroups<'s> {
         self.texts(Some(code))
     }
 
-    /// Returns notes on the endpoints that their region can do without.
+    /// Returns notes on the endpoints that no client needs.
     pub(crate) fn notes(&self) -> Vec<String> {
         self.texts(None)
     }
@@ -112,7 +153,7 @@ impl<'s> DegradedGroups<'s> {
     fn texts(&self, wanted: Option<&WarningCode>) -> Vec<String> {
         let texts = self.groups.iter().filter_map(|(&(effect, region, cause), ids)| {
             let code = match (effect, cause) {
-                (Effect::EndpointAvoided, _) => None,
+                (Effect::EndpointAvoided | Effect::IdleRegion, _) => None,
                 (Effect::RegionAvoided, _) | (_, Degradation::Cooldown) => {
                     Some(&WarningCode::Degraded)
                 }

@@ -33,6 +33,16 @@ fn degraded_endpoint_is_avoided_while_a_healthy_one_can_serve() {
     let expect = |address: &str| traffic::www().until(node.dns(), |it| it.data() == [address]);
     expect(FRA);
 
+    // A degraded standby harms no client.
+    iad.fail_every_second_request(true);
+    let has_note = |status: &serde_json::Value| {
+        list(&status["findings"]).iter().any(|it| it["code"] == "degraded")
+    };
+    let status = operator.until("a note on the standby", "status", has_note);
+    assert_eq!(find(&status["findings"], "code", "degraded")["severity"], "note");
+    iad.fail_every_second_request(false);
+    operator.until("the standby to recover", "status", |status| !has_note(status));
+
     fra.fail_every_second_request(true);
     expect(IAD);
     let health = operator.json("health --state degraded");

@@ -86,6 +86,14 @@ impl<'p> SampleClient<'p> {
     }
 }
 
+impl Outlook {
+    /// Returns whether some client is steered to a region.
+    pub fn uses(&self, region: &Region) -> bool {
+        let mut clients = SampleClient::of_region(self, region).into_iter().flatten();
+        clients.any(|client| super::share_of(&self.shares(&self.ranks(&client)), &region.id) > 0.0)
+    }
+}
+
 fn filters(outlook: &Outlook) -> impl Iterator<Item = &Filter> {
     outlook.source.policy.iter().flat_map(|policy| &policy.filters)
 }
