@@ -33,7 +33,7 @@ pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
         let target = if let [only] = *endpoints { only.as_str() } else { region.as_str() };
         format!(
             "region {region}: {} % of the requests to load balancer {} end with server errors, although its \
-             health checks pass. To move all of its clients: gslbctl drain {target} --for 1h",
+             health checks pass. To move all of its clients: gslbctl drain {target} --for 1h --reason \"...\"",
             permille / 10,
             first_and_more(&endpoints)
         )
@@ -75,6 +75,9 @@ mod tests {
         }
         let warning = warnings_for(Some(300), 1_000, false).remove(0);
         assert!(warning.starts_with("region fra: 100 % of the requests"), "{warning}");
-        assert!(warning.ends_with(": gslbctl drain web-fra-1 --for 1h"), "{warning}");
+        assert!(
+            warning.ends_with(": gslbctl drain web-fra-1 --for 1h --reason \"...\""),
+            "{warning}"
+        );
     }
 }

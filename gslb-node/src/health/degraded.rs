@@ -61,7 +61,7 @@ impl Effect {
             }
             Self::RegionAvoided => "Clients get healthy regions where possible",
             Self::IdleRegion => "The region is a standby, so no client is affected",
-            Self::EndpointAvoided => "Clients get the healthy endpoints of the region",
+            Self::EndpointAvoided => "Clients get healthy endpoints instead",
         }
     }
 }

@@ -45,7 +45,7 @@ pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec
         format!(
             "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
              that site still get it from pool {}. A monitor with quorum = \"any\" fails over in this case. To \
-             move all clients now: gslbctl drain {region}{scope} --for 1h",
+             move all clients now: gslbctl drain {region}{scope} --for 1h --reason \"...\"",
             state.describe_site(site),
             format_span(now_ms.saturating_sub(since_ms) / 1_000),
             first_and_more(&pools)
@@ -133,7 +133,10 @@ mod tests {
         let found = warnings_at(30_001, &FROM_SIN, ProbePhase::Down);
         assert_eq!(found.len(), 1);
         assert!(found[0].starts_with("site sin has not reached region fra for 30 s (no answer)"));
-        assert!(found[0].ends_with(": gslbctl drain fra --pool web --for 1h"), "{found:?}");
+        assert!(
+            found[0].ends_with(": gslbctl drain fra --pool web --for 1h --reason \"...\""),
+            "{found:?}"
+        );
     }
 
     #[test]

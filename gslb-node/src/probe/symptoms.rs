@@ -108,7 +108,8 @@ fn describe_slow(limit_ms: Option<u32>, failed: u32) -> String {
 /// The judgement of a load balancer's error rate.
 #[derive(Clone, Debug, Default)]
 struct RecentRequests {
-    /// The consecutive readings above the limit.
+    last: LatestErrors,
+    /// The readings with new errors since the rate exceeded the limit.
     bad_readings: u8,
     /// Set while the endpoint is degraded.
     reason: Option<String>,
@@ -116,10 +117,16 @@ struct RecentRequests {
 
 impl RecentRequests {
     fn record(&mut self, latest: LatestErrors, limit: u16, fall: u8) {
-        let (rate, requests) = (latest.permille.unwrap_or(0), latest.requests);
-        let excess = u64::from(rate.saturating_sub(limit)).saturating_mul(requests) / 1_000;
-        self.bad_readings =
-            if excess < EXCESS_ERRORS { 0 } else { self.bad_readings.saturating_add(1) };
+        let last = std::mem::replace(&mut self.last, latest);
+        // A standby gets no requests that could show its recovery, so it is tried again after its cooldown.
+        let rate = latest.permille.filter(|_| !latest.is_idle).unwrap_or(0);
+        let excess = u64::from(rate.saturating_sub(limit)).saturating_mul(latest.requests) / 1_000;
+        // A falling rate is still that of earlier requests.
+        let has_new_errors = (latest.permille, latest.requests) > (last.permille, last.requests);
+        self.bad_readings = match excess < EXCESS_ERRORS {
+            true => 0,
+            false => self.bad_readings.saturating_add(has_new_errors.into()),
+        };
         if rate.saturating_mul(2) <= limit {
             self.reason = None;
         } else if self.bad_readings >= fall && self.reason.is_none() {

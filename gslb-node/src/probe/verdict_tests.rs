@@ -188,14 +188,22 @@ fn failed_requests_degrade_only_if_they_last() {
 }
 
 #[test]
-fn failed_requests_end_with_good_requests_or_after_an_idle_hour() {
+fn failed_requests_end_with_good_requests_or_without_any() {
     let after = |times, requests, errors| {
         let mut target = limited();
         target.serve(5, 5, 5);
         target.serve(times, requests, errors).is_some()
     };
     assert!(after(100, 1_000, 11) && !after(100, 1_000, 10), "half the limit");
-    assert!(after(340, 0, 0) && !after(380, 0, 0));
+    assert!(after(5, 0, 0) && !after(20, 0, 0), "an idle minute");
+
+    let [repaired, broken] = [0, 1].map(|errors| {
+        let mut standby = limited();
+        standby.serve(5, 5, 5);
+        standby.serve(20, 0, 0);
+        [(); 10].map(|()| standby.serve(1, 1, errors)).contains(&Some(RequestErrors))
+    });
+    assert!(broken && !repaired, "only new errors count");
 }
 
 /// The effect of a burst of failed probes: its duration, and the time during which the verdict is not healthy.

@@ -148,6 +148,13 @@ impl StatusReply {
         self.nodes.iter().filter(|status| status.node.serves())
     }
 
+    /// Returns whether clients get endpoints that are up, but are slow or fail requests.
+    pub fn has_partial_failures(&self) -> bool {
+        [WarningCode::DegradedServed, WarningCode::BalancerErrors]
+            .iter()
+            .any(|code| self.codes.contains(code))
+    }
+
     /// Returns whether some clients get failing endpoints or SERVFAIL, or have lost answers through an unconfirmed
     /// apply.
     pub fn has_failing_clients(&self) -> bool {

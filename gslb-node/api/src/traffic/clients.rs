@@ -60,11 +60,16 @@ impl ClientsNow {
         if self.unchecked >= 100.0 { "not checked".to_owned() } else { percent(self.healthy) }
     }
 
-    /// Summarizes all percentages in one sentence.
-    pub fn describe(&self) -> String {
+    /// Summarizes all percentages in one sentence. With `has_partial_failures`, endpoints that are up are not called
+    /// healthy.
+    pub fn describe(&self, has_partial_failures: bool) -> String {
+        let endpoints = match has_partial_failures {
+            true => "endpoints that are up, but some of those are slow or fail requests",
+            false => "healthy endpoints",
+        };
         let healthy = match self.unchecked >= 100.0 {
             true => String::new(),
-            false => format!("{} of clients get healthy endpoints", percent(self.healthy)),
+            false => format!("{} of clients get {endpoints}", percent(self.healthy)),
         };
         let away = match self.away > 0.0 {
             true => format!("{} are away from their usual region", percent(self.away)),

@@ -74,7 +74,7 @@ fn print_status(reply: &StatusReply, o: Output) {
     let clients = reply.clients.as_ref().filter(|clients| clients.state != ClientsState::Unknown);
     if let Some(clients) = clients.filter(|clients| o.wide() || clients.state != ClientsState::Well)
     {
-        o.paragraph(Tone::Plain, &format!("{}.", clients.describe()));
+        o.paragraph(Tone::Plain, &format!("{}.", clients.describe(reply.has_partial_failures())));
     }
     if let Some(summary) = &reply.region_loss {
         region_loss::print_summary(summary, o);

@@ -4,7 +4,7 @@ use super::board::{InputState, Mode, Topic};
 use super::facts::ClusterData;
 use crate::print::{minute, wrap};
 use crate::show::events::Kind;
-use gslb_api::{ClientsNow, ClientsState, HealthState, RegionStatus, StatusReply};
+use gslb_api::{ClientsState, HealthState, RegionStatus, StatusReply};
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
@@ -40,7 +40,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, board: &InputState, facts: &ClusterDat
     let columns = area.width.into();
     let headline = wrap(text, columns, "").into_iter();
     let clients = status.clients.as_ref().filter(|_| unknown.is_none());
-    let clients = clients.map_or_else(String::new, ClientsNow::describe);
+    let clients = clients.map_or_else(String::new, |it| it.describe(status.has_partial_failures()));
     let clients = wrap(&clients, columns, "").into_iter().map(Line::from);
     let head: Vec<Line<'_>> =
         headline.map(|line| Line::styled(line, BOLD.fg(colour))).chain(clients).collect();

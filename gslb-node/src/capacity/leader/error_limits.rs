@@ -9,7 +9,7 @@ use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use crate::probe::error_rate::Count;
 use gslb_api::{BalancerLoad, LatestErrors};
 use gslb_model::{Pool, RegionId};
-use gslb_state::State;
+use gslb_state::{Dial, State};
 use std::collections::BTreeMap;
 
 /// How a region above its error limit sheds traffic.
@@ -44,7 +44,8 @@ pub(super) fn failing_regions(
         };
         let has_target = |pool: &&Pool| {
             let regions = pool.regions();
-            let mut others = regions.iter().filter(|other| **other != region && is_known(other));
+            let is_usable = |other: &RegionId| is_known(other) || is_standby(state, pool, other);
+            let mut others = regions.iter().filter(|other| **other != region && is_usable(other));
             regions.contains(region)
                 && others.any(|other| accepts(other) && state.region_in(pool, other).is_up())
         };
@@ -60,6 +61,12 @@ pub(super) fn failing_regions(
         Some((region.clone(), relief))
     };
     loads.iter().filter(|(region, _)| is_known(region)).filter_map(relief).collect()
+}
+
+/// Returns whether a region has the weight 0 in the traffic file, and not by an operator's command.
+fn is_standby(state: &State, pool: &Pool, region: &RegionId) -> bool {
+    let found = state.region_in(pool, region);
+    found.weight == 0 && found.dial == Dial::WHOLE && found.has_full_traffic()
 }
 
 /// Returns whether `target` has clearly fewer errors than `source`, whose limit is `limit` per mille. A standby

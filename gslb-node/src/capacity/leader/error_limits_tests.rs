@@ -143,6 +143,15 @@ fn failed_region_keeps_five_percent_after_one_probe_interval() {
 }
 
 #[test]
+fn standby_of_weight_0_takes_the_failing_share() {
+    let mut model = Model::new([20, 0]);
+    let regions = &mut Arc::make_mut(&mut model.state.config).regions;
+    Arc::make_mut(regions.get_mut("iad").unwrap()).weight = 0;
+    let run = model.run(START_S + 20, failure([1.0, 0.0], usize::MAX));
+    assert_eq!(run.shares[START_S + 11], [50, 1_000]);
+}
+
+#[test]
 fn each_step_sheds_the_failing_share_and_traffic_returns_slowly() {
     let run = Model::new([2_000, 0]).run(1_000, failure([0.4, 0.0], 240));
     let [first, second] = [170, 240].map(|second| run.shares[second][0]);

@@ -135,7 +135,7 @@ fn reduction_reason(
         return Some(format!("is {worst} ({reason})"));
     }
     if status.avoidance != Avoidance::None {
-        return Some("is degraded, so healthy regions are preferred".to_owned());
+        return Some("is degraded".to_owned());
     }
     let mut reasons: Vec<String> =
         state.reductions(&pool.id, region).map(|(cause, _)| cause.to_string()).collect();

@@ -18,7 +18,7 @@ pub(super) struct Figure {
 
 pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
     let clients = status.clients.as_ref();
-    let mut figures = vec![healthy(clients)];
+    let mut figures = vec![healthy(clients, status.has_partial_failures())];
     figures.extend(status.region_loss.as_ref().map(region_loss));
     figures.extend([away(clients), regions_up(status)]);
     figures.extend(detours(status));
@@ -31,12 +31,20 @@ pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
     figures
 }
 
-fn healthy(clients: Option<&ClientsNow>) -> Figure {
+fn healthy(clients: Option<&ClientsNow>, has_partial_failures: bool) -> Figure {
     let is_failing = clients.is_some_and(|clients| clients.state == ClientsState::Failing);
     Figure {
-        name: "Clients sent to healthy endpoints",
+        name: if has_partial_failures {
+            "Clients sent to endpoints that are up"
+        } else {
+            "Clients sent to healthy endpoints"
+        },
         value: clients.map_or_else(|| NO_VALUE.to_owned(), ClientsNow::healthy_percent_text),
-        tone: if is_failing { Mark::Failing } else { Mark::Plain },
+        tone: match () {
+            () if is_failing => Mark::Failing,
+            () if has_partial_failures => Mark::Warn,
+            () => Mark::Plain,
+        },
         detail: clients.map(ClientsNow::describe_unhealthy).unwrap_or_default(),
     }
 }
