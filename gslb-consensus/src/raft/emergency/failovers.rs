@@ -19,6 +19,7 @@ use gslb_state::{AwaitingFailback, Command, Feature, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::background::in_place;
@@ -114,8 +115,12 @@ impl Cluster {
         let at_ms = core.emergency_time_ms();
         core.change_failovers(|memory| {
             memory.own.retain(|failover| after.contains_key(&failover.key));
-            let new = after.keys().filter(|key| !before.contains_key(key));
-            memory.own.extend(new.map(|key| LocalFailover { key: key.clone(), at_ms }));
+            for key in after.keys().filter(|key| !before.contains_key(key)) {
+                // A later time for the same failover would let a quorum that has only just formed overrule it.
+                if memory.own.iter().all(|known| known.key != *key) {
+                    memory.own.push(LocalFailover { key: key.clone(), at_ms });
+                }
+            }
         });
     }
 
@@ -293,8 +298,12 @@ impl Exchange<'_> {
     /// Returns whether a node outside the site of `origin` has had a quorum since before the failover, and the
     /// region is still healthy.
     fn is_overruled(&self, state: &State, origin: u64, failover: &LocalFailover) -> bool {
-        let peers =
-            self.reports.iter().filter(|(_, (_, report))| report.revision.history == state.history);
+        // A report from before the failover does not show that its sender kept the quorum.
+        let age =
+            Duration::from_millis(self.core.emergency_time_ms().saturating_sub(failover.at_ms));
+        let peers = self.reports.iter().filter(|(_, (at, report))| {
+            report.revision.history == state.history && at.elapsed() <= age
+        });
         let peers = peers.map(|(id, (_, report))| (*id, report.serving_since_ms));
         let own = (self.core.identity.node_id, self.core.failovers().serving_since_ms);
         let region = state
