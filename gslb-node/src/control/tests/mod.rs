@@ -407,7 +407,7 @@ async fn health_filters_by_region_pool_and_state() {
     for (query, status, reason) in [
         ("region=nrt", 404, "there is no region nrt: known are fra, iad"),
         ("pool=api", 404, "there is no pool api: known are web"),
-        ("state=dead", 400, "expected one of up, failing, down, unknown, drained, forced down"),
+        ("state=dead", 400, "expected one of up, degraded, failing, down, unknown"),
     ] {
         let (got, error) = node.request("GET", &format!("/v1/health?{query}"), "").await;
         assert!(got == status && text(&error["message"]).contains(reason), "{error}");
