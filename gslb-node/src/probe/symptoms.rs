@@ -108,8 +108,9 @@ fn describe_slow(limit_ms: Option<u32>, failed: u32) -> String {
 /// The judgement of a load balancer's error rate.
 #[derive(Clone, Debug, Default)]
 struct RecentRequests {
-    last: LatestErrors,
-    /// The readings with new errors since the rate exceeded the limit.
+    /// The last error rate, and whether its last change was a rise.
+    last: (Option<u16>, bool),
+    /// The readings since the rate exceeded the limit, except those at which it was falling.
     bad_readings: u8,
     /// Set while the endpoint is degraded.
     reason: Option<String>,
@@ -117,15 +118,19 @@ struct RecentRequests {
 
 impl RecentRequests {
     fn record(&mut self, latest: LatestErrors, limit: u16, fall: u8) {
-        let last = std::mem::replace(&mut self.last, latest);
+        let is_rising = if latest.permille == self.last.0 {
+            self.last.1
+        } else {
+            latest.permille > self.last.0
+        };
+        self.last = (latest.permille, is_rising);
         // A standby gets no requests that could show its recovery, so it is tried again after its cooldown.
         let rate = latest.permille.filter(|_| !latest.is_idle).unwrap_or(0);
         let excess = u64::from(rate.saturating_sub(limit)).saturating_mul(latest.requests) / 1_000;
-        // A falling rate is still that of earlier requests.
-        let has_new_errors = (latest.permille, latest.requests) > (last.permille, last.requests);
+        // A falling rate is high only because of earlier requests.
         self.bad_readings = match excess < EXCESS_ERRORS {
             true => 0,
-            false => self.bad_readings.saturating_add(has_new_errors.into()),
+            false => self.bad_readings.saturating_add(is_rising.into()),
         };
         if rate.saturating_mul(2) <= limit {
             self.reason = None;

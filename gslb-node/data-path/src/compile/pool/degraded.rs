@@ -45,7 +45,7 @@ impl PoolView {
         self.status.get(region).is_some_and(|it| it.up && it.avoidance == Avoidance::None)
     }
 
-    /// Returns the endpoints of one kind that get only the region's [`Self::trial_share`].
+    /// Returns the endpoints of one kind that get only the region's `trial_share`.
     pub fn trial_endpoints(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
         let mut found = Vec::from_iter(self.on_trial(region).filter(|it| kind.matches(&it.target)));
         if !found.is_empty() {
