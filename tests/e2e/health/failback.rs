@@ -5,6 +5,7 @@ use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::wait;
+use std::time::Duration;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -32,7 +33,7 @@ fn recovered_region_starts_slowly_with_short_ttl() {
         (0..40).map(|n| query.clone().subnet(&format!("10.9.{n}.0/24"))).collect();
     cluster.wait_for_answer(&ALL, &query, |r| region_and_ttl(r) == (0, 30));
     servers[0].answer_with(500);
-    cluster.wait_for_answer(&ALL, &query, |r| region_and_ttl(r) == (1, 30));
+    cluster.wait_for_answer(&ALL, &query, |r| region_and_ttl(r) == (1, 5));
     // The IPv6 endpoint is probed separately, and the region is down only when both endpoints are.
     let other = Query::new("order.shop.example.", "AAAA");
     cluster.wait_for_answer(&ALL, &other, |r| r.data() == [REGIONS[1].v6()]);
@@ -54,7 +55,8 @@ fn recovered_region_starts_slowly_with_short_ttl() {
     );
     cluster.operator.wait_for("status", "web 2 of 2 at ");
 
-    wait::until("the region to have all its answers", || {
+    // The TTL stays short for a minute after the failure.
+    wait::until_within(Duration::from_secs(80), "all answers and the usual TTL", || {
         let got = cluster.nodes.iter().flat_map(|node| clients.iter().map(|c| c.ask(node.dns())));
         let other = got.map(|answer| region_and_ttl(&answer)).find(|got| *got != (0, 30));
         other.map_or(Ok(()), Err)

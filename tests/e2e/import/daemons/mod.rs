@@ -31,6 +31,7 @@ struct Pair {
     /// The address and server of each endpoint, by placeholder name (`fra` for `<fra>`). The server is `None` while the
     /// endpoint is down.
     endpoints: BTreeMap<&'static str, (IpAddr, Option<Endpoint>)>,
+    compares_ttls: bool,
 }
 
 impl Pair {
@@ -43,7 +44,13 @@ impl Pair {
         cluster.nodes[0].edit_config(|text| text.replace("[dns]\n", &resolvers));
         cluster.start();
         let address = SocketAddr::new(loopback::fresh(), 5300);
-        let mut pair = Self { cluster, daemon: None, address, endpoints: BTreeMap::new() };
+        let mut pair = Self {
+            cluster,
+            daemon: None,
+            address,
+            endpoints: BTreeMap::new(),
+            compares_ttls: true,
+        };
         endpoints.iter().for_each(|name| pair.add_endpoint(name, loopback::fresh()));
         pair
     }
@@ -141,7 +148,9 @@ impl Pair {
                     let [old, new] = self.servers().map(|server| {
                         let mut answer = query(name, rtype).subnet(subnet).ask(server);
                         answer.answers.sort();
-                        (answer.rcode, answer.answers)
+                        let records =
+                            if self.compares_ttls { answer.answers.clone() } else { answer.data() };
+                        (answer.rcode, records)
                     });
                     (old == new).then_some(()).ok_or(format!("{subnet}: {old:?}, but here {new:?}"))
                 })
