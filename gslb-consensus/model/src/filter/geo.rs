@@ -142,7 +142,7 @@ fn write_rule(out: &mut String, rule: &GeoRule) {
     let _ = writeln!(out, "  {{ {places}, {field} = [{}] }},", region_list(&rule.regions));
 }
 
-/// Formats a location selector as the TOML fields that [`read_selector`] reads.
+/// Formats a location selector as the TOML fields that `read_selector` reads.
 pub fn format_selector(selector: &Selector) -> String {
     match selector {
         Selector::Anywhere => "anywhere = true".to_owned(),
