@@ -65,10 +65,10 @@ fn cost(cluster: &mut Cluster, command: &str, count: usize) -> Cost {
 }
 
 /// Builds a traffic file with `count` endpoints on a closed loopback port. Each endpoint is probed once and then stays
-/// down.
+/// down, because further probes would add to the node's CPU time.
 fn traffic(count: usize) -> String {
     let mut file = TrafficFile::default();
-    file.monitor("tcp", "tcp").value("port", 1).interval("1h").fall(1);
+    file.monitor("tcp", "tcp").value("port", 1).interval("1h").recheck("1h").fall(1);
     file.region("fra");
     file.region("iad");
     for pool in 0..count / ENDPOINTS_PER_REGION / 2 {
