@@ -153,9 +153,10 @@ impl Lab {
         self.assert_nodes_answer(IAD);
     }
 
+    /// Checks the first answer of each node. A restarted node opens its DNS port only after it has caught up.
     fn assert_nodes_answer(&self, address: &str) {
         for node in &self.cluster.nodes[..=self.iad] {
-            assert_eq!(db().ask(node.dns()).data(), [address], "{}", node.name);
+            assert_eq!(db().until(node.dns(), |_| true).data(), [address], "{}", node.name);
         }
     }
 
