@@ -5,7 +5,7 @@ use crate::busy::{RetryBudget, retry_after};
 use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
-use crate::race::first_success;
+use crate::race::{first_success, nearest};
 use crate::{ConnectError, CtlError, Result};
 use futures::future::join_all;
 use gslb_api::{
@@ -23,6 +23,7 @@ use serde::de::DeserializeOwned;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::net::TcpStream;
 
 /// Connect timeout, after which the client tries the next node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -349,19 +350,22 @@ impl Client {
         }
     }
 
-    /// Selects the server for the first request, without waiting for the connect timeout of a dead server. Only a
+    /// Selects a nearby server for the first request, without waiting for the connect timeout of a dead server. Only a
     /// liveness check goes to several servers at once; the request then reuses its connection.
     async fn select_server(&self, timeout: Duration) -> Result<()> {
         if self.servers.len() < 2 || self.has_selected.load(Ordering::Relaxed) {
             return Ok(());
         }
+        let first =
+            nearest(self.servers.iter().map(|server| accepts_connections(server)).collect()).await;
+        self.preferred.store(first, Ordering::Relaxed);
         let mut checks = Vec::new();
-        for server in &self.servers {
+        for server in self.servers_in_order() {
             let request = self.http.get(url(server, "/livez", &[])?).timeout(timeout);
             checks.push(check_liveness(server.clone(), request));
         }
         let index = first_success(checks).await.map_err(CtlError::Unreachable)?;
-        self.preferred.store(index, Ordering::Relaxed);
+        self.preferred.store((first + index) % self.servers.len(), Ordering::Relaxed);
         self.has_selected.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -425,6 +429,12 @@ impl Client {
 }
 
 /// Succeeds if the server sends any HTTP response. Reads the body, so that the connection can be reused.
+async fn accepts_connections(server: &str) -> bool {
+    let Ok(url) = url(server, "/", &[]) else { return false };
+    let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default());
+    TcpStream::connect(format!("{host}:{}", port.unwrap_or_default())).await.is_ok()
+}
+
 async fn check_liveness(
     server: String,
     request: RequestBuilder,

@@ -3,12 +3,34 @@
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// Time for which an attempt runs before the next one starts. A nearby server responds well within it, so that
 /// consecutive commands read from the same node.
 const HEAD_START: Duration = Duration::from_millis(300);
+
+/// Servers whose RTTs differ by less than this count as equally near.
+const RTT_TOLERANCE: Duration = Duration::from_millis(20);
+
+/// Returns the index of the first server that is about as near as the nearest one, or 0 if none responds soon.
+///
+/// Each future makes a TCP connection. The kernel completes it, so the choice does not vary with a server's load.
+pub(crate) async fn nearest<F: Future<Output = bool>>(connections: Vec<F>) -> usize {
+    let numbered = connections.into_iter().enumerate();
+    let running: FuturesUnordered<_> =
+        numbered.map(async |(index, connected)| connected.await.then_some(index)).collect();
+    let mut connected = running.filter_map(ready);
+    let Ok(Some(mut best)) = timeout(HEAD_START, connected.next()).await else { return 0 };
+    let deadline = Instant::now() + RTT_TOLERANCE;
+    while best > 0
+        && let Ok(Some(index)) = timeout_at(deadline, connected.next()).await
+    {
+        best = best.min(index);
+    }
+    best
+}
 
 /// Returns the index of the first attempt that succeeds, or the errors of all attempts in their order.
 ///
@@ -35,7 +57,7 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::time::{Instant, sleep};
+    use tokio::time::sleep;
 
     /// Runs attempts that take the given time in ms and then succeed or fail. Returns the outcome and the elapsed ms.
     async fn race(attempts: &[(u64, bool)]) -> (Result<usize, Vec<u64>>, u128) {
@@ -58,6 +80,20 @@ mod tests {
     async fn the_first_server_wins_unless_it_is_much_slower() {
         assert_eq!(race(&[(290, true), (1, true)]).await, (Ok(0), 290));
         assert_eq!(race(&[(900, true), (2_000, false)]).await, (Ok(0), 900));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_nearest_server_goes_first() {
+        for (rtts_ms, expected) in
+            [([280, 90, 1], 2), ([20, 5, 1], 0), ([22, 5, 1], 1), ([900, 800, 301], 0)]
+        {
+            let connect = async |ms| {
+                sleep(Duration::from_millis(ms)).await;
+                true
+            };
+            assert_eq!(nearest(rtts_ms.map(connect).into()).await, expected, "{rtts_ms:?}");
+        }
+        assert_eq!(nearest([false, true].map(ready).into()).await, 1);
     }
 
     #[tokio::test(start_paused = true)]

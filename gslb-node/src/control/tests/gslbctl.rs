@@ -105,7 +105,10 @@ async fn hung_first_server_gets_only_a_liveness_check() {
     }
     hung.set_nonblocking(true).unwrap();
     let attempts = std::iter::from_fn(|| hung.accept().ok()).count();
-    assert_eq!(attempts, 1, "only the liveness check goes to the hung server");
+    assert_eq!(
+        attempts, 2,
+        "only the RTT measurement and the liveness check go to the hung server"
+    );
 }
 
 #[tokio::test]
