@@ -117,7 +117,8 @@ spec:
           lifecycle:
             preStop: { sleep: { seconds: 10 } } # wait until the load balancer stops sending queries
           resources:
-            requests: { cpu: 500m, memory: 256Mi } # no CPU limit: throttling delays answers and heartbeats
+            requests: { cpu: 500m, memory: 512Mi } # no CPU limit: throttling delays answers and heartbeats
+            limits: { memory: 512Mi } # the budget for large changes follows this limit
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

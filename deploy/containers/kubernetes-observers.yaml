@@ -47,7 +47,8 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
-            requests: { cpu: 500m, memory: 256Mi }
+            requests: { cpu: 500m, memory: 512Mi }
+            limits: { memory: 512Mi } # at least as much as the members have
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

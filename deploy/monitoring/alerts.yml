@@ -80,7 +80,7 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster is split into sides that may give different answers"
-          description: "Nodes returned after a takeover and cannot rejoin by themselves. An admin must choose the side that stays: `gslbctl cluster choose NODE --plan`."
+          description: "Nodes returned after a takeover and cannot rejoin by themselves, or nodes were restored from old copies. An admin must choose the side that stays: `gslbctl cluster choose NODE --plan`."
           runbook: docs/two-sites.md
       - alert: GslbNodesLost
         expr: "max by (job, cluster) (gslb_nodes_lost) > 0"

@@ -6,6 +6,7 @@
 //! dial        HTTP clients for calls to other nodes
 //! emergency   the changes that a node has accepted or received without a quorum
 //! follow      the feed to observers: sending and receiving side
+//! pieces      the compressed pieces in which large objects cross the network
 //! raft        openraft, storage and transport: how commands reach every node in one order
 //! trail       the complete audit trail, in local files
 //! ```
@@ -23,5 +24,6 @@ pub mod crash_file;
 pub mod dial;
 pub mod emergency;
 pub mod follow;
+mod pieces;
 pub mod raft;
 pub mod trail;

@@ -13,7 +13,8 @@
 //! log's storage, the clocks and the endpoints are simulated. Time is paused and advances when all tasks are idle.
 //!
 //! The module `two_sites` has plans and checks of its own, for emergency changes and takeovers. The module
-//! `site_failures` checks the answers while nodes fail together with the servers of their site.
+//! `site_failures` checks the answers while nodes fail together with the servers of their site. The module
+//! `restores` restores a majority from old copies, and clones a node.
 //!
 //! The module `plant` violates each invariant on purpose, to prove that its check can fail. A seed always gives the
 //! same plan, but the sequence of events can vary slightly between runs. This is because openraft's election timeouts,
@@ -45,6 +46,7 @@ mod panics;
 mod plan;
 mod plant;
 mod probing_node;
+mod restores;
 mod run;
 mod site_failures;
 mod two_sites;
@@ -145,6 +147,7 @@ fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
         Case::General(seed, None) => run::run(&Plan::generate(seed), options),
         Case::General(seed, Some(plant)) => run::run(&Plan::planted(seed, plant), options),
         Case::TwoSites(seed, plant) => two_sites::run(seed, plant, options),
+        Case::Restore(seed) => (restores::run(seed, options), Arc::default()),
         Case::SiteFailure(cell) => (site_failures::run(cell, options), Arc::default()),
     };
     let took = start.elapsed().as_secs_f64();

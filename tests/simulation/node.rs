@@ -172,15 +172,10 @@ impl Node {
         })
     }
 
-    pub(crate) async fn start(&self) {
-        let _guard = self.lifecycle_lock.lock().await;
-        if self.running.borrow().is_some() || !self.is_enabled.load(Ordering::Relaxed) {
-            return;
-        }
-        let number = self.starts.fetch_add(1, Ordering::Relaxed) + 1;
+    fn config(&self, data_dir: PathBuf) -> ClusterConfig {
         let record = self.record();
-        let config = ClusterConfig {
-            data_dir: self.data.clone(),
+        ClusterConfig {
+            data_dir,
             identity: Arc::new(Identity::load(&self.identity).unwrap()),
             advertise: record.raft,
             peers: Vec::new(),
@@ -192,15 +187,33 @@ impl Node {
             clock: self.clock(),
             gate: None,
             feed: FeedConfig { upstreams: self.upstreams.clone(), ..FeedConfig::default() },
-        };
-        let post = self.network.attach(self.id, number);
-        let world = World {
-            post,
-            disk: self.disk.attach(),
+        }
+    }
+
+    fn world(&self, number: u64, disk: &SimDisk) -> World {
+        World {
+            post: self.network.attach(self.id, number),
+            disk: disk.attach(),
             log_entries: Some(self.log_entries),
             fault_injector: self.fault_injector.clone(),
-        };
-        match start(config, world).await {
+        }
+    }
+
+    /// Starts a second process on a copy of this running node's data. It sends as this node, but receives nothing.
+    pub(crate) async fn start_clone(&self) -> Cluster {
+        let (data, disk) = (self.data.with_extension("clone"), SimDisk::new(0, (0, 5)));
+        self.copy().write(&data, &disk);
+        let world = self.world(self.starts.load(Ordering::Relaxed), &disk);
+        start(self.config(data), world).await.unwrap().0
+    }
+
+    pub(crate) async fn start(&self) {
+        let _guard = self.lifecycle_lock.lock().await;
+        if self.running.borrow().is_some() || !self.is_enabled.load(Ordering::Relaxed) {
+            return;
+        }
+        let number = self.starts.fetch_add(1, Ordering::Relaxed) + 1;
+        match start(self.config(self.data.clone()), self.world(number, &self.disk)).await {
             Ok((cluster, routes)) => {
                 self.network.open(self.id, number, routes);
                 self.journal.log(format_args!("node {} is running (start {number})", self.id));
@@ -238,7 +251,7 @@ impl Node {
         self.running.send_replace(None);
     }
 
-    /// Copies all of the node's stored data. The node must be stopped.
+    /// Copies all of the node's stored data.
     pub(crate) fn copy(&self) -> DataCopy {
         let mut files = Vec::new();
         for directory in [PathBuf::new(), PathBuf::from("snapshots")] {
@@ -256,10 +269,16 @@ impl Node {
     /// Replaces the node's stored data with an earlier copy. The node must be stopped.
     pub(crate) fn restore(&self, copy: DataCopy) {
         fs::remove_dir_all(&self.data).unwrap();
-        fs::create_dir_all(self.data.join("snapshots")).unwrap();
-        for (path, content) in copy.files {
-            fs::write(self.data.join(path), content).unwrap();
+        copy.write(&self.data, &self.disk);
+    }
+}
+
+impl DataCopy {
+    fn write(self, data: &Path, disk: &SimDisk) {
+        fs::create_dir_all(data.join("snapshots")).unwrap();
+        for (path, content) in self.files {
+            fs::write(data.join(path), content).unwrap();
         }
-        self.disk.restore(copy.log);
+        disk.restore(self.log);
     }
 }

@@ -18,6 +18,7 @@ pub(crate) enum Case {
     General(u64, Option<Plant>),
     TwoSites(u64, Option<SitePlant>),
     SiteFailure(Cell),
+    Restore(u64),
 }
 
 /// Returns a planted fault's name on the command line.
@@ -37,7 +38,7 @@ impl Case {
             Self::General(seed, Some(plant)) => format!("--planted {} --seed {seed}", name(&plant)),
             Self::TwoSites(seed, None) => format!("--two-sites --seed {seed}"),
             Self::SiteFailure(cell) => format!("--site-failures --seed {} {self}", cell.seed),
-            Self::TwoSites(..) => self.to_string(),
+            Self::TwoSites(..) | Self::Restore(_) => self.to_string(),
         };
         format!("cargo test -p gslb-tests --test simulation -- {options}")
     }
@@ -47,6 +48,7 @@ impl fmt::Display for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (prefix, seed, plant) = match self {
             Self::SiteFailure(cell) => return write!(f, "site_failures::{cell}"),
+            Self::Restore(seed) => ("restores::", seed, None),
             Self::General(seed, plant) => ("", seed, plant.as_ref().map(name)),
             Self::TwoSites(seed, plant) => ("two_sites::", seed, plant.as_ref().map(name)),
         };
@@ -121,6 +123,9 @@ impl Options {
             cases.extend(
                 (first..first + self.seeds.unwrap_or(1)).flat_map(Cell::all).map(Case::SiteFailure),
             );
+        }
+        if self.runs_every_simulation() {
+            cases.extend((0..crate::restores::SEEDS).map(Case::Restore));
         }
         cases.retain(|case| {
             let name = format!("simulation::{case}");

@@ -157,6 +157,15 @@ impl Hosts {
         self.nft(index, &format!("add rule ip lab {rule}"));
     }
 
+    /// Makes a host silently drop the packets over `mtu` bytes in both directions. Call this before any connection exists.
+    pub fn black_hole(&self, index: usize, mtu: usize) {
+        // Turn off segmentation offload, with which the filters would see many packets as one.
+        ip("link set lab gso_max_segs 1");
+        self.names.iter().for_each(|name| ip(&format!("-n {name} link set eth0 gso_max_segs 1")));
+        self.filter(index, &format!("in iifname eth0 meta length > {mtu} drop"));
+        self.filter(index, &format!("out oifname eth0 meta length > {mtu} drop"));
+    }
+
     pub fn repair(&self) {
         for index in 0..self.names.len() {
             self.nft(index, "flush table ip lab");

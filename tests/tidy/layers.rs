@@ -165,8 +165,9 @@ const CONSENSUS: &[Row] = &[
     ("crash_file", &[]),
     ("dial", &[]),
     ("emergency", &["background"]),
-    ("follow", &["crash_file", "dial"]),
-    ("raft", &["background", "dial", "emergency", "follow"]),
+    ("pieces", &[]),
+    ("follow", &["crash_file", "dial", "pieces"]),
+    ("raft", &["background", "dial", "emergency", "follow", "pieces"]),
 ];
 
 /// The crates whose modules are layered, each with its table of allowed module dependencies. Dependencies between

@@ -98,6 +98,9 @@ generations! {
             fails the probe.",
         Acceptance: "Operators can drain a site whose alternatives have weight 0, with `--accept standby-only`.",
         Uplinks: "Regions can set `uplink`.",
+        BulkTransfers: "Large changes and snapshots travel in compressed pieces, and resume after an interruption.",
+        LogHashes: "Members compare hashes of their logs, and report a difference as a split cluster.",
+        RecordedBudgets: "The budgets of stopped members and witnesses count.",
     ]
 }
 

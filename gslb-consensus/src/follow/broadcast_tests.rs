@@ -8,7 +8,6 @@ use gslb_state::feed::{
     ADDRESS_PROBES, Assembly, FeedEvent, FeedHop, Frame, FrameDecoder, GeoIpEdition, PROBES,
 };
 use gslb_state::{NodeRecord, ObserverRecord, State, Subject};
-use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -21,13 +20,13 @@ fn state(index: u64) -> Arc<State> {
 
 /// Reads the feed until the follower's state reaches `index`. Returns each frame with the result of applying it.
 async fn read_until(
-    feed: &mut (impl Stream<Item = Result<Bytes, Infallible>> + Unpin),
+    feed: &mut (impl Stream<Item = Bytes> + Unpin),
     assembly: &mut Assembly,
     index: u64,
 ) -> Vec<(Frame, FeedEvent)> {
     let (mut frames, mut read) = (FrameDecoder::default(), Vec::new());
     while assembly.mark().is_none_or(|mark| mark.revision.index < index) {
-        frames.feed(&feed.next().await.unwrap().unwrap());
+        frames.feed(&feed.next().await.unwrap());
         while let Some(frame) = frames.next_frame().unwrap() {
             read.push((frame.clone(), assembly.take(frame).unwrap()));
         }

@@ -12,7 +12,9 @@ use reqwest::{Client, Method, Response};
 use tokio::time::timeout;
 
 use super::error::FollowError;
+use super::geoip_files::PIECE_BYTES;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
+use crate::pieces::{DEFLATE_PARAMETER, ENCODED, inflate};
 use gslb_identity::{Identity, IdentityError, NodeTls};
 use gslb_state::{NodeRecord, State};
 
@@ -20,6 +22,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time to wait for the response headers.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Time to wait for the response headers of a piece of a file, which may be queued behind the previous pieces.
+const FILE_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -32,8 +37,15 @@ pub(crate) struct Dialer {
     addresses: Arc<MemberAddresses>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Feed,
+    File,
+}
+
 enum Transport {
-    Http(CurrentClients<Client>),
+    /// The first client carries the feed and small requests. Files use the second, so that they do not delay the feed.
+    Http(CurrentClients<[Client; 2]>),
     Simulated(Arc<dyn SimulatedUpstream>),
 }
 
@@ -57,7 +69,7 @@ impl Dialer {
             keep_alive: KEEP_ALIVE_INTERVAL,
             keep_alive_reply: KEEP_ALIVE_INTERVAL,
         };
-        let factory = move |tls: &NodeTls| {
+        let client = move |tls: &NodeTls| {
             dial::builder(tls, Arc::clone(&resolver), timeouts)?
                 // Use an adaptive window, so that HTTP/2 flow control does not slow down the transfer of a full state
                 // with many zones.
@@ -65,6 +77,7 @@ impl Dialer {
                 .build()
                 .map_err(|error| IdentityError::Crypto(with_causes(&error)))
         };
+        let factory = move |tls: &NodeTls| Ok([client(tls)?, client(tls)?]);
         Ok(Self {
             transport: Transport::Http(CurrentClients::new(identity, Box::new(factory))?),
             addresses,
@@ -88,8 +101,17 @@ impl Dialer {
         state.nodes.iter().map(member).collect()
     }
 
-    pub(crate) async fn get(&self, upstream: &str, path: &str) -> Result<Response, FollowError> {
-        self.call(upstream, Method::GET, path, Bytes::new()).await
+    /// Fetches a piece of a file. `path` must have a query string.
+    pub(crate) async fn download(&self, upstream: &str, path: &str) -> Result<Bytes, FollowError> {
+        let path = format!("{path}&{DEFLATE_PARAMETER}");
+        let response = self.send(Purpose::File, upstream, Method::GET, &path, Bytes::new()).await?;
+        let is_deflated = response.status() == ENCODED;
+        let body =
+            response.bytes().await.map_err(|error| FollowError::Lost(with_causes(&error)))?;
+        if !is_deflated {
+            return Ok(body);
+        }
+        inflate(&body, PIECE_BYTES as u64).map_err(|error| FollowError::Lost(error.to_string()))
     }
 
     /// Sends a request and waits for the response headers. `upstream` is either `host:port` or an address from
@@ -101,19 +123,32 @@ impl Dialer {
         path: &str,
         body: Bytes,
     ) -> Result<Response, FollowError> {
+        self.send(Purpose::Feed, upstream, method, path, body).await
+    }
+
+    async fn send(
+        &self,
+        purpose: Purpose,
+        upstream: &str,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<Response, FollowError> {
         let response = async {
             match &self.transport {
                 Transport::Http(clients) => {
                     let url = format!("https://{upstream}{path}");
-                    let sent = clients.get(|client| client).request(method, url).body(body).send();
+                    let client = clients
+                        .get(|[feed, files]| if purpose == Purpose::Feed { feed } else { files });
+                    let sent = client.request(method, url).body(body).send();
                     sent.await.map_err(|error| with_causes(&error))
                 }
                 Transport::Simulated(caller) => caller.call(upstream, method, path, body).await,
             }
         };
-        let response = timeout(RESPONSE_TIMEOUT, response)
-            .await
-            .unwrap_or_else(|_| Err("timed out".to_owned()));
+        let limit = if purpose == Purpose::Feed { RESPONSE_TIMEOUT } else { FILE_RESPONSE_TIMEOUT };
+        let response =
+            timeout(limit, response).await.unwrap_or_else(|_| Err("timed out".to_owned()));
         let response = response.map_err(FollowError::Lost)?;
         let status = response.status();
         if status.is_success() {

@@ -14,16 +14,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use reqwest::Response;
+use bytes::Bytes;
+use reqwest::{Method, Response};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
+use super::blocks::BlockDecoder;
 use super::broadcast::Probes;
 use super::deaths::{Attempt, Deaths};
 use super::dialer::Dialer;
 use super::error::FollowError;
 use super::round::Round;
 use crate::dial::with_causes;
+use crate::pieces::ENCODED;
 use gslb_identity::Identity;
 use gslb_state::feed::{
     Assembly, FeedError, FeedEvent, FeedHeartbeat, FeedHop, FrameDecoder, GeoIpEdition, Serving,
@@ -90,6 +93,7 @@ pub(crate) struct Follower {
     /// The configured upstream nodes, in order of preference.
     pub(crate) upstreams: Vec<String>,
     pub(crate) assembly: Assembly,
+    pub(crate) blocks: BlockDecoder,
     pub(crate) deaths: Deaths,
     pub(crate) states: watch::Sender<Arc<State>>,
     pub(crate) to_store: watch::Sender<Option<Arc<Serving>>>,
@@ -170,7 +174,8 @@ impl Follower {
     async fn open(&mut self, upstream: &str, force_full: bool) -> Result<Stream, FollowError> {
         let skips_large = self.deaths.skips_large();
         let is_partial = self.assembly.serving().is_some_and(|serving| serving.state().is_partial);
-        let mut path = format!("/feed/v1/follow?versions={VERSIONS}");
+        // An observer that is short of memory cannot keep pieces.
+        let mut path = format!("/feed/v1/follow?versions={VERSIONS}&blocks={}", !skips_large);
         if let Some(mark) =
             self.assembly.mark().filter(|_| !(force_full || skips_large || is_partial))
         {
@@ -179,7 +184,7 @@ impl Follower {
         self.assembly.restart();
         self.assembly.skip_large(skips_large);
         Ok(Stream {
-            response: self.dialer.get(upstream, &path).await?,
+            response: self.dialer.call(upstream, Method::GET, &path, self.blocks.restart()).await?,
             decoder: if skips_large {
                 FrameDecoder::skipping_large()
             } else {
@@ -207,7 +212,7 @@ impl Follower {
         // Do not use the node's probe results until a heartbeat has shown that it is a suitable upstream.
         let (mut probes, mut is_fed) = (Probes::new(), false);
         loop {
-            let got = match stream.next(&mut self.assembly).await {
+            let got = match stream.next(&mut self.assembly, &mut self.blocks).await {
                 Ok(got) => got,
                 Err(error) => return error,
             };
@@ -303,33 +308,46 @@ struct Stream {
 }
 
 impl Stream {
-    async fn next(&mut self, assembly: &mut Assembly) -> Result<FeedEvent, FollowError> {
+    async fn next(
+        &mut self,
+        assembly: &mut Assembly,
+        blocks: &mut BlockDecoder,
+    ) -> Result<FeedEvent, FollowError> {
         loop {
             match self.decoder.next_frame() {
                 Ok(Some(frame)) => {
                     let got = assembly.take(frame).map_err(FollowError::Assembly)?;
                     if matches!(got, FeedEvent::State(_) | FeedEvent::Beat(_)) {
                         (self.received_bytes, self.attempt) = (0, None);
+                        blocks.forget_pieces();
                     }
                     return Ok(got);
                 }
                 Ok(None) => {}
                 Err(reason) => return Err(FollowError::Lost(reason)),
             }
-            match timeout(IDLE_TIMEOUT, self.response.chunk()).await {
-                Ok(Ok(Some(bytes))) => {
-                    self.received_bytes += bytes.len();
-                    if self.received_bytes > LARGE_BYTES && self.attempt.is_none() {
-                        self.attempt = self.deaths.as_ref().map(Deaths::attempt);
-                    }
-                    self.decoder.feed(&bytes);
-                }
-                Ok(Ok(None)) => {
-                    return Err(FollowError::Lost("it closed the connection".to_owned()));
-                }
-                Ok(Err(error)) => return Err(FollowError::Lost(with_causes(&error))),
-                Err(_) => return Err(FollowError::Lost("it was silent for 5 s".to_owned())),
+            let bytes = self.next_bytes(blocks).await.map_err(FollowError::Lost)?;
+            self.received_bytes += bytes.len();
+            if self.received_bytes > LARGE_BYTES && self.attempt.is_none() {
+                self.attempt = self.deaths.as_ref().map(Deaths::attempt);
             }
+            self.decoder.feed(&bytes);
+        }
+    }
+
+    async fn next_bytes(&mut self, blocks: &mut BlockDecoder) -> Result<Bytes, String> {
+        loop {
+            if let Some(bytes) = blocks.next().map_err(|error| error.to_string())? {
+                return Ok(bytes);
+            }
+            let received = timeout(IDLE_TIMEOUT, self.response.chunk()).await;
+            let received = received.map_err(|_| "it was silent for 5 s")?;
+            let bytes = received.map_err(|error| with_causes(&error))?;
+            let bytes = bytes.ok_or("it closed the connection")?;
+            if self.response.status() != ENCODED {
+                return Ok(bytes);
+            }
+            blocks.feed(&bytes);
         }
     }
 }

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use futures::{StreamExt, stream};
 use tokio::task::spawn_blocking;
 
 use super::error::FollowError;
@@ -25,6 +26,9 @@ use gslb_state::geoip::GeoIpRollouts;
 
 /// Maximum size of a GeoIP file, in bytes.
 pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;
+
+/// Number of pieces that are requested at once, so that a long RTT does not limit the rate.
+const PIECES_IN_FLIGHT: usize = 4;
 
 const EDITIONS_KEPT: usize = 2;
 
@@ -201,15 +205,15 @@ impl PlaceStore {
         fs::create_dir_all(&self.root).map_err(lost)?;
         let hash = hex(&file.sha256);
         let part = self.root.join(format!("{hash}.part"));
-        let mut from = fs::metadata(&part).map_or(0, |meta| meta.len());
-        while from < file.bytes {
-            let piece = fetch_piece(hash.clone(), from).await?;
-            if piece.is_empty() || piece.len() > PIECE_BYTES {
-                break;
-            }
+        let from = fs::metadata(&part).map_or(0, |meta| meta.len());
+        let offsets = stream::iter((from..file.bytes).step_by(PIECE_BYTES));
+        let mut pieces = offsets.map(|at| fetch_piece(hash.clone(), at)).buffered(PIECES_IN_FLIGHT);
+        while let Some(piece) = pieces.next().await.transpose()? {
             let mut out = OpenOptions::new().create(true).append(true).open(&part).map_err(lost)?;
             out.write_all(&piece).map_err(lost)?;
-            from += piece.len() as u64;
+            if piece.len() != PIECE_BYTES {
+                break;
+            }
         }
         let (taken, target, wanted) = (part.clone(), self.root.join(line), file.sha256);
         let done = spawn_blocking(move || verify_and_move(&taken, &target, wanted)).await;

@@ -16,6 +16,7 @@
 //! observer, and never forms a loop. If an observer has crashed twice while handling the same state, it skips large
 //! objects such as zones; see `deaths`.
 
+mod blocks;
 mod broadcast;
 #[cfg(test)]
 mod broadcast_tests;
@@ -40,6 +41,7 @@ pub use geoip_files::PlaceFileStore;
 pub use observer_reports::{ObserverReport, RefusedObserver};
 pub use signature_store::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 
+pub(crate) use blocks::BlockDecoder;
 pub(crate) use broadcast::{FeedBroadcast, FeederStatus, Probes};
 pub(crate) use dialer::{Dialer, SimulatedUpstream};
 pub(crate) use follower::{FeedProgress, Follower};

@@ -1,5 +1,7 @@
 //! The HTTP routes that a node serves to observers.
 
+use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
@@ -8,14 +10,18 @@ use axum::extract::{DefaultBodyLimit, FromRequest, Path, Query, Request};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use futures::StreamExt;
+use futures::stream::iter;
 use serde::Deserialize;
 use tokio::sync::watch;
 
+use super::blocks;
 use super::broadcast::FeedBroadcast;
 use super::geoip_files::PlaceFileStore;
 use super::observer_reports::{ObserverReport, ObserverReports, RefusedObserver};
 use super::signature_store::SignatureStore;
 use super::stream::stream;
+use crate::pieces::ENCODED;
 use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
 use gslb_state::Feature;
@@ -61,6 +67,9 @@ struct FollowQuery {
     versions: String,
     revision: Option<String>,
     sum: Option<String>,
+    /// Whether the follower reads blocks. The request body then lists the pieces that it has.
+    #[serde(default)]
+    blocks: bool,
 }
 
 impl FollowQuery {
@@ -128,8 +137,19 @@ async fn follow(
     }
     let version = ours.negotiate(theirs).map_err(|reason| (StatusCode::CONFLICT, reason))?;
     let joined = broadcast.join(query.follower_mark()).await;
-    let body = Body::from_stream(stream(broadcast, call.from, version, joined));
-    Ok(([(VERSION_HEADER, version.to_string())], body).into_response())
+    let initial = joined.queue(version).len();
+    let messages = stream(broadcast, call.from, version, joined);
+    let headers = [(VERSION_HEADER, version.to_string())];
+    if !query.blocks {
+        return Ok((headers, Body::from_stream(messages.map(Ok::<_, Infallible>))).into_response());
+    }
+    let known = Arc::new(BTreeSet::from_iter(call.body.as_chunks().0.iter().copied()));
+    let blocks = messages.enumerate().flat_map(move |(number, message)| {
+        // The follower drops its pieces once it has the state.
+        let known = if number < initial { Arc::clone(&known) } else { Arc::default() };
+        iter(blocks::encode(message, known))
+    });
+    Ok((ENCODED, headers, Body::from_stream(blocks.map(Ok::<_, Infallible>))).into_response())
 }
 
 /// Receives the status reports of an observer and of the observers that it feeds.

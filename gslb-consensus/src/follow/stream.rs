@@ -1,7 +1,6 @@
 //! The ordered stream of frames for one follower.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -29,20 +28,20 @@ pub(super) fn stream(
     observer: u64,
     version: u16,
     joined: Joined,
-) -> impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static {
+) -> impl Stream<Item = Bytes> + Send + 'static {
     let queue = joined.queue(version);
     let Joined { messages, follower_state, .. } = joined;
     let connection =
         FollowerStream { hub: broadcast, observer, version, queue, messages, follower_state };
     futures::stream::unfold(connection, async |mut connection| {
         let bytes = connection.next().await?;
-        Some((Ok(bytes), connection))
+        Some((bytes, connection))
     })
 }
 
 impl Joined {
     /// Returns the initial messages for a follower with the given protocol version.
-    fn queue(&self, version: u16) -> VecDeque<Bytes> {
+    pub(super) fn queue(&self, version: u16) -> VecDeque<Bytes> {
         let probes = Some(&self.probes).filter(|_| version >= PROBES);
         let addresses = Some(&self.address_probes);
         let addresses = addresses.filter(|bytes| version >= ADDRESS_PROBES && !bytes.is_empty());

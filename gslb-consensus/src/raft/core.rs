@@ -11,6 +11,8 @@ use openraft::{Instant as _, ServerState};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
+use super::agreement::Agreement;
+use super::changes::distribute::Series;
 use super::cluster::Gate;
 use super::emergency::EmergencyPart;
 use super::observer::ObserverPart;
@@ -29,6 +31,7 @@ use crate::raft::leader::cluster_time::Timekeeper;
 use crate::raft::leader::wall_clock::ms;
 use crate::raft::transport::address_book::AddressBook;
 use crate::raft::transport::client::Messenger;
+use crate::raft::transport::inbox::Inbox;
 use crate::raft::transport::lost_entries::LostEntries;
 use gslb_identity::Identity;
 use gslb_state::command::PutStaged;
@@ -69,6 +72,9 @@ pub(crate) struct Core {
     /// The ID of the last removed node that contacted this node, and the time of that contact.
     pub(crate) last_stray: Mutex<Option<(u64, Instant)>>,
     pub(crate) lost_entries: Arc<LostEntries>,
+    pub(crate) agreement: Arc<Agreement>,
+    pub(crate) inbox: Inbox,
+    pub(crate) large_commands: Series,
     /// The feed to followers, and the reports received from them.
     pub(crate) feed_server: FeedServer,
     /// Observer-specific state. `None` on a member.
@@ -220,6 +226,7 @@ impl Core {
         status.has_wrong_data_folder = self.wrong_data_folder.load(Ordering::Relaxed);
         status.stray = self.stray();
         status.lost_entries = self.lost_entries.recent();
+        status.clones = self.agreement.clones.nodes();
         status.disk = self.disk.read(Instant::now());
         status
     }

@@ -42,7 +42,7 @@ impl Core {
         self.addresses.set(id, address);
         let own = self.data_uuid.clone();
         let answer =
-            self.messenger.call(Lane::Log, Method::GET, PATH, id, own, HELLO_TIMEOUT).await;
+            self.messenger.call(Lane::Request, Method::GET, PATH, id, own, HELLO_TIMEOUT).await;
         let (status, body) = answer.map_err(|error| error.to_string())?;
         if status == StatusCode::CONFLICT {
             self.set_wrong_data_folder(true);

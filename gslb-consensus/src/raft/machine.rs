@@ -83,6 +83,7 @@ impl StateMachine {
 
     /// Replaces the current state with that of a snapshot.
     fn load_snapshot(&mut self, meta: SnapshotMeta, state: State, snapshot: SnapshotFile) {
+        self.view.hashes.restart_at(&state);
         (self.meta, self.state) = (meta.clone(), state);
         let newest = Some(Snapshot { meta, snapshot });
         *self.newest.lock().ignore_poison() = newest;
@@ -122,8 +123,11 @@ impl StateMachine {
         };
         let began = tokio::time::Instant::now();
         let reply = run_by_weight(weight, || {
-            self.state.apply_prepared(log_id.index, &envelope, prepared.as_ref())
+            let reply = self.state.apply_prepared(log_id.index, &envelope, prepared.as_ref());
+            self.state.chain_entry(&proposal.0);
+            reply
         });
+        self.view.hashes.record(&self.state);
         let (index, ms) = (log_id.index, began.elapsed().as_millis());
         if ms > SLOW_APPLY_MS {
             tracing::info!(

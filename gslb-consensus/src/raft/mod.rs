@@ -15,7 +15,7 @@
 //! leadership, and stops Raft before a write can fail. `write_latency` detects a slow disk. `search` lets nodes without
 //! a quorum find nodes whose address has changed. [`restore()`] restarts a cluster from a [`gslb_backup`], and
 //! [`verify_data`] checks a data directory without modifying it. `takeover` lets the surviving members continue without
-//! the lost majority, in the running process.
+//! the lost majority, in the running process. `agreement` detects members that have committed different logs.
 //!
 //! `large_config` sends a large configuration in chunks, as a difference from the previous configuration. `simulation`
 //! runs the same node on a simulated network, disk and clock.
@@ -24,6 +24,7 @@
 //! stored entries and messages use the versioned layouts in `wire` and `messages`. Raft runs on its own threads. If it
 //! fails or panics, only writes are delayed, because DNS answers come from the last applied state.
 
+mod agreement;
 mod changes;
 mod cluster;
 mod core;

@@ -17,8 +17,8 @@ use super::core::Core;
 use super::errors::StartError;
 use crate::background::in_place;
 use crate::follow::{
-    Dialer, FeedBroadcast, FeedProgress, FeedServer, FeedStatus, FeederStatus, FollowError,
-    Follower, ObserverReport, PlaceFileStore, PlaceStore, Probes, SignatureStore,
+    BlockDecoder, Dialer, FeedBroadcast, FeedProgress, FeedServer, FeedStatus, FeederStatus,
+    FollowError, Follower, ObserverReport, PlaceFileStore, PlaceStore, Probes, SignatureStore,
     SimulatedUpstream, StateSaver, Store,
 };
 use crate::raft::disk::log::{DataDir, OpenError};
@@ -178,6 +178,7 @@ impl Core {
             dialer: Arc::clone(&part.dialer),
             upstreams: part.upstreams.clone(),
             assembly: stored.map_or_else(Assembly::default, Assembly::from),
+            blocks: BlockDecoder::default(),
             deaths,
             states,
             to_store,
@@ -315,11 +316,7 @@ impl Cluster {
         let fetch_piece = move |hash: String, from: u64| {
             let (dialer, upstream) = (Arc::clone(&dialer), upstream.clone());
             let path = format!("/feed/v1/place/{hash}?from={from}");
-            async move {
-                let piece = dialer.get(&upstream, &path).await?.bytes().await;
-                piece.map_err(|error| FollowError::Lost(error.to_string()))
-            }
-            .boxed()
+            async move { dialer.download(&upstream, &path).await }.boxed()
         };
         let fetched =
             self.core.runtime.spawn(async move { store.fetch(&files, &fetch_piece).await });

@@ -22,6 +22,8 @@ use super::status::RaftStatus;
 use super::supervisor::{Running, supervise};
 use super::takeover::{self, TakeoverPart};
 use super::timers::SNAPSHOT_ENTRIES;
+use crate::raft::agreement;
+use crate::raft::changes::distribute::Series;
 use crate::raft::disk::log::DataDir;
 use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space_keeper;
@@ -33,9 +35,11 @@ use crate::raft::leader::format_upgrade;
 use crate::raft::leader::membership;
 use crate::raft::transport::address_book::AddressBook;
 use crate::raft::transport::client::Messenger;
+use crate::raft::transport::inbox::Inbox;
 use crate::raft::transport::listener::Listener;
 use crate::raft::transport::routes;
 use crate::raft::transport::{links, search};
+use crate::raft::view::View;
 use gslb_model::limits::PROPOSALS_MAX;
 use gslb_state::nodes::Space;
 
@@ -50,12 +54,17 @@ pub(super) fn new_core(
     world: Option<World>,
 ) -> Result<Core, StartError> {
     let addresses = Arc::new(AddressBook::default());
+    let view: Arc<View> = Arc::default();
     let simulated = world.as_ref().map(World::upstream);
     let (messenger, log_entries, fault_injector) = match world {
         Some(World { post, log_entries, fault_injector, .. }) => {
-            (Messenger::simulated(post), log_entries, fault_injector)
+            (Messenger::simulated(post, Arc::clone(&view)), log_entries, fault_injector)
         }
-        None => (Messenger::new(&config.identity, &addresses, config.timers)?, None, None),
+        None => (
+            Messenger::new(&config.identity, &addresses, config.timers, Arc::clone(&view))?,
+            None,
+            None,
+        ),
     };
     let (feed_server, observer) = observer::build_feed_parts(config, simulated)?;
     let snapshots = SnapshotDir::open(data_dir.snapshots()).map_err(StartError::System)?;
@@ -71,7 +80,7 @@ pub(super) fn new_core(
         peers: config.peers.clone(),
         api: config.api.clone(),
         site: config.site.clone(),
-        view: Arc::default(),
+        view,
         addresses,
         emergency: EmergencyPart::open(config, &messenger)?,
         messenger: Arc::new(messenger),
@@ -87,6 +96,9 @@ pub(super) fn new_core(
         wrong_data_folder: AtomicBool::new(false),
         last_stray: Mutex::default(),
         lost_entries: Arc::default(),
+        agreement: Arc::default(),
+        inbox: Inbox::default(),
+        large_commands: Series::default(),
         feed_server,
         observer,
         takeover: TakeoverPart::default(),
@@ -152,6 +164,8 @@ pub(super) async fn start_tasks(
     let mut tasks = JoinSet::new();
     tasks.spawn(supervise(Arc::clone(core), data_dir, running));
     tasks.spawn(restart_on_panic(Arc::clone(core), leader::tasks::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), leader::stalled_log::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), agreement::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), links::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), search::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), space_keeper::run));

@@ -60,6 +60,8 @@ pub struct RaftStatus {
     pub stray: Option<u64>,
     /// The nodes that recently lost log entries that they had acknowledged to this node.
     pub lost_entries: BTreeSet<u64>,
+    /// The nodes whose identity was recently used by several processes at once.
+    pub clones: BTreeSet<u64>,
     pub space: Space,
     /// Latency statistics of log writes.
     pub disk: DiskPace,
@@ -85,6 +87,7 @@ impl RaftStatus {
             has_wrong_data_folder: false,
             stray: None,
             lost_entries: BTreeSet::new(),
+            clones: BTreeSet::new(),
             space: Space::default(),
             disk: DiskPace::default(),
             clocks_apart_s: BTreeMap::new(),

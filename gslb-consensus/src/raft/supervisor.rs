@@ -102,6 +102,7 @@ impl Running {
             sending: Arc::clone(&core.sending),
             addresses: Arc::clone(&core.addresses),
             lost_entries: Arc::clone(&core.lost_entries),
+            agreement: Arc::clone(&core.agreement),
         };
         let should_initialize = store.is_new() && core.identity.founder;
         if should_initialize && (core.identity.has_founded() || core.has_begun_elsewhere().await) {

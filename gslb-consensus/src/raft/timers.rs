@@ -124,7 +124,7 @@ impl Timers {
             api_channel_size: Some(1_024),
             // Keep the leader's retry backoff short. A node that comes back waits only a limited time for the entries
             // that it missed, and must receive them within that time.
-            backoff: "200ms 400ms ...1s".to_owned(),
+            backoff: Some("200ms 400ms ...1s".to_owned()),
             // If a follower's disk loses acknowledged entries, the leader resends them and reports the loss
             // (`LostEntries`). Without this option, the follower would receive nothing until the next election. An
             // emptied or swapped data directory never gets this far, because its node refuses the leader's messages.

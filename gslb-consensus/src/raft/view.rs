@@ -6,8 +6,9 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 
+use super::agreement::RecentHashes;
 use super::takeover::Branch;
-use super::types::SnapshotMeta;
+use super::types::{LogId, SnapshotMeta};
 use gslb_state::{PreparedConfig, State};
 
 /// The last log index that the state machine has applied, or `None` if it has applied nothing.
@@ -24,6 +25,7 @@ pub(crate) struct View {
     unsaved_bytes: AtomicU64,
     /// The next configuration, which this node has decoded and checked in advance of applying its command.
     prepared: Mutex<Option<PreparedConfig>>,
+    pub(super) hashes: RecentHashes,
 }
 
 impl View {
@@ -51,6 +53,7 @@ impl View {
         let mut published = self.meta.lock().ignore_poison();
         self.set_prepared(None);
         self.reset_unsaved();
+        self.hashes.restart_at(&state);
         self.state.send_replace(Arc::new(state));
         self.applied.send_replace(meta.last_log_id.map(|id| id.index));
         *published = meta;
@@ -60,6 +63,12 @@ impl View {
     pub(crate) fn committed(&self) -> (SnapshotMeta, Arc<State>) {
         let published = self.meta.lock().ignore_poison();
         (published.clone(), self.state())
+    }
+
+    /// Like [`Self::committed`], but without copying the membership.
+    pub(crate) fn last_applied(&self) -> (Option<LogId>, Arc<State>) {
+        let published = self.meta.lock().ignore_poison();
+        (published.last_log_id, self.state())
     }
 
     pub(crate) fn publish_from_feed(&self, state: Arc<State>) {

@@ -44,6 +44,7 @@ pub mod hosts;
 pub mod joining;
 pub mod latency;
 pub mod legacy;
+mod log_hash;
 pub mod nodes;
 pub mod records;
 pub mod safety;
@@ -75,7 +76,8 @@ pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions};
 pub use config::{
-    ApplyDetails, ChunkBytes, ChunkName, ChunkedConfig, PreparedConfig, Replacement, Staged,
+    ApplyDetails, ChunkBytes, ChunkName, ChunkedConfig, Chunker, PreparedConfig, Replacement,
+    Staged,
 };
 pub use drill::{Drill, Drills};
 pub use formats::{NewerContent, UnknownFormat};
@@ -88,6 +90,7 @@ pub use health::{
 pub use history::Revert;
 pub use hosts::Hosts;
 pub use joining::{Granted, Invite, Joining, SealedIssuer, Spent};
+pub use log_hash::LogHash;
 pub use nodes::{DesiredRole, DesiredRoles, KnownNode, NodeRecord, ObserverRecord};
 pub use replicated::{State, Structure, Traffic};
 pub use reply::{RefusalCode, Reply};

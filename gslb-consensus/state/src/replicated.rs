@@ -11,7 +11,7 @@ use crate::history::{AppliedConfigs, Inverses, PendingRollback};
 use crate::hosts::PreviousTargets;
 use crate::latency::Latency;
 use crate::legacy::Legacy;
-use crate::nodes::FormerNodes;
+use crate::nodes::{Budget, FormerNodes};
 use crate::records::DynamicRecords;
 use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{Secondaries, TransferDigests};
@@ -23,8 +23,8 @@ use crate::traffic::slow_start::SlowStarts;
 use crate::tsig::TsigKeys;
 use crate::{
     Access, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation, HealthTable,
-    HealthTransitions, Hosts, Joining, NodeRecord, ObserverRecord, Override, OverrideTarget,
-    ProbePause, Revision, SafetyRule, Sessions, SharedMap, Staged, Weights,
+    HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
+    OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Staged, Weights,
 };
 use gslb_model::{Config, DnsName, EndpointId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -150,6 +150,10 @@ state! {
         /// Whether each node reaches its references. Nodes without usable references are not listed.
         63 uplinks: Arc<BTreeMap<u64, bool>>, derived;
         64 settled_failovers: Arc<SettledFailovers>, keep;
+        /// The hash over the log up to `index`. `None` below format generation 16.
+        71 log_hash: Option<LogHash>, derived;
+        /// The budget that each member last reported.
+        72 budgets: Arc<BTreeMap<u64, Budget>>, derived;
     }
 }
 

@@ -138,7 +138,7 @@ mod tests {
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
              secondary, zone_keys, certificate, xdp, upgrade_unfinished, \
-             uplink_down, references, site_loss, failover_split",
+             uplink_down, references, site_loss, failover_split, witness_memory",
         );
         assert_released(
             ErrorCode::KNOWN,

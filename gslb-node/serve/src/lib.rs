@@ -40,7 +40,7 @@ mod zone_version;
 pub use config::{RateLimit, ServeConfig, TcpLimits};
 pub use cut_networks::LimitedNetwork;
 pub use error::ServeError;
-pub use gslb_xdp::{Device as XdpDevice, Mode as XdpMode};
+pub use gslb_xdp::{Device as XdpDevice, Mode as XdpMode, frame_bytes as xdp_frame_bytes};
 pub use operations::{ListenerRefusal, Operations, ResponseFuture, SignAnswer};
 pub use own_addresses::absent_addresses;
 pub use protocol::Protocol;

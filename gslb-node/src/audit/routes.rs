@@ -11,6 +11,7 @@ use gslb_api::{
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::audit_retention::Limits;
+use gslb_state::takeover::ConflictReason;
 use gslb_state::{Audit, AuditEntry, Drill, State};
 use std::sync::Arc;
 
@@ -95,7 +96,10 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
         missing =
             Some(format!("records up to {absent} are missing, and not all of them have expired"));
     }
-    Ok(Json(AuditVerdict { node, revision: state.revision(), verdict, missing }))
+    let conflicts = audit.context.cluster.takeover_status().conflicts.into_iter();
+    let diverged = conflicts.filter(|side| side.reason == ConflictReason::DivergedLogs);
+    let differs_from = diverged.flat_map(|side| side.nodes.into_values()).collect();
+    Ok(Json(AuditVerdict { node, revision: state.revision(), verdict, missing, differs_from }))
 }
 
 /// `GET /v1/audit/retention`: returns how long the nodes keep audit records.

@@ -6,7 +6,11 @@ use crate::config::BudgetConfig;
 use gslb_api::Budget;
 use gslb_budget::{Limits, Measured, memory_in_use, memory_limit, run};
 use gslb_consensus::background::{Priority, on_thread};
-use gslb_state::RefusalCode;
+use gslb_consensus::raft::Origin;
+use gslb_serve::xdp_frame_bytes;
+use gslb_state::nodes::ReportBudget;
+use gslb_state::{Command, Feature, RefusalCode, State};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Runs `work` on a low-priority thread, so that it does not delay failover. `panic_message` is the error message if
@@ -20,6 +24,7 @@ pub(crate) async fn run_low_priority<T: Send + 'static>(
 
 /// The smallest memory budget and the smallest CPU budget among the members, each with the node that has it.
 pub(crate) struct ClusterBudget {
+    /// The memory that remains after the node's fixed use, in bytes. Compare it with [`state_memory`].
     pub(crate) memory_bytes: u64,
     pub(crate) memory_node: String,
     pub(crate) cpu: Duration,
@@ -29,7 +34,7 @@ pub(crate) struct ClusterBudget {
 impl ClusterBudget {
     pub(crate) fn for_node(node: &str, budget: Budget) -> Self {
         Self {
-            memory_bytes: budget.memory_bytes,
+            memory_bytes: budget.memory_bytes.saturating_sub(budget.fixed_bytes),
             memory_node: format!("node {node}"),
             cpu: Duration::from_millis(budget.cpu_ms),
             cpu_node: format!("node {node}"),
@@ -49,10 +54,13 @@ impl ClusterBudget {
     /// Returns limits with more memory than the cluster's budget allows. They are for work that runs only on this node,
     /// such as measuring how far a change exceeds the budget.
     pub(crate) fn exploring_limits(&self) -> Limits {
-        let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
+        let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * state_memory());
         Limits { memory_bytes, cpu: self.cpu }
     }
 }
+
+/// Interval at which a member compares its budget with the recorded one.
+const RECORD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Default memory budget, as a percentage of a node's memory. The rest is left for queries, probes, snapshots and
 /// requests.
@@ -64,22 +72,44 @@ pub(crate) fn own_budget(config: &BudgetConfig) -> Budget {
     Budget {
         memory_bytes: config.memory_bytes.unwrap_or_else(default),
         cpu_ms: config.cpu.as_millis().try_into().unwrap_or(u64::MAX),
+        fixed_bytes: xdp_frame_bytes(),
     }
 }
 
+/// Returns the memory that this node uses apart from its fixed use, in bytes. Every member needs about as much.
+pub(crate) fn state_memory() -> u64 {
+    memory_in_use().saturating_sub(xdp_frame_bytes())
+}
+
 impl Context {
-    /// Returns the cluster's budget for large changes. Members that are down count with their last report. Members of
-    /// older versions report no budget and are ignored.
+    /// Returns the cluster's budget for large changes. Members that are down count with their last known budget.
+    /// Members of older versions report no budget and are ignored.
     pub(crate) fn budget(&self) -> ClusterBudget {
         let own = ClusterBudget::for_node(&self.identity.name, own_budget(&self.budget));
-        let reports = self
-            .other_serving_members()
-            .into_iter()
-            .filter_map(|id| Some(self.heartbeats.last(id)?.report));
-        let serving = reports.filter(|report| !report.dns.is_empty());
-        let others = serving
-            .filter_map(|report| Some(ClusterBudget::for_node(&report.name, report.budget?)));
+        let state = self.cluster.state();
+        let others = self.other_serving_members().into_iter().filter_map(|id| {
+            let reported = self.heartbeats.last(id).and_then(|last| last.report.budget);
+            let budget = reported.or(state.budgets.get(&id).copied())?;
+            Some(ClusterBudget::for_node(&state.nodes.get(&id)?.name, budget))
+        });
         others.fold(own, ClusterBudget::smallest)
+    }
+
+    /// Keeps this member's budget in the replicated state up to date. Spawn this task once.
+    pub(crate) async fn record_budget(self: Arc<Self>) {
+        let (mut states, node) = (self.cluster.watch(), self.node_id());
+        let is_member = |state: &Arc<State>| {
+            state.has(Feature::RecordedBudgets) && state.nodes.contains_key(&node)
+        };
+        while states.wait_for(is_member).await.is_ok() {
+            let budget = own_budget(&self.budget);
+            if self.cluster.state().budgets.get(&node) != Some(&budget) {
+                let report = Command::ReportBudget(ReportBudget { node, budget });
+                // The next round repeats a report that fails.
+                let _ = self.cluster.propose(report, Origin::new(format!("node {node}"))).await;
+            }
+            tokio::time::sleep(RECORD_INTERVAL).await;
+        }
     }
 
     /// Runs work that only this node does, and abandons it before the node runs out of memory.

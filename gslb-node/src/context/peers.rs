@@ -2,7 +2,7 @@
 
 use super::Context;
 use bytes::Bytes;
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use gslb_api::{Miss, NodeReport, Way};
 use gslb_consensus::raft::PeerError;
 use gslb_sync::IgnorePoison;
@@ -163,6 +163,8 @@ impl Context {
         for (id, link) in &mut links {
             if let Some(via) = self.cluster.relay_to(*id) {
                 *link = Way { missed: Some(Miss::Silence), via: Some(via), ..Way::default() };
+            } else if link.missed == Some(Miss::Silence) && self.cluster.is_alive(*id) {
+                link.why = Some("answers only small requests".to_owned());
             }
         }
         links
@@ -200,7 +202,11 @@ impl Context {
         time_limit: Duration,
     ) -> Option<NodeReport> {
         let (peer, start) = (self.cluster.peer(id), Instant::now());
-        let response = timeout(time_limit, peer.get(path)).await;
+        // An API caller relies on the revision in the report, which means nothing if the logs differ.
+        let comparison =
+            OptionFuture::from((path != HEARTBEAT_PATH).then(|| self.cluster.compare_logs(id)));
+        let (response, _) =
+            tokio::join!(timeout(time_limit, peer.get(path)), timeout(time_limit, comparison));
         let outcome = match &response {
             Ok(Ok((403, _))) => Err((Miss::Removed, None)),
             // Only plain heartbeats yield an RTT sample, because the peer may delay its response to other requests.

@@ -8,6 +8,7 @@ use std::thread::available_parallelism;
 use super::answer_rates::Rates;
 use super::servfail::Failures;
 use crate::config::NodeConfig;
+use crate::context::budget::own_budget;
 use crate::query_log::QueryLogs;
 use gslb_api::{CutNetworkLine, ServfailLine};
 use gslb_data_path::answer::{Counters, DryRun, Identity, QuestionRing, SampleRing};
@@ -53,11 +54,13 @@ impl Dns {
         let default = RateLimit::default();
         let answers = config.rate_limit.unwrap_or(default.answers);
         let xdp_mode = if config.xdp_zero_copy { XdpMode::ZeroCopy } else { XdpMode::Copy };
+        // Leave three quarters of the budget for the state.
+        let xdp_bytes = own_budget(&node.budget).memory_bytes / 4;
         let config = ServeConfig {
             workers,
             pin_workers: config.workers == 0,
             steer_by_cpu: config.steer_by_cpu,
-            xdp: Xdp::new(&config.xdp, xdp_mode),
+            xdp: Xdp::new(&config.xdp, xdp_mode, xdp_bytes),
             tcp,
             tls,
             taps: logs.taps(),

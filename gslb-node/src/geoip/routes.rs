@@ -196,7 +196,7 @@ pub(crate) fn piece_from_members(
         let state = cluster.state();
         let is_source = |id| state.is_serving_member(id) && id != cluster.status().node_id;
         for id in state.nodes.keys().filter(|id| is_source(**id)) {
-            if let Ok((200, piece)) = cluster.peer(*id).get(&path).await {
+            if let Ok((200, piece)) = cluster.peer(*id).download(&path).await {
                 return Ok(piece);
             }
         }

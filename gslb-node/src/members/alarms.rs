@@ -16,6 +16,7 @@ impl Members<'_> {
         alarms.extend(upgrade_alarms(self.nodes, self.generation));
         alarms.extend(self.self_reported_alarms(revision));
         alarms.extend(self.lost_entries());
+        alarms.extend(self.clones());
         alarms.extend(self.clocks());
         alarms.extend(self.node_roles());
         alarms
@@ -31,6 +32,18 @@ impl Members<'_> {
                  but the next loss could undo a change for the whole cluster. Either its disk loses writes \
                  when the power fails: turn off the write cache (hdparm -W 0) or use a disk with power-loss \
                  protection. Or an old copy of its data directory was restored: never do that"
+            )
+        })
+    }
+
+    fn clones(&self) -> impl Iterator<Item = String> {
+        let cloned: BTreeSet<u64> =
+            self.reports().flat_map(|report| report.clones.iter().copied()).collect();
+        cloned.into_iter().map(|id| {
+            let node = self.name(id);
+            format!(
+                "several processes run as node {node}, probably because its machine or its directories were \
+                 copied. They can vote twice and lose changes. Stop the copy and empty its directories"
             )
         })
     }
@@ -106,6 +119,7 @@ pub(crate) mod tests {
                 has_wrong_data_folder: false,
                 stray: None,
                 lost_entries: BTreeSet::new(),
+                clones: BTreeSet::new(),
                 space: Space::default(),
                 disk: DiskPace::default(),
                 clocks_apart_s: BTreeMap::new(),

@@ -52,6 +52,10 @@ impl Members<'_> {
                 "{address} answers, but {}. Check the clocks (timedatectl) and identity directories of both nodes",
                 reason.as_deref().unwrap_or("the certificates do not match")
             ),
+            Some(Way { missed: Some(Miss::Silence), why: Some(symptom), .. }) => format!(
+                "{address} {symptom}, so the node is alive but may be behind. Check its load, and the MTU of \
+                 its links (gslbctl doctor)"
+            ),
             _ => format!(
                 "no reply from {address}: the machine is down or hangs, or the network is broken. \
                  Check the machine, then routes and firewalls"

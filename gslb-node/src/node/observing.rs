@@ -4,7 +4,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::anycast::OwnHealth;
 use crate::context::reports::{OBSERVER_REPORT_INTERVAL, Reports};
@@ -24,7 +24,11 @@ pub(super) async fn report(reports: Arc<Reports>, mut anycast: Option<watch::Rec
         progress.mark_unchanged();
         anycast.iter_mut().for_each(watch::Receiver::mark_unchanged);
         downstream.mark_unchanged();
-        if let Err(error) = cluster.report(reports.encoded_report().into()).await {
+        // On a slow link, the response is queued behind the feed. It must not hold back the next report.
+        let due = Instant::now() + OBSERVER_REPORT_INTERVAL;
+        if let Ok(Err(error)) =
+            timeout_at(due, cluster.report(reports.encoded_report().into())).await
+        {
             tracing::debug!(%error, "cannot send this observer's status report");
         }
         sleep(BATCH_DELAY).await;
@@ -33,7 +37,7 @@ pub(super) async fn report(reports: Arc<Reports>, mut anycast: Option<watch::Rec
             Ok(()) = progress.changed() => {}
             changed = downstream.changed() => if changed.is_err() { return },
             () = changed(&mut anycast) => {}
-            () = sleep(OBSERVER_REPORT_INTERVAL) => {}
+            () = sleep_until(due) => {}
         }
     }
 }

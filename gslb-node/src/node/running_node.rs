@@ -455,6 +455,7 @@ impl RunningNode {
         self.tasks.spawn(release_after_growth());
         self.tasks.spawn(removal::watch_removal(Arc::clone(context), self.removed.clone()));
         self.tasks.spawn(Arc::clone(context).send_heartbeats());
+        self.tasks.spawn(Arc::clone(context).record_budget());
         Ok(())
     }
 }

@@ -2,8 +2,14 @@
 
 use std::net::{SocketAddr, TcpListener};
 
+use socket2::SockRef;
+
 use super::start_error::StartError;
 use crate::config::{NodeConfig, describe_bind_error, try_bind};
+
+/// The TCP maximum segment size, which applies in both directions. With their headers, the segments fit into the 1,280
+/// bytes that any tunnel for IPv6 must carry, so the nodes do not depend on path MTU discovery.
+const SEGMENT_BYTES: u32 = 1_220;
 
 /// The sockets that are open from startup. The DNS sockets open later, once there is a state to serve.
 pub(super) struct Sockets {
@@ -34,6 +40,7 @@ impl Sockets {
 fn listen(what: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
     let listener = TcpListener::bind(address).and_then(|listener| {
         listener.set_nonblocking(true)?;
+        SockRef::from(&listener).set_tcp_mss(SEGMENT_BYTES)?;
         Ok(listener)
     });
     listener.map_err(|error| StartError::Listen {

@@ -26,12 +26,13 @@ mod refusal;
 pub(crate) mod runner;
 mod spare_signatures;
 mod transfers;
+pub(crate) mod witnesses;
 
 #[cfg(test)]
 mod tests;
 
 use geo::PlaceTable;
-use gslb_budget::{Cost, Limits, Measured, Stop, memory_in_use, run};
+use gslb_budget::{Cost, Limits, Measured, Stop, run};
 use gslb_consensus::follow::SignatureStore;
 use gslb_serve::release_free_memory;
 use gslb_state::{RefusalCode, Reply, State};
@@ -41,7 +42,7 @@ use tokio::sync::watch;
 use crate::compiling::SharedCompiler;
 use crate::config::BudgetConfig;
 use crate::context::Context;
-use crate::context::budget::{ClusterBudget, own_budget};
+use crate::context::budget::{ClusterBudget, own_budget, state_memory};
 use crate::dnssec::keyring::Keyring;
 use crate::geoip::tables::{GeoipTables, RolledOut};
 use compare::Comparison;
@@ -124,7 +125,7 @@ impl Trial<'_> {
         }
         // Return freed memory to the system, so that memory that the allocator merely holds does not cause a refusal.
         release_free_memory();
-        let allowance = self.budget.memory_bytes.saturating_sub(memory_in_use());
+        let allowance = self.budget.memory_bytes.saturating_sub(state_memory());
         if overrun.stop == Stop::MemoryLimit && overrun.cost.peak_bytes < allowance {
             let Some(again) = self.attempt()? else { return Ok(()) };
             overrun = again;
@@ -147,7 +148,7 @@ impl Trial<'_> {
     /// Loads and builds the change within the budget. Returns `None` if the change fits, and the overrun otherwise.
     fn attempt(&mut self) -> Result<Option<Overrun>, Reply> {
         self.table = None;
-        let in_use_bytes = memory_in_use();
+        let in_use_bytes = state_memory();
         // A change that is exempt from the budget is still built, as far as this node's memory allows, to find out
         // whether it can be served.
         let budget_bytes = if self.change.is_exempt { u64::MAX } else { self.budget.memory_bytes };

@@ -228,7 +228,10 @@ fn out_of_memory_refusal_states_budget_and_limit() {
     let (before, next) = (State::default(), State::default());
     let (subject, purpose) = (Subject::Configuration, Purpose::Commit);
     let change = LargeChange { subject, before, next, purpose, is_exempt: false };
-    let budget = ClusterBudget::for_node("a", Budget { memory_bytes: 50 << 20, cpu_ms: 1_000 });
+    let budget = ClusterBudget::for_node(
+        "a",
+        Budget { memory_bytes: 50 << 20, cpu_ms: 1_000, fixed_bytes: 0 },
+    );
     let overrun = Overrun { stop: Stop::OutOfMemory, in_use_bytes: 0, cost: Cost::default() };
     let reply = overrun.refusal(&change, &budget, &Comparison::default());
     let message = refusal(Err(reply), RefusalCode::Limit);

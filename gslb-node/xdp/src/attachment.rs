@@ -62,7 +62,12 @@ pub struct Attachment {
 impl Attachment {
     /// Attaches the program in native mode, and opens all receive queues. [`Mode::ZeroCopy`] falls back to copying if
     /// the driver lacks support. The program passes all frames to the kernel until [`Self::serve`] is called.
-    pub fn open(device: &Device, preferred: Mode) -> Result<(Self, Vec<Queue>), XdpError> {
+    /// The queues share `memory_bytes` for their frames, but each gets 1 to 8 MiB.
+    pub fn open(
+        device: &Device,
+        preferred: Mode,
+        memory_bytes: u64,
+    ) -> Result<(Self, Vec<Queue>), XdpError> {
         let count = device.queues.min(QUEUES_MAX);
         let maps = Maps {
             addresses: Map::set(KEY_LENGTH, ADDRESSES_MAX as u32).map_err(XdpError::Load)?,
@@ -75,16 +80,18 @@ impl Attachment {
         let mut attachment =
             Self { link, maps, watchdogs: Vec::new(), addresses: BTreeSet::new(), mode: preferred };
         let open = |queue| {
-            attachment.open_queue(device, queue).map_err(|error| XdpError::Open { queue, error })
+            attachment
+                .open_queue(device, queue, memory_bytes / u64::from(count))
+                .map_err(|error| XdpError::Open { queue, error })
         };
         let queues = (0..count).map(open).collect::<Result<_, _>>()?;
         Ok((attachment, queues))
     }
 
-    fn open_queue(&mut self, device: &Device, queue: u32) -> io::Result<Queue> {
+    fn open_queue(&mut self, device: &Device, queue: u32, memory_bytes: u64) -> io::Result<Queue> {
         let mut retries = 0..BUSY_RETRIES;
         let socket = loop {
-            match XdpSocket::open(device.index, queue, self.mode) {
+            match XdpSocket::open(device.index, queue, self.mode, memory_bytes) {
                 Err(error)
                     if error.kind() == io::ErrorKind::ResourceBusy && retries.next().is_some() =>
                 {

@@ -28,3 +28,4 @@ pub use error::XdpError;
 pub use frame::Packet;
 pub use queue::Queue;
 pub use sys::bpf;
+pub use sys::socket::frame_bytes;

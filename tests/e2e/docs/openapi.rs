@@ -11,8 +11,9 @@ use syn::{
 };
 
 /// The source paths that define the types of bodies and parameters.
-const SOURCES: [&str; 8] = [
+const SOURCES: [&str; 9] = [
     "gslb-consensus/state/src/revision.rs",
+    "gslb-consensus/state/src/nodes/budget.rs",
     "gslb-consensus/state/src/nodes/disk.rs",
     "gslb-consensus/state/src/nodes/record.rs",
     "gslb-consensus/state/src/trail.rs",

@@ -28,6 +28,23 @@ fn isolated_node_never_passes_for_current() {
     });
 }
 
+#[test]
+fn mtu_black_hole_stops_no_change_and_doctor_finds_it() {
+    let Some(()) = Hosts::enter(&[]) else { return };
+    let hosts = Arc::new(Hosts::new(2));
+    hosts.black_hole(0, 1_280);
+    let setup = Setup { nodes: 2, hosts: Some(hosts), geoip_files: Vec::new(), ..Setup::default() };
+    let cluster = Cluster::form(&setup);
+    let records = String::from_iter((0..100).map(|n| format!("r{n} 60 TXT {n:x<100}\n")));
+    cluster.apply(&format!(
+        "[[zones]]\nname = 'big.example'\nrecords = '''\n@ 60 SOA ns.example. h 1 7200 900 86400 60\n\
+         @ 60 NS ns.example.\n{records}'''"
+    ));
+    let doctor = cluster.operator.attempt("doctor --no-delegation", &[]).out;
+    let found = Vec::from_iter(doctor.lines().filter(|line| line.contains("MTU black hole")));
+    assert!(matches!(found[..], [only] if only.contains("node n1 ")), "{doctor}");
+}
+
 fn isolated_node_answers_and_reports_staleness(cluster: &Cluster, hosts: &Hosts) {
     let cut = cluster.leader();
     let (alone, other) = (first(cluster, cut), first(cluster, (cut + 1) % 3));

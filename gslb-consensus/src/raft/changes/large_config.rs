@@ -29,8 +29,7 @@ use gslb_state::{
     ApplyDetails, ChunkBytes, ChunkedConfig, Command, Proposal, RefusalCode, Reply, State,
 };
 
-/// Maximum number of chunks that are being committed at once. The limit is low enough that a follower can catch up on
-/// all of these chunks with one message.
+/// Maximum number of chunks that are being committed at once. Together they fill a connection's HTTP/2 window.
 const MAX_CHUNKS_IN_FLIGHT: usize = 4;
 
 /// Maximum number of attempts to commit a configuration. If another configuration was applied during an attempt, the

@@ -1,5 +1,6 @@
 //! Proposing changes to the Raft log, and linearizable reads of the state.
 
+pub(in crate::raft) mod distribute;
 pub(in crate::raft) mod large_config;
 pub(in crate::raft) mod majority_guard;
 mod prepare;

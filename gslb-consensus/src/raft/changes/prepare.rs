@@ -44,7 +44,7 @@ impl Core {
             let members = state.nodes.keys().filter(|id| **id != core.identity.node_id);
             let requests = members.map(|id| {
                 core.messenger.call(
-                    Lane::Log,
+                    Lane::Request,
                     Method::POST,
                     &path,
                     *id,

@@ -3,7 +3,7 @@
 //! command to the leader.
 //!
 //! ```text
-//!  propose -> leader here?  yes -> gate -> stamp -> log -> applied -> Reply
+//!  propose -> leader here?  yes -> gate -> stamp -> distribute -> log -> applied -> Reply
 //!                 |  no                      |
 //!                 +-> one hop to the leader  +-> interrupted: retry with the same (client, seq)
 //! ```
@@ -14,10 +14,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{ClientWriteError, RaftError};
-use reqwest::{Method, StatusCode};
+use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::distribute::is_bulk;
 use crate::background::in_low_priority;
 use crate::raft::core::Core;
 use crate::raft::disk::space::refusal;
@@ -25,6 +26,7 @@ use crate::raft::errors::ProposeError;
 use crate::raft::leader::format_upgrade::needs_upgrade;
 use crate::raft::leader::witness::needs_serving_leader;
 use crate::raft::transport::client::{CallError, Lane};
+use crate::raft::transport::upload::Payload;
 use crate::raft::types::LogData;
 use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 
@@ -261,12 +263,15 @@ impl Core {
         };
         envelope.proposal = envelope.proposal.into_logged();
         self.prepare_everywhere(&envelope).await;
-        // Extend the deadline by the time that the checks took, so that a change still has time to commit after a long
-        // dry run.
-        let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT_TIMEOUT);
         envelope.stamp_ms = self.stamp().await;
-        let entry = envelope.encode_in(self.view.state().generation);
-        let write = raft.client_write(LogData(entry.into()));
+        let entry: Arc<[u8]> = envelope.encode_in(self.view.state().generation).into();
+        if is_bulk(&envelope.proposal.command) {
+            self.distribute(&entry).await;
+        }
+        // Extend the deadline by the time taken so far, so that a change still has time to commit after a long dry run
+        // or upload.
+        let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT_TIMEOUT);
+        let write = raft.client_write(LogData(entry));
         match timeout_at(deadline, write).await {
             Ok(Ok(written)) => match written.data.0 {
                 Some(reply) => Attempt::Done(reply),
@@ -345,22 +350,18 @@ impl Core {
         deadline: Instant,
     ) -> Attempt {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        // Allow extra time for a configuration, because the leader's dry run may take longer than the timeout for one
-        // attempt.
+        // Allow extra time for a large change, because the leader's dry run and upload may take longer than the timeout
+        // for one attempt.
         let trial = if self.gate.is_some() { TRIAL_TIMEOUT } else { Duration::ZERO };
-        let ttl = if needs_trial(&envelope.proposal.command) {
+        let (command, body) = (&envelope.proposal.command, Payload::from(envelope.encode()));
+        let is_large = is_bulk(command) && body.is_large();
+        let ttl = if needs_trial(command) || is_large {
             remaining.max(trial)
         } else {
             remaining.min(ATTEMPT_TIMEOUT)
         };
-        let call = self.messenger.call(
-            Lane::Log,
-            Method::POST,
-            "/cluster/v1/propose",
-            leader,
-            envelope.encode(),
-            ttl,
-        );
+        let lane = if is_large { Lane::Bulk } else { Lane::Request };
+        let call = self.messenger.post(lane, "/cluster/v1/propose", leader.into(), body, ttl);
         let answer = tokio::select! {
             answer = call => answer,
             () = self.wait_for_new_leader(leader) => {

@@ -56,7 +56,7 @@ impl Core {
         }
         let path = "/cluster/v1/read-index";
         let answer = tokio::select! {
-            answer = self.messenger.call(Lane::Log, Method::GET, path, leader, "", READ_TIMEOUT) => answer,
+            answer = self.messenger.call(Lane::Request, Method::GET, path, leader, "", READ_TIMEOUT) => answer,
             () = self.wait_for_new_leader(leader) => return Err("another node has become leader".to_owned()),
         };
         let (status, body) = answer.map_err(|error| error.to_string())?;

@@ -85,7 +85,7 @@ impl Core {
             Some((record, dialer)) => post(dialer, &record.feed, OFFER_PATH, body).await?,
             None => {
                 let call = self.messenger.call(
-                    Lane::Log,
+                    Lane::Request,
                     Method::POST,
                     OFFER_PATH,
                     to,

@@ -268,7 +268,7 @@ impl Exchange<'_> {
         let poll = async |id: u64| {
             let (_, body) = core
                 .messenger
-                .call(Lane::Log, Method::GET, PATH, id, "", core.timers.ping_timeout())
+                .call(Lane::Request, Method::GET, PATH, id, "", core.timers.ping_timeout())
                 .await
                 .ok()?;
             Some((id, (Instant::now(), serde_json::from_slice(&body).ok()?)))

@@ -14,7 +14,7 @@ use super::branch::Branch;
 use super::coordinator::{Mode, Start, Survey};
 use super::reports::{ChoicePlan, TakeoverError};
 use super::routes::{CHOOSE, REVIEW};
-use super::standing::Sighting;
+use super::standing::Standing;
 use crate::raft::changes::propose::Origin;
 use crate::raft::core::Core;
 use gslb_state::takeover::{Author, ChooseSide, DiscardedChanges, Handover, Side};
@@ -93,20 +93,21 @@ impl Core {
             .into_iter()
             .map(|survivor| (survivor.id, survivor.name))
             .partition(|(id, _)| start.state.nodes.contains_key(id));
-        let others = opponents.into_iter().flat_map(|other| other.standing.side.members);
+        let others = opponents.into_iter().flat_map(|(_, standing)| standing.side.members);
         let is_other = |id: &u64| !stays.contains_key(id) && !removed.contains_key(id);
         let gives_way = others.filter(|(id, _)| is_other(id)).collect();
         Ok(ChoicePlan { stays, gives_way, removed, discarded, revision: start.state.revision() })
     }
 
-    /// Returns the reachable node with the newest log from each branch that is in conflict with this node's branch.
-    fn opponents(&self, survey: &Survey) -> Result<Vec<Sighting>, TakeoverError> {
-        let mut sightings = self.sightings();
-        sightings.retain(|seen| seen.conflict().is_some());
-        sightings.retain(|seen| survey.standings.contains_key(&seen.node));
-        sightings.sort_by_key(|seen| seen.standing.log.as_ref().map(|log| log.end));
-        let newest: BTreeMap<Branch, Sighting> =
-            sightings.into_iter().map(|seen| (seen.standing.branch, seen)).collect();
+    /// Returns the reachable node with the newest log from each branch that has a conflict with this node.
+    fn opponents(&self, survey: &Survey) -> Result<Vec<(u64, Standing)>, TakeoverError> {
+        let sightings = self.sightings().into_iter().filter(|seen| seen.conflict().is_some());
+        let ids = sightings.map(|seen| seen.node).chain(survey.diverged.iter().copied());
+        let mut reachable =
+            Vec::from_iter(ids.filter_map(|id| Some((id, survey.standings.get(&id)?.clone()))));
+        reachable.sort_by_key(|(_, standing)| standing.log.as_ref().map(|log| log.end));
+        let newest: BTreeMap<Branch, (u64, Standing)> =
+            reachable.into_iter().map(|other| (other.1.branch, other)).collect();
         if !newest.is_empty() {
             return Ok(newest.into_values().collect());
         }
@@ -122,18 +123,18 @@ impl Core {
 
     async fn request_review(
         &self,
-        other: &Sighting,
+        (node, standing): &(u64, Standing),
         by: &Author,
         chosen: &State,
         mode: Mode,
     ) -> Result<Review, TakeoverError> {
         let request = ReviewRequest {
             by: by.clone(),
-            branch: other.standing.branch,
+            branch: standing.branch,
             chosen: chosen.side(),
-            must_save: mode == Mode::Execute && chosen.has_removed(other.node),
+            must_save: mode == Mode::Execute && chosen.has_removed(*node),
         };
-        self.request(other.node, REVIEW, &request, REVIEW_TIMEOUT).await
+        self.request(*node, REVIEW, &request, REVIEW_TIMEOUT).await
     }
 
     /// Returns what the chosen side must merge from this node's side, and the changes that this side would lose.

@@ -50,6 +50,8 @@ pub(super) struct Survey {
     pub(super) standings: BTreeMap<u64, Standing>,
     /// The logs of the nodes on the coordinator's branch, including the coordinator.
     logs: BTreeMap<u64, LogSummary>,
+    /// The nodes on the coordinator's branch that have committed a different log. They are not in `logs`.
+    pub(super) diverged: BTreeSet<u64>,
 }
 
 impl Survey {
@@ -120,6 +122,7 @@ impl Core {
         let mut nodes = self.other_members();
         nodes.extend(self.sightings().iter().map(|sighting| sighting.node));
         let mut standings = self.exchange_with(nodes).await;
+        let diverged = self.diverged_members();
         let state = self.view.state();
         // A removed node may be an opponent in a conflict, but never a survivor.
         standings.retain(|id, standing| standing.branch != branch || !state.has_removed(*id));
@@ -138,12 +141,17 @@ impl Core {
         if on_branch.clone().any(|(_, standing)| standing.has_removed_receiver) {
             return Err(TakeoverError::Removed { node: self.identity.name.clone() });
         }
+        // A node that differs from neither side may hold entries of the other side that it has not applied yet.
+        let on_own_side = on_branch.filter(|(id, standing)| {
+            let shares_opponent = diverged.is_empty() || !standing.diverged.is_disjoint(&diverged);
+            shares_opponent && !diverged.contains(*id)
+        });
         let logs: BTreeMap<u64, LogSummary> =
-            on_branch.filter_map(|(id, standing)| Some((*id, standing.log.clone()?))).collect();
+            on_own_side.filter_map(|(id, standing)| Some((*id, standing.log.clone()?))).collect();
         if !logs.contains_key(&own) {
             return Err(self.not_running());
         }
-        Ok(Survey { branch, standings, logs })
+        Ok(Survey { branch, standings, logs, diverged })
     }
 
     async fn survey_without_quorum(&self) -> Result<Survey, TakeoverError> {
@@ -263,14 +271,16 @@ impl Core {
             Some(Survivor { id: *id, name, last_log_index: log.end.index })
         };
         let survivors: Vec<Survivor> = survey.logs.iter().filter_map(survivor).collect();
+        let applied = survey.logs.values().map(|log| log.applied_index).max();
         let request = TakeoverRequest {
             id: next.takeover_id(),
             by: by.clone(),
             survivors: survivors.iter().map(|survivor| survivor.id).collect(),
-            committed_index: survey.logs.values().map(|log| log.applied_index).max().unwrap_or(0),
+            // The entry at which two logs have diverged is unknown.
+            committed_index: applied.filter(|_| survey.diverged.is_empty()).unwrap_or(0),
         };
         let log_index = LogEnd::of(&meta).index;
-        let unconfirmed = describe_changes_after(&base, request.committed_index);
+        let unconfirmed = describe_changes_after(&base, applied.unwrap_or(0));
         let build = move || -> Result<Start, TakeoverError> {
             let state = base.taken_over(request).map_err(TakeoverError::from_refusal)?;
             let mut start = Start { state, log_index, survivors, source, unconfirmed };

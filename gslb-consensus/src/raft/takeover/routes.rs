@@ -37,8 +37,6 @@ pub(super) const REJOIN: &str = "/takeover/v1/rejoin";
 pub(super) const REVIEW: &str = "/takeover/v1/review";
 pub(super) const CHOOSE: &str = "/takeover/v1/choose";
 
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// Returns the routes that removed nodes must not reach.
 pub(in crate::raft) fn member_routes() -> Router<Arc<Core>> {
     Router::new()
@@ -150,7 +148,9 @@ impl Core {
         ttl: Duration,
     ) -> Result<A, TakeoverError> {
         let body = postcard::to_stdvec(request).map_err(TakeoverError::failed)?;
-        let response = self.send_takeover_request(Lane::Log, node, path, body, ttl).await?;
+        let response =
+            self.messenger.call(Lane::Request, Method::POST, path, node, body, ttl).await;
+        let response = self.response_body(node, path, response)?;
         postcard::from_bytes::<Result<A, TakeoverError>>(&response)
             .map_err(TakeoverError::failed)?
     }
@@ -162,9 +162,8 @@ impl Core {
         path: &'static str,
         branch: Branch,
     ) -> Result<(SnapshotMeta, State), TakeoverError> {
-        let bytes = self
-            .send_takeover_request(Lane::Snapshot, node, path, Vec::new(), DOWNLOAD_TIMEOUT)
-            .await?;
+        let response = self.messenger.download(Method::POST, path, node).await;
+        let bytes = self.response_body(node, path, response)?;
         let decoded = in_background(move || decode_file(&bytes)).await;
         let (meta, state) = decoded.map_err(TakeoverError::failed)?;
         if Branch::of(&state) != branch {
@@ -173,16 +172,14 @@ impl Core {
         Ok((meta, state))
     }
 
-    async fn send_takeover_request(
+    fn response_body(
         &self,
-        lane: Lane,
         node: u64,
         path: &'static str,
-        body: Vec<u8>,
-        ttl: Duration,
+        response: Result<(StatusCode, Bytes), CallError>,
     ) -> Result<Bytes, TakeoverError> {
         let unreachable = |reason| TakeoverError::Unreachable { node: self.name_of(node), reason };
-        match self.messenger.call(lane, Method::POST, path, node, body, ttl).await {
+        match response {
             Ok((StatusCode::OK, body)) => Ok(body),
             Ok((StatusCode::FORBIDDEN, _)) => {
                 Err(TakeoverError::Removed { node: self.identity.name.clone() })
@@ -198,7 +195,7 @@ impl Core {
         }
     }
 
-    fn name_of(&self, node: u64) -> String {
+    pub(super) fn name_of(&self, node: u64) -> String {
         let state = self.view.state();
         state.nodes.get(&node).map_or_else(|| format!("node {node}"), |record| record.name.clone())
     }

@@ -1,11 +1,11 @@
 //! The summary that nodes exchange to find other branches, and this node's verdicts on the branches that it has seen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
 use gslb_sync::IgnorePoison;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -35,6 +35,14 @@ pub(super) struct Standing {
     pub(super) has_quorum: bool,
     pub(super) has_removed_receiver: bool,
     objection: Option<Objection>,
+    /// The members on the node's own branch that have committed a different log. Release 0.4 neither sends nor reads
+    /// this field.
+    #[serde(deserialize_with = "or_empty")]
+    pub(super) diverged: BTreeSet<u64>,
+}
+
+fn or_empty<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<u64>, D::Error> {
+    Ok(BTreeSet::deserialize(deserializer).unwrap_or_default())
 }
 
 /// The reason why a node does not move to another branch.
@@ -108,6 +116,7 @@ impl Core {
             has_quorum: self.has_fresh_quorum(),
             has_removed_receiver: state.has_removed(receiver),
             objection,
+            diverged: self.diverged_members(),
         }
     }
 
@@ -204,6 +213,14 @@ impl Core {
                     is_reachable: is_reachable(&side.lineage()),
                 });
             }
+        }
+        let diverged = self.diverged_members();
+        if !diverged.is_empty() {
+            conflicts.push(SideConflict {
+                nodes: diverged.iter().map(|id| (*id, self.name_of(*id))).collect(),
+                reason: ConflictReason::DivergedLogs,
+                is_reachable: diverged.iter().any(|id| self.messenger.links.reaches(*id)),
+            });
         }
         TakeoverStatus { conflicts, ..TakeoverStatus::default() }
     }

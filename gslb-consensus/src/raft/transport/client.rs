@@ -14,10 +14,12 @@ use tokio_rustls::TlsConnector;
 use super::address_book::AddressBook;
 use super::links::Links;
 use super::relay;
+use super::upload::Uploads;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use crate::raft::simulation::{DeliveryError, Transport, deliver_request};
 use crate::raft::takeover::{BRANCH_HEADER, Branch};
 use crate::raft::timers::Timers;
+use crate::raft::view::View;
 use gslb_identity::{Identity, IdentityError, NodeTls, classify_tls_error};
 
 /// The request header that carries the data directory UUID that the receiver must have.
@@ -29,18 +31,28 @@ pub(crate) const DATA_HEADER: &str = "x-gslb-data";
 pub(crate) enum Lane {
     /// For heartbeats and votes, which are small and urgent.
     Urgent,
-    /// For log entries, forwarded writes and the daemon's own requests.
+    /// For log entries.
     Log,
-    /// For snapshots, which are large and slow.
-    Snapshot,
+    /// For snapshots, files, and large commands before they enter the log. The timeout of a response applies to each of
+    /// its parts.
+    Bulk,
+    /// For forwarded commands, reads and the daemon's own requests, which must work while a node is behind.
+    Request,
 }
 
-/// Extra keep-alive timeout on the log connection, where the reply to a ping may be queued behind log entries. HTTP/2
-/// has at most 1 MiB of a body in flight, and the link is assumed to carry at least 1 MB/s.
-const LOG_QUEUE_DELAY: Duration = Duration::from_secs(2);
+impl Lane {
+    pub(super) const ALL: [Self; 4] = [Self::Urgent, Self::Log, Self::Bulk, Self::Request];
 
-/// Extra keep-alive timeout on the snapshot connection, which may be as slow as 64 KiB/s.
-const SNAPSHOT_QUEUE_DELAY: Duration = Duration::from_secs(20);
+    /// Returns the extra timeout for the reply to a keep-alive ping, which may be queued behind a request body. No ping
+    /// is sent while responses arrive.
+    const fn queue_delay(self) -> Duration {
+        match self {
+            Self::Urgent => Duration::ZERO,
+            Self::Log | Self::Request => Duration::from_secs(2),
+            Self::Bulk => Duration::from_secs(20),
+        }
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
@@ -64,6 +76,8 @@ pub(crate) enum CallError {
 pub(crate) struct Messenger {
     carrier: Carrier,
     pub(in crate::raft) links: Links,
+    pub(in crate::raft) uploads: Uploads,
+    pub(super) view: Arc<View>,
     /// The [`Branch`] on which Raft was last started.
     branch: AtomicU64,
 }
@@ -78,23 +92,25 @@ struct Clients {
     lanes: CurrentClients<Lanes>,
 }
 
-/// One HTTP client for each kind of message (urgent, log and snapshot). Each client has its own connection to every
-/// node.
+/// One HTTP client for each lane. Each client has its own connection to every node.
 struct Lanes {
     urgent: Client,
     log: Client,
-    snapshot: Client,
+    bulk: Client,
+    request: Client,
 }
 
 impl Lanes {
     fn new(
         tls: &NodeTls,
         addresses: &Arc<AddressBook>,
-        base_timeout: Duration,
+        timers: Timers,
     ) -> Result<Self, IdentityError> {
-        let client = |queue_delay: Duration| -> Result<Client, IdentityError> {
-            let (connect, keep_alive, keep_alive_reply) =
-                (base_timeout, base_timeout, base_timeout + queue_delay);
+        let base_timeout = timers.election();
+        let client = |lane: Lane| -> Result<Client, IdentityError> {
+            // Ping often, so that a connection that a firewall has forgotten is replaced before a leader gives up.
+            let keep_alive = if lane == Lane::Bulk { base_timeout } else { timers.ping_interval() };
+            let (connect, keep_alive_reply) = (base_timeout, base_timeout + lane.queue_delay());
             dial::builder(
                 tls,
                 Arc::clone(addresses),
@@ -103,18 +119,16 @@ impl Lanes {
             .build()
             .map_err(|error| IdentityError::Crypto(with_causes(&error)))
         };
-        Ok(Self {
-            urgent: client(Duration::ZERO)?,
-            log: client(LOG_QUEUE_DELAY)?,
-            snapshot: client(SNAPSHOT_QUEUE_DELAY)?,
-        })
+        let [urgent, log, bulk, request] = Lane::ALL.map(client);
+        Ok(Self { urgent: urgent?, log: log?, bulk: bulk?, request: request? })
     }
 
     fn client(&self, lane: Lane) -> &Client {
         match lane {
             Lane::Urgent => &self.urgent,
             Lane::Log => &self.log,
-            Lane::Snapshot => &self.snapshot,
+            Lane::Bulk => &self.bulk,
+            Lane::Request => &self.request,
         }
     }
 }
@@ -139,20 +153,22 @@ impl Messenger {
         identity: &Arc<Identity>,
         addresses: &Arc<AddressBook>,
         timers: Timers,
+        view: Arc<View>,
     ) -> Result<Self, IdentityError> {
-        let (addresses, base_timeout) = (Arc::clone(addresses), timers.election());
-        let factory = move |tls: &NodeTls| Lanes::new(tls, &addresses, base_timeout);
+        let addresses = Arc::clone(addresses);
+        let factory = move |tls: &NodeTls| Lanes::new(tls, &addresses, timers);
         let lanes = CurrentClients::new(identity, Box::new(factory))?;
         let carrier = Carrier::Http(Box::new(Clients { identity: Arc::clone(identity), lanes }));
-        Ok(Self { carrier, links: Links::default(), branch: AtomicU64::default() })
+        Ok(Self::with_carrier(carrier, view))
     }
 
-    pub(crate) fn simulated(post: Arc<dyn Transport>) -> Self {
-        Self {
-            carrier: Carrier::Simulated(post),
-            links: Links::default(),
-            branch: AtomicU64::default(),
-        }
+    pub(crate) fn simulated(post: Arc<dyn Transport>, view: Arc<View>) -> Self {
+        Self::with_carrier(Carrier::Simulated(post), view)
+    }
+
+    fn with_carrier(carrier: Carrier, view: Arc<View>) -> Self {
+        let (links, uploads, branch) = Default::default();
+        Self { carrier, links, uploads, view, branch }
     }
 
     pub(crate) fn is_simulated(&self) -> bool {
@@ -257,17 +273,31 @@ impl Clients {
     ) -> Result<(StatusCode, Bytes), CallError> {
         let url = format!("https://{}{path}", self.identity.host_of(node));
         let mut request =
-            self.lanes.get(|lanes| lanes.client(lane)).request(method, url).body(body).timeout(ttl);
+            self.lanes.get(|lanes| lanes.client(lane)).request(method, url).body(body);
+        if lane != Lane::Bulk {
+            request = request.timeout(ttl);
+        }
         if !data_uuid.is_empty() {
             request = request.header(DATA_HEADER, data_uuid);
         }
         if let Some(branch) = branch.filter(|branch| *branch != Branch::ORIGINAL) {
             request = request.header(BRANCH_HEADER, branch.header());
         }
-        let response = request.send().await.map_err(|error| classify_error(&error))?;
-        let status = response.status();
-        Ok((status, response.bytes().await.map_err(|error| classify_error(&error))?))
+        let mut response = within(ttl, request.send()).await?;
+        let mut body = Vec::new();
+        while let Some(part) = within(ttl, response.chunk()).await? {
+            body.extend_from_slice(&part);
+        }
+        Ok((response.status(), body.into()))
     }
+}
+
+async fn within<T>(
+    ttl: Duration,
+    step: impl Future<Output = reqwest::Result<T>>,
+) -> Result<T, CallError> {
+    let result = timeout(ttl, step).await.map_err(|late| CallError::Timeout(late.to_string()))?;
+    result.map_err(|error| classify_error(&error))
 }
 
 /// Classifies a request error, distinguishing requests that never arrived from requests with an unknown outcome.

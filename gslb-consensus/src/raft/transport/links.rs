@@ -83,6 +83,15 @@ impl Links {
             || self.0.lock().ignore_poison().get(&node).is_some_and(|link| link.failures == 0)
     }
 
+    /// Returns whether `node` has stopped responding to pings, and no relay reaches it.
+    pub(in crate::raft) fn is_down(&self, node: u64) -> bool {
+        self.has_failed(node) && self.relay_to(node).is_none()
+    }
+
+    fn has_failed(&self, node: u64) -> bool {
+        self.0.lock().ignore_poison().get(&node).is_some_and(|link| link.failures >= FAILURES_MIN)
+    }
+
     /// Returns for how long `node` has had no contact with this member (`own_id`), or with any member that it reaches.
     /// Both directions count, because a node that only receives requests cannot update its votes.
     pub(in crate::raft) fn silence(&self, own_id: u64, node: u64) -> Duration {
@@ -135,8 +144,13 @@ impl Cluster {
     /// Returns the member that relays this node's requests to `node`, if the direct link is down.
     pub fn relay_to(&self, node: u64) -> Option<u64> {
         let links = &self.core.messenger.links;
-        let is_down = links.0.lock().ignore_poison().get(&node)?.failures >= FAILURES_MIN;
-        links.relay_to(node).filter(|_| is_down)
+        links.relay_to(node).filter(|_| links.has_failed(node))
+    }
+
+    /// Returns whether a member responds to pings. They fit into one small packet, so they can pass where nothing else
+    /// does.
+    pub fn is_alive(&self, node: u64) -> bool {
+        self.core.messenger.links.reaches(node)
     }
 }
 

@@ -14,8 +14,9 @@ use tokio_rustls::TlsAcceptor;
 
 use gslb_identity::{Identity, Peer};
 
-/// Maximum number of concurrent connections, including connections in a handshake.
-const CONNECTIONS_MAX: usize = 512;
+/// Maximum number of concurrent connections, including connections in a handshake. An observer has two while it
+/// downloads a file.
+const CONNECTIONS_MAX: usize = 1_024;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 

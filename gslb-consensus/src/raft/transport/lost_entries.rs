@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use tokio::time::Instant;
 
+use super::messages::Appended;
 use crate::raft::types::TypeConfig;
 
 const REPORT_DURATION: Duration = Duration::from_secs(86_400);
@@ -45,24 +46,16 @@ pub(crate) struct Confirmed {
 
 impl Confirmed {
     /// Processes the response to an append request. Returns whether the follower has lost acknowledged entries.
-    pub(crate) fn detect_loss(
-        &mut self,
-        prev: u64,
-        last: u64,
-        answer: &AppendEntriesResponse<TypeConfig>,
-    ) -> bool {
+    pub(crate) fn detect_loss(&mut self, prev: u64, last: u64, answer: &Appended) -> bool {
         match answer {
-            AppendEntriesResponse::Success => self.end = self.end.max(last),
-            AppendEntriesResponse::PartialSuccess(upto) => {
-                self.end = self.end.max(upto.map_or(0, |id| id.index + 1));
-            }
-            AppendEntriesResponse::Conflict if prev <= self.end && prev > 0 => {
+            Appended::Success => self.end = self.end.max(last),
+            Appended::Conflict if prev <= self.end && prev > 0 => {
                 // Reset the acknowledged index, because the leader now searches backwards for the point where the logs
                 // match.
                 self.end = 0;
                 return true;
             }
-            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => {}
+            Appended::Conflict | Appended::HigherVote(_) => {}
         }
         false
     }
@@ -78,8 +71,8 @@ pub(crate) fn index_range(request: &AppendEntriesRequest<TypeConfig>) -> (u64, u
 mod tests {
     use super::*;
 
-    const CONFLICT: AppendEntriesResponse<TypeConfig> = AppendEntriesResponse::Conflict;
-    const SUCCESS: AppendEntriesResponse<TypeConfig> = AppendEntriesResponse::Success;
+    const CONFLICT: Appended = Appended::Conflict;
+    const SUCCESS: Appended = Appended::Success;
 
     #[test]
     fn conflict_beyond_acknowledged_index_is_not_a_loss() {

@@ -1,7 +1,7 @@
 //! Version 1 wire layouts of the Raft messages, built from the types in [`super::wire`].
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
@@ -40,8 +40,40 @@ impl Wire for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-/// Wire layout of an AppendEntries response. `kind` is 0 for success, 1 for partial success, 2 for a conflict and 3 for
-/// a higher vote.
+/// The response to an AppendEntries request, without the log IDs that the sender knows from its request.
+#[derive(Clone, Copy)]
+pub(crate) enum Appended {
+    Success,
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl Appended {
+    pub(super) fn new(result: &AppendResult<TypeConfig>) -> Self {
+        match result {
+            Ok(_) => Self::Success,
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(*vote),
+        }
+    }
+
+    pub(super) fn result_of(
+        self,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> Result<AppendResult<TypeConfig>, WireError> {
+        Ok(match (self, request.prev_log_id) {
+            (Self::Success, prev) => Ok(request.entries.last().map(|entry| entry.log_id).or(prev)),
+            (Self::Conflict, Some(log_id)) => Err(AppendError::Conflict { log_id, hint: None }),
+            (Self::Conflict, None) => {
+                return Err(WireError::new("a conflict before the first entry"));
+            }
+            (Self::HigherVote(vote), _) => Err(AppendError::HigherVote(vote)),
+        })
+    }
+}
+
+/// Wire layout of an AppendEntries response. `kind` is 0 for success, 2 for a conflict and 3 for a higher vote. No
+/// release sends kind 1 or a `log_id`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AppendedV1 {
     kind: u8,
@@ -49,23 +81,21 @@ pub(crate) struct AppendedV1 {
     vote: Option<VoteV1>,
 }
 
-impl Wire for AppendEntriesResponse<TypeConfig> {
+impl Wire for Appended {
     type V1 = AppendedV1;
 
     fn to_v1(&self) -> AppendedV1 {
-        let (kind, log_id, vote) = match self {
-            Self::Success => (0, None, None),
-            Self::PartialSuccess(log_id) => (1, log_id.to_v1(), None),
-            Self::Conflict => (2, None, None),
-            Self::HigherVote(vote) => (3, None, Some(vote.to_v1())),
+        let (kind, vote) = match self {
+            Self::Success => (0, None),
+            Self::Conflict => (2, None),
+            Self::HigherVote(vote) => (3, Some(vote.to_v1())),
         };
-        AppendedV1 { kind, log_id, vote }
+        AppendedV1 { kind, log_id: None, vote }
     }
 
     fn from_v1(v1: AppendedV1) -> Result<Self, WireError> {
         match (v1.kind, v1.vote) {
             (0, _) => Ok(Self::Success),
-            (1, _) => Ok(Self::PartialSuccess(Option::<LogId>::from_v1(v1.log_id)?)),
             (2, _) => Ok(Self::Conflict),
             (3, Some(vote)) => Ok(Self::HigherVote(Vote::from_v1(vote)?)),
             (other, _) => Err(WireError::new(format_args!("an append answer of kind {other}"))),
@@ -88,14 +118,15 @@ impl Wire for VoteRequest<TypeConfig> {
         VoteRequestV1 {
             vote: self.vote.to_v1(),
             last_log_id: self.last_log_id.to_v1(),
-            leadership_transfer: self.leadership_transfer,
+            leadership_transfer: self.leadership_transfer_from.is_some(),
         }
     }
 
     fn from_v1(v1: VoteRequestV1) -> Result<Self, WireError> {
         let last_log_id = Option::<LogId>::from_v1(v1.last_log_id)?;
         let mut request = Self::new(Vote::from_v1(v1.vote)?, last_log_id);
-        request.leadership_transfer = v1.leadership_transfer;
+        // The layout does not name the leader that authorised a transfer. The route fills it in.
+        request.leadership_transfer_from = v1.leadership_transfer.then_some(request.vote);
         Ok(request)
     }
 }

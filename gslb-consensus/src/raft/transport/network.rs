@@ -5,46 +5,44 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures::stream;
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes};
-use reqwest::{Body, Method, StatusCode};
-use tokio::io::AsyncReadExt;
+use reqwest::StatusCode;
 use tokio::sync::Semaphore;
 
 use super::address_book::AddressBook;
 use super::client::{CallError, Callee, Lane, Messenger};
 use super::lost_entries::{Confirmed, LostEntries, index_range};
+use super::messages::Appended;
+use super::upload::Payload;
 use super::wire::Wire;
+use crate::background::in_background;
+use crate::raft::agreement::Agreement;
 use crate::raft::disk::snapshots::SnapshotFile;
 use crate::raft::takeover::Branch;
-use crate::raft::types::{Dial, Snapshot, TypeConfig, Vote, command_len};
+use crate::raft::types::{Dial, Snapshot, TypeConfig, Vote};
 use gslb_model::digest::hex;
-
-const CHUNK_BYTES: usize = 64 << 10;
-
-/// The slowest link over which log entries must still get through, 1 MB/s.
-const SLOWEST_BYTES_PER_MS: usize = 1_000;
 
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) own_id: u64,
     /// The branch of this Raft instance. Its tasks may briefly outlive the move to another branch.
     pub(crate) branch: Branch,
-    /// Timeout for the response to log entries, in addition to the time needed to transmit them.
+    /// Timeout for the response to log entries, once they have been transmitted.
     pub(crate) append_timeout: Duration,
     pub(crate) messenger: Arc<Messenger>,
     /// Permit for sending a snapshot. Only one is sent at a time, because each uses much disk and network bandwidth.
     pub(crate) sending: Arc<Semaphore>,
     pub(crate) addresses: Arc<AddressBook>,
     pub(crate) lost_entries: Arc<LostEntries>,
+    pub(crate) agreement: Arc<Agreement>,
 }
 
 impl Network {
@@ -69,7 +67,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 
     async fn new_snapshot_client(&mut self, target: u64, dial: &Dial) -> Link {
-        self.link(Lane::Snapshot, target, dial)
+        self.link(Lane::Bulk, target, dial)
     }
 }
 
@@ -95,9 +93,8 @@ impl Link {
         ttl: Duration,
     ) -> Result<A, RPCError<TypeConfig>> {
         let network = |error| RPCError::Network(NetworkError::new(&error));
-        let body = request.encode().map_err(network)?;
-        let node = self.callee();
-        let answer = self.network.messenger.call(lane, Method::POST, path, node, body, ttl).await;
+        let body = request.encode_appending(Payload::default()).map_err(network)?;
+        let answer = self.network.messenger.post(lane, path, self.callee(), body, ttl).await;
         if let Err(CallError::Timeout(_)) = answer {
             let (id, target) = (self.network.own_id, self.target);
             return Err(RPCError::Timeout(Timeout { action: kind, id, target, timeout: ttl }));
@@ -133,18 +130,18 @@ impl RaftNetworkV2<TypeConfig> for Link {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let ttl = match self.lane {
             Lane::Urgent => option.soft_ttl(),
-            _ => self.network.append_timeout.max(option.soft_ttl()) + time_to_send(&rpc),
+            _ => self.network.append_timeout.max(option.soft_ttl()),
         };
-        let answer =
+        let answer: Appended =
             self.send(self.lane, "/raft/v1/append", RPCTypes::AppendEntries, &rpc, ttl).await?;
         let (prev, last) = index_range(&rpc);
         if self.confirmed.detect_loss(prev, last, &answer) {
             self.network.lost_entries.record(self.target);
         }
-        Ok(answer)
+        answer.result_of(&rpc).map_err(|error| RPCError::Network(NetworkError::new(&error)))
     }
 
     async fn vote(
@@ -201,41 +198,24 @@ impl Link {
         ttl: Duration,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let network = |reason: String| StreamingError::Network(NetworkError::from_string(reason));
+        let Network { messenger, agreement, branch, .. } = &self.network;
+        // A node with another history keeps its state until an admin has chosen a side.
+        if messenger.links.is_down(self.target) || agreement.differs(*branch, self.target) {
+            return Err(Unreachable::from_string("it cannot take a snapshot now").into());
+        }
         let permit = self.network.sending.acquire().await;
         let _permit = permit.map_err(|error| network(error.to_string()))?;
-        let file = tokio::fs::File::open(&snapshot.snapshot.path)
-            .await
-            .map_err(|error| network(error.to_string()))?;
-        let bytes = file.metadata().await.map_err(|error| network(error.to_string()))?.len();
-        let since = Instant::now();
+        let file = snapshot.snapshot.path.clone();
+        let file = in_background(move || std::fs::read(file)).await;
+        let file = file.map_err(|error| network(error.to_string()))?;
+        let (bytes, since) = (file.len(), Instant::now());
         // The vote is sent in the path, because the body is the unmodified snapshot file.
         let vote = vote.encode().map_err(|error| network(error.to_string()))?;
         let path = format!("/raft/v1/snapshot/{}", hex(&vote));
-        let node = self.callee();
-        let ttl = ttl + Duration::from_millis(bytes / SLOWEST_BYTES_PER_MS as u64);
-        let body = Body::wrap_stream(chunks(file));
-        let answer =
-            self.network.messenger.call(Lane::Snapshot, Method::POST, &path, node, body, ttl).await;
+        let answer = messenger.post(Lane::Bulk, &path, self.callee(), file.into(), ttl).await;
         let body = accepted(answer)?;
         let ms = since.elapsed().as_millis();
         tracing::info!(to = self.target, bytes, ms, "sent a snapshot");
         SnapshotResponse::decode(&body).map_err(|error| network(error.to_string()))
     }
-}
-
-/// Returns the time allowed for transmitting a request's commands, so that even a large command can get through.
-fn time_to_send(rpc: &AppendEntriesRequest<TypeConfig>) -> Duration {
-    let bytes: usize = rpc.entries.iter().map(command_len).sum();
-    Duration::from_millis((bytes / SLOWEST_BYTES_PER_MS) as u64)
-}
-
-fn chunks(
-    file: tokio::fs::File,
-) -> impl futures::Stream<Item = std::io::Result<Bytes>> + Send + 'static {
-    stream::try_unfold(file, |mut file| async move {
-        let mut chunk = vec![0; CHUNK_BYTES];
-        let read = file.read(&mut chunk).await?;
-        chunk.truncate(read);
-        Ok((read > 0).then(|| (Bytes::from(chunk), file)))
-    })
 }

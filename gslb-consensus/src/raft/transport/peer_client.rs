@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 
 use super::client::{CallError, Lane};
 use crate::raft::core::Core;
@@ -46,7 +46,15 @@ impl PeerClient {
         self.call(Method::POST, path, body.into(), timeout).await
     }
 
-    /// Sends a request on the cluster's runtime, which owns the connections.
+    /// Like `get`, but for a large response, which must neither delay other requests nor time out on a slow link.
+    pub async fn download(&self, path: &str) -> Result<(u16, Bytes), PeerError> {
+        let (messenger, id, path) = (Arc::clone(&self.core.messenger), self.id, path.to_owned());
+        if messenger.links.is_down(id) {
+            return Err(PeerError::Unreachable("it does not respond".to_owned()));
+        }
+        self.run(async move { messenger.download(Method::GET, &path, id).await }).await
+    }
+
     async fn call(
         &self,
         method: Method,
@@ -54,9 +62,18 @@ impl PeerClient {
         body: Bytes,
         timeout: Duration,
     ) -> Result<(u16, Bytes), PeerError> {
-        let (core, id, path) = (Arc::clone(&self.core), self.id, path.to_owned());
-        let call =
-            async move { core.messenger.call(Lane::Log, method, &path, id, body, timeout).await };
+        let (messenger, id, path) = (Arc::clone(&self.core.messenger), self.id, path.to_owned());
+        self.run(
+            async move { messenger.call(Lane::Request, method, &path, id, body, timeout).await },
+        )
+        .await
+    }
+
+    /// Runs a request on the cluster's runtime, which owns the connections.
+    async fn run(
+        &self,
+        call: impl Future<Output = Result<(StatusCode, Bytes), CallError>> + Send + 'static,
+    ) -> Result<(u16, Bytes), PeerError> {
         match self.core.runtime.spawn(call).await {
             Ok(Ok((status, body))) => Ok((status.as_u16(), body)),
             Ok(Err(CallError::Unreachable(reason))) => Err(PeerError::Unreachable(reason)),

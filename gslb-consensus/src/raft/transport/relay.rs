@@ -71,10 +71,8 @@ async fn forward(
 ) -> Result<Response, StatusCode> {
     let (sender, [node, lane, ttl_ms, branch], path) =
         parse(&peer, &request, TO).ok_or(StatusCode::BAD_REQUEST)?;
-    let lane = [Lane::Urgent, Lane::Snapshot]
-        .into_iter()
-        .find(|it| *it as u64 == lane)
-        .unwrap_or(Lane::Log);
+    let lane =
+        Lane::ALL.into_iter().find(|it| *it as u64 == lane).ok_or(StatusCode::BAD_REQUEST)?;
     let (head, body) = request.into_parts();
     let data_uuid =
         head.headers.get(DATA_HEADER).and_then(|uuid| uuid.to_str().ok()).unwrap_or_default();

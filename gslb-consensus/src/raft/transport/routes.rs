@@ -6,28 +6,30 @@ use std::time::Duration;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, FromRequest, Path, Request, State};
 use axum::http::{HeaderValue, StatusCode};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use futures::StreamExt;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
-};
-use tokio::io::AsyncWriteExt;
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use tokio::io::{AsyncWriteExt, BufWriter};
 use tokio::time::{Instant, timeout};
 
 use super::client::DATA_HEADER;
+use super::messages::Appended;
+use super::upload::{INCOMPLETE, MANIFEST_QUERY, PIECE_PATH};
 use super::wire::Wire;
-use super::{links, relay};
+use super::{download, links, relay};
 use crate::background::in_background;
 use crate::follow;
+use crate::raft::agreement;
 use crate::raft::changes::propose::Attempt;
 use crate::raft::changes::reads::confirmed_index;
 use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
 use crate::raft::emergency::{self, failovers};
 use crate::raft::founding;
+use crate::raft::leader::stalled_log;
 use crate::raft::takeover::{self, BRANCH_HEADER};
 use crate::raft::types::{Raft, Snapshot, TypeConfig, Vote};
 use gslb_identity::{Peer, recreate_file};
@@ -36,6 +38,8 @@ use gslb_state::{Envelope, Generation, Proof};
 
 /// Maximum size of a request with log entries or a command. axum's default is 2 MB.
 const MESSAGE_MAX_BYTES: usize = 64 << 20;
+
+const SPOOL_BUFFER_BYTES: usize = 256 << 10;
 
 const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -55,6 +59,10 @@ impl Refusal {
     fn unavailable(reason: impl ToString) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, reason)
     }
+
+    fn diverged() -> Self {
+        Self::new(StatusCode::MISDIRECTED_REQUEST, "the two nodes have committed different logs")
+    }
 }
 
 impl IntoResponse for Refusal {
@@ -71,7 +79,7 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
     let extra = extra.merge(emergency::router(Arc::clone(&core)));
     if core.observer.is_some() {
         // An observer serves no Raft routes.
-        return feed.merge(extra);
+        return feed.merge(extra).layer(from_fn(download::compress));
     }
     let own = Router::new()
         .route("/raft/v1/append", post(append))
@@ -79,6 +87,9 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route("/raft/v1/prevote", post(pre_vote))
         .route("/raft/v1/transfer", post(transfer))
         .route("/raft/v1/snapshot/{vote}", post(snapshot).layer(DefaultBodyLimit::disable()))
+        .route(PIECE_PATH, post(piece))
+        .route(agreement::PATH, post(agreement::respond))
+        .route(stalled_log::PATH, get(silence))
         .route(founding::PATH, get(hello))
         .route(
             links::PATH,
@@ -98,7 +109,8 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .with_state(Arc::clone(&core));
     let standing = takeover::routes::standing_route().with_state(Arc::clone(&core));
     let admitted = || from_fn_with_state(Arc::clone(&core), refuse_removed);
-    let direct = standing.merge(own.merge(feed).merge(extra).layer(admitted()));
+    let direct = own.merge(feed).merge(extra).layer(from_fn(download::compress));
+    let direct = standing.merge(direct.layer(admitted()));
     relay::router(Arc::clone(&core), direct.clone()).layer(admitted()).merge(direct)
 }
 
@@ -136,7 +148,7 @@ async fn refuse_removed(
     next.run(request).await
 }
 
-/// A request from another node to a Raft route. It is accepted only if the sender is a node on the same branch, and
+/// A request from another node to a Raft route. It is accepted only if the sender is a node with the same history, and
 /// if this node has the data directory that the sender expects.
 struct Call<B = Bytes> {
     core: Arc<Core>,
@@ -148,18 +160,43 @@ struct Call<B = Bytes> {
 impl<B: FromRequest<Arc<Core>>> FromRequest<Arc<Core>> for Call<B> {
     type Rejection = Response;
 
-    async fn from_request(request: Request, core: &Arc<Core>) -> Result<Self, Response> {
+    async fn from_request(mut request: Request, core: &Arc<Core>) -> Result<Self, Response> {
         let peer = request.extensions().get::<Peer>().cloned();
         let expected_uuid = request.headers().get(DATA_HEADER).cloned();
         let branch = request.headers().get(BRANCH_HEADER).cloned();
         let is_hello = request.uri().path() == founding::PATH;
+        let check = || {
+            let (from, raft) = admit(core, peer.as_ref(), expected_uuid.as_ref())?;
+            // Check the branch after taking the Raft handle. In the other order, a move to another branch could fall
+            // between the two steps.
+            check_branch(core, branch.as_ref(), is_hello)?;
+            if core.agreement.differs(core.messenger.branch(), from) {
+                return Err(Refusal::diverged());
+            }
+            Ok((from, raft))
+        };
+        if request.uri().query() == Some(MANIFEST_QUERY) {
+            // Refuse the request before its pieces are sent.
+            check().map_err(IntoResponse::into_response)?;
+            request = assemble(core, request).await?;
+        }
         let body = B::from_request(request, core).await.map_err(IntoResponse::into_response)?;
-        let admitted = admit(core, peer.as_ref(), expected_uuid.as_ref());
-        let (from, raft) = admitted.map_err(IntoResponse::into_response)?;
-        // Check the branch after taking the Raft handle. In the other order, a move to another branch could fall between
-        // the two steps.
-        check_branch(core, branch.as_ref(), is_hello).map_err(IntoResponse::into_response)?;
+        let (from, raft) = check().map_err(IntoResponse::into_response)?;
         Ok(Self { core: Arc::clone(core), from, raft, body })
+    }
+}
+
+/// Replaces the manifest in a request with the body that it describes. Otherwise returns a response that lists the
+/// missing pieces.
+async fn assemble(core: &Core, request: Request) -> Result<Request, Response> {
+    let invalid = |reason: String| Refusal(StatusCode::BAD_REQUEST, reason).into_response();
+    let (head, body) = request.into_parts();
+    let manifest = axum::body::to_bytes(body, MESSAGE_MAX_BYTES).await;
+    let manifest = manifest.map_err(|error| invalid(error.to_string()))?;
+    let manifest = postcard::from_bytes(&manifest).map_err(|error| invalid(error.to_string()))?;
+    match core.inbox.take(manifest) {
+        Ok(body) => Ok(Request::from_parts(head, Body::from_stream(futures::stream::iter(body)))),
+        Err(missing) => Err((INCOMPLETE, Vec::from_iter(missing).concat()).into_response()),
     }
 }
 
@@ -225,15 +262,35 @@ fn check_sender(vote: &Vote, from: u64) -> Result<(), Refusal> {
 
 async fn append(call: Call) -> Answer {
     let request = call.message::<AppendEntriesRequest<TypeConfig>>(|request| &request.vote)?;
+    if call.core.would_undo_commit(&call.raft, &request).await {
+        return Err(Refusal::diverged());
+    }
+    if !request.entries.is_empty() {
+        call.core.inbox.record_entries();
+    }
     let response = call.raft.append_entries(request).await.map_err(Refusal::unavailable)?;
-    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+    let response = Appended::new(&response);
+    if !matches!(response, Appended::HigherVote(_)) {
         call.core.record_leader_contact();
     }
     write(&response)
 }
 
+async fn piece(call: Call) -> Result<(), StatusCode> {
+    call.core.inbox.store(&call.body).ok_or(StatusCode::BAD_REQUEST)
+}
+
+/// Returns the time since this node last received any bytes of log entries, for a leader that commits nothing.
+async fn silence(call: Call) -> Answer {
+    postcard::to_stdvec(&call.core.inbox.silence()).map_err(Refusal::unavailable)
+}
+
 async fn vote(call: Call) -> Answer {
-    let request = call.message::<VoteRequest<TypeConfig>>(|request| &request.vote)?;
+    let mut request = call.message::<VoteRequest<TypeConfig>>(|request| &request.vote)?;
+    // The target of a leadership transfer campaigns in the term after that of its leader.
+    let leader = call.core.metrics().map(|metrics| metrics.vote);
+    let leader = leader.filter(|vote| vote.leader_id.term + 1 == request.vote.leader_id.term);
+    request.leadership_transfer_from = request.leadership_transfer_from.and(leader);
     write(&call.raft.vote(request).await.map_err(Refusal::unavailable)?)
 }
 
@@ -266,7 +323,8 @@ async fn snapshot(Path(vote): Path<String>, call: Call<Body>) -> Answer {
 }
 
 async fn receive(file: &SnapshotFile, body: Body) -> std::io::Result<()> {
-    let mut spool = tokio::fs::File::from_std(recreate_file(&file.path, 0o600)?);
+    let spool = tokio::fs::File::from_std(recreate_file(&file.path, 0o600)?);
+    let mut spool = BufWriter::with_capacity(SPOOL_BUFFER_BYTES, spool);
     let mut stream = body.into_data_stream();
     let mut bytes: u64 = 0;
     while let Some(chunk) = timeout(SNAPSHOT_STALL_TIMEOUT, stream.next()).await? {
@@ -277,7 +335,8 @@ async fn receive(file: &SnapshotFile, body: Body) -> std::io::Result<()> {
         }
         spool.write_all(&chunk).await?;
     }
-    spool.sync_all().await
+    spool.flush().await?;
+    spool.get_ref().sync_all().await
 }
 
 /// Passes a received snapshot to Raft. A corrupt snapshot is rejected before it reaches Raft.

@@ -26,6 +26,10 @@ pub(in crate::raft) enum Pace {
     BytesPerSecond(usize),
     /// Stalls after this many bytes, until the link is released.
     StallsAfter(usize),
+    /// Closes each connection after this many bytes.
+    BreaksAfter(usize),
+    /// Stalls a connection for ever once this many bytes arrive at once, as an MTU black hole does.
+    StallsAtReadOf(usize),
 }
 
 /// A proxied link to one node. It stops accepting connections when dropped.
@@ -107,7 +111,9 @@ async fn forward(
                 let _ = gate.wait_for(|released| *released).await;
                 stalled.fetch_sub(1, Ordering::Relaxed);
             }
-            Pace::StallsAfter(_) => {}
+            Pace::BreaksAfter(bytes) if carried > bytes => return,
+            Pace::StallsAtReadOf(bytes) if count >= bytes => pending().await,
+            Pace::StallsAfter(_) | Pace::BreaksAfter(_) | Pace::StallsAtReadOf(_) => {}
         }
         if to.write_all(&piece[..count]).await.is_err() {
             return;

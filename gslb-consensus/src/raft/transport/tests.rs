@@ -4,18 +4,22 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
 use super::slow_link::{Pace, SlowLink};
+use crate::pieces::tests::noise;
 use crate::raft::changes::large_config_tests::one_zone;
-use crate::raft::test_cluster::{STEP_TIMEOUT, TestCluster, shutdown, until, voters, write};
+use crate::raft::test_cluster::{
+    STEP_TIMEOUT, TestCluster, shutdown, until, voters, wait_for_index, wait_until_founded, write,
+};
 use crate::raft::*;
+use gslb_model::digest::hex;
 use gslb_model::limits::PROPOSALS_MAX;
 use gslb_slowdown::scaled;
 use gslb_state::command::PassTime;
 use gslb_state::{Command, Proof, Reply};
 
-/// Builds a configuration with `records` records of 60,000 bytes each.
+/// Builds a configuration with `records` records of 60,000 bytes each, which cannot be compressed.
 pub(in crate::raft) fn large(records: usize) -> Command {
-    let bytes = "5a".repeat(60_000);
-    let record = |number| format!("x{number} TYPE65280 \\# 60000 {bytes}\n");
+    let record =
+        |number| format!("x{number} TYPE65280 \\# 60000 {}\n", hex(&noise(number, 60_000)));
     Command::PutConfig(one_zone((0..records).map(record)))
 }
 
@@ -85,16 +89,71 @@ async fn stalled_snapshot_delays_neither_heartbeats_nor_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn snapshot_completes_over_slow_link() {
+async fn snapshot_resumes_on_a_new_connection() {
     let mut lab = TestCluster::new();
-    // The reply to a keep-alive ping is queued behind snapshot data for seconds. That must not restart the transfer.
-    let pace = Pace::BytesPerSecond(256 << 10);
-    let ([one, two, three], _link) = joining(&mut lab, 35, pace).await;
-    let begun = Instant::now();
-    until(&three, "it has the state", |_, state| !state.config.zones.is_empty()).await;
-    println!("2 MiB in {:?}", begun.elapsed());
-    until(&three, "it votes", |s, _| voters(s) == [1, 2, 3]).await;
+    // No connection carries even half of the snapshot.
+    let ([one, two, three], _link) = joining(&mut lab, 70, Pace::BreaksAfter(1_500_000)).await;
+    until(&three, "it votes", |s, state| voters(s) == [1, 2, 3] && !state.config.zones.is_empty())
+        .await;
     shutdown([one, two, three]).await;
+}
+
+/// Starts three voters. Node 1 leads, and the `slow` nodes are reached through links with the given `pace`.
+async fn voters_behind(
+    lab: &mut TestCluster,
+    slow: &[u64],
+    pace: Pace,
+) -> ([Cluster; 3], Vec<SlowLink>) {
+    let mut links = Vec::new();
+    for id in slow {
+        let link = SlowLink::to(lab.address(*id).parse().unwrap(), pace).await;
+        lab.advertise(*id, link.address.port());
+        links.push(link);
+    }
+    let nodes = lab.start_three().await;
+    for node in &nodes {
+        wait_until_founded(node).await;
+    }
+    (nodes, links)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_change_overtakes_a_large_one_on_a_slow_link() {
+    let mut lab = TestCluster::new();
+    let ([one, two, three], _links) =
+        voters_behind(&mut lab, &[3], Pace::BytesPerSecond(100_000)).await;
+    let (sender, command) = (two.clone(), large(14));
+    let put = tokio::spawn(async move {
+        sender.propose_within(command, Origin::new("test"), scaled(STEP_TIMEOUT)).await
+    });
+    // The link needs 8 s. If the chunks blocked the log, at most one change per chunk would arrive in that time.
+    let mut overtaking = 0;
+    while !put.is_finished() {
+        let is_under_way = one.state().staged.bytes() > 0;
+        wait_for_index(&three, write(&one).await).await;
+        overtaking += usize::from(is_under_way && three.state().config.zones.is_empty());
+    }
+    assert!(matches!(put.await.unwrap(), Ok(Reply::Done { .. })));
+    assert!(overtaking > 8, "only {overtaking} changes");
+    until(&three, "it has the zone", |_, state| !state.config.zones.is_empty()).await;
+    shutdown([one, two, three]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_whose_entries_reach_no_quorum_steps_down() {
+    let mut lab = TestCluster::new();
+    let ([one, two, three], _links) =
+        voters_behind(&mut lab, &[2, 3], Pace::StallsAtReadOf(8_000)).await;
+    let leader = one.status().leader.unwrap();
+    let nodes = [one, two, three];
+    let (sender, other) = (nodes[leader as usize - 1].clone(), &nodes[leader as usize % 3]);
+    let records = std::iter::once(format!("x TYPE65280 \\# 30000 {}\n", "5a".repeat(30_000)));
+    let command = Command::PutConfig(one_zone(records));
+    // One attempt only, or the command would block the next leader too.
+    let _ = sender.propose_within(command, Origin::new("test"), Duration::from_millis(500)).await;
+    until(other, "another node leads", |s, _| s.leader.is_some_and(|id| id != leader)).await;
+    write(other).await;
+    shutdown(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

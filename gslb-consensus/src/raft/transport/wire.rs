@@ -36,7 +36,7 @@ pub(crate) trait Wire: Sized {
         self.encode_appending(Vec::new())
     }
 
-    fn encode_appending(&self, bytes: Vec<u8>) -> Result<Vec<u8>, WireError> {
+    fn encode_appending<W: std::io::Write>(&self, bytes: W) -> Result<W, WireError> {
         postcard::to_io(&self.to_v1(), bytes).map_err(WireError::new)
     }
 

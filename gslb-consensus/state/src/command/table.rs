@@ -149,6 +149,7 @@ commands! {
     268 = MarkSilent(sites::MarkSilent): REPORT cluster final silent;
     269 = ReportUplink(sites::ReportUplink): REPORT cluster final silent;
     270 = RecordFailovers(sites::RecordFailovers): ADMINISTRATION cluster final silent;
+    271 = ReportBudget(nodes::ReportBudget): REPORT cluster final silent;
     7 = PassTime(super::PassTime): REPORT cluster final silent;
     8 = AddNode(NodeRecord): ADMINISTRATION cluster final silent;
     9 = PutNode(nodes::PutNode): ADMINISTRATION cluster final silent;

@@ -20,6 +20,7 @@ mod staging_tests;
 
 pub(crate) use changed_objects::ChangedObject;
 pub use chunk::{ChunkBytes, ChunkName};
+pub use chunker::Chunker;
 pub use details::ApplyDetails;
 pub use prepared::{PreparedConfig, Replacement};
 pub use put_config::PutConfig;

@@ -2,6 +2,7 @@
 
 mod add_node;
 mod add_observer;
+mod budget;
 mod desired_roles;
 mod disk;
 mod former;
@@ -16,6 +17,7 @@ mod witness;
 #[cfg(test)]
 mod tests;
 
+pub use budget::{Budget, ReportBudget};
 pub use desired_roles::{DesiredRole, DesiredRoles};
 pub use disk::{DiskPace, Space, SpaceLevel};
 pub use former::{FormerNode, FormerNodes};

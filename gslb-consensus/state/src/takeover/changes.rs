@@ -132,9 +132,10 @@ impl State {
         let common_len = self.lineage().common_len(&other.lineage());
         let forks = [&self.takeovers.records, &other.takeovers]
             .map(|takeovers| takeovers.get(common_len).map(|takeover| &takeover.fork));
-        let Some(fork) = forks.into_iter().flatten().min_by_key(|fork| fork.committed_index) else {
-            return (Vec::new(), 0);
-        };
+        // Without a takeover between them, the logs may have diverged at any entry.
+        let unknown = Fork::default();
+        let fork = forks.into_iter().flatten().min_by_key(|fork| fork.committed_index);
+        let fork = fork.unwrap_or(&unknown);
         // Older generations do not record their changes, so every log entry after the fork may be one.
         if !self.has(Feature::Takeover) {
             return (Vec::new(), self.index.saturating_sub(fork.committed_index));

@@ -31,6 +31,8 @@ pub enum ConflictReason {
     RivalTakeovers,
     /// The author of a choice is not an admin on the side that has to give way.
     InvalidChoice { actor: String },
+    /// The sides have committed different entries in one Raft log. This reason is never committed.
+    DivergedLogs,
 }
 
 impl ConflictReason {
@@ -42,6 +44,7 @@ impl ConflictReason {
             Self::MissingChanges { .. } => "missing_changes",
             Self::RivalTakeovers => "rival_takeovers",
             Self::InvalidChoice { .. } => "invalid_choice",
+            Self::DivergedLogs => "diverged_logs",
         }
     }
 }
@@ -64,6 +67,9 @@ impl fmt::Display for ConflictReason {
                 write!(f, "the returning nodes hold {count} {noun} that the survivors lack")
             }
             Self::RivalTakeovers => f.write_str("both sides have taken over"),
+            Self::DivergedLogs => f.write_str(
+                "the sides have committed different changes, probably because nodes were restored from old copies",
+            ),
             Self::InvalidChoice { actor } => {
                 write!(f, "{actor} chose a side, but is not an admin on both sides")
             }

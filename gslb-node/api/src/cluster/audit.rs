@@ -91,6 +91,9 @@ pub struct AuditVerdict {
     /// no records are known to be missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,
+    /// The members that have committed a different log, and so hold different records. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differs_from: Vec<String>,
 }
 
 /// The response to `GET /v1/audit/retention`. Without limits, all records are kept.

@@ -1,8 +1,8 @@
 //! The report of a node, and the list of nodes.
 
 use crate::{
-    AnycastReport, CertificateReport, DiskPace, FeedLine, NodeStatus, PendingChange, ReadLabel,
-    ServfailLine, Space, XdpLine, revision,
+    AnycastReport, Budget, CertificateReport, DiskPace, FeedLine, NodeStatus, PendingChange,
+    ReadLabel, ServfailLine, Space, XdpLine, revision,
 };
 use gslb_model::DnsName;
 use gslb_state::{Generation, Revision};
@@ -40,6 +40,9 @@ pub struct NodeReport {
     /// The IDs of the nodes that acknowledged log entries to this node and then lost them, within the last day.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lost_entries: BTreeSet<u64>,
+    /// The IDs of the nodes from which this node receives the messages of several processes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub clones: BTreeSet<u64>,
     /// The disk space of the node's data directory.
     #[serde(default)]
     pub space: Space,
@@ -152,15 +155,6 @@ pub struct NodeSettings {
     pub sets_rate_limit: bool,
     /// Whether the node makes scheduled backups.
     pub makes_backups: bool,
-}
-
-/// The resources that a node allows for building a large change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Budget {
-    /// The peak memory of the whole node during the build, in bytes.
-    pub memory_bytes: u64,
-    /// The CPU time of the build, in ms.
-    pub cpu_ms: u64,
 }
 
 /// The unfinished builds that delay the activation of a latency table or of GeoIP data.

@@ -345,5 +345,6 @@ string_enum! {
         References = "references",
         SiteLoss = "site_loss",
         FailoverSplit = "failover_split",
+        WitnessMemory = "witness_memory",
     }
 }

@@ -8,6 +8,7 @@ use futures::{StreamExt, stream};
 use gslb_dns_client::exchange::{QueryMode, UDP_PAYLOAD_SIZE, exchange_tcp, exchange_udp, query};
 use gslb_model::{DnsName, RecordRef, Zone};
 use hickory_proto::op::Message;
+use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 use hickory_proto::rr::{Name, RecordType};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -17,6 +18,9 @@ use std::net::SocketAddr;
 const CONCURRENT_NODES: usize = 64;
 /// The classic UDP size limit, in bytes, which old firewalls still enforce (RFC 1035 4.2.1).
 const CLASSIC_UDP_SIZE: usize = 512;
+
+/// Size of the padding that makes a query fill at least one Ethernet packet, in bytes.
+const PADDING_BYTES: usize = 2_000;
 
 struct Queries {
     small: Message,
@@ -169,7 +173,22 @@ async fn check_address(at: SocketAddr, node: &str, queries: &Queries, mut check:
         );
     }
     if udp.is_ok() && tcp.is_ok() {
+        check_path_mtu(at, node, &queries.small, &mut check).await;
         check_large_answer(at, node, &queries.large, check).await;
+    }
+}
+
+/// Checks that full-sized packets reach a node, by repeating a successful query with padding.
+async fn check_path_mtu(at: SocketAddr, node: &str, small: &Message, check: &mut Check<'_>) {
+    let mut padded = small.clone();
+    let padding = EdnsOption::Unknown(EdnsCode::Padding.into(), vec![0; PADDING_BYTES]);
+    padded.edns.get_or_insert_default().options_mut().insert(padding);
+    if exchange_tcp(at, &padded).await.is_err_and(|error| error.kind() == ErrorKind::TimedOut) {
+        check.warn(
+            format!("{node}: small packets arrive, but full-sized ones vanish (an MTU black hole)"),
+            "probes, zone transfers and DNS over TCP can hang: correct the MTU of the tunnels on the path, let \
+             firewalls pass ICMP, and set net.ipv4.tcp_mtu_probing = 1",
+        );
     }
 }
 

@@ -15,8 +15,8 @@ const VERIFY_TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Each node in the context file checks the hash chain in its own audit files, and compares it with the committed \
-state. The command reports the first invalid record. The exit code is 1 if a record is invalid or a node is \
-unreachable.
+state. The command reports the first invalid record. The exit code is 1 if a record is invalid, the nodes have \
+different histories, or a node is unreachable.
 
 Examples:
   gslbctl audit verify
@@ -61,7 +61,8 @@ impl Verify {
             error.for_node(member.map_or("the node", |(_, name)| name), &server)
         };
         let errors: Vec<CtlError> = errors.into_iter().map(name_node).collect();
-        let broken = verdicts.iter().any(|verdict| verdict.verdict.broken.is_some());
+        let broken =
+            verdicts.iter().any(|it| it.verdict.broken.is_some() || !it.differs_from.is_empty());
         output.show(&verdicts, |o| {
             o.table(&verdict_table(&verdicts));
             for verdict in &verdicts {
@@ -69,6 +70,13 @@ impl Verify {
                     let (node, number) = (&verdict.node, broken.number);
                     let message =
                         format!("{node}: record {number} in {}: {}", broken.place, broken.why);
+                    o.styled_line(Tone::Bad, &message);
+                }
+                if !verdict.differs_from.is_empty() {
+                    let (node, others) = (&verdict.node, verdict.differs_from.join(", "));
+                    let message = format!(
+                        "{node}: its history differs from that of {others} (gslbctl status)"
+                    );
                     o.styled_line(Tone::Bad, &message);
                 }
                 if verdict.verdict.expired > 0 {

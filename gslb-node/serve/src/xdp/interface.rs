@@ -12,6 +12,7 @@ pub(super) struct Interface {
     /// The totals in the report exclude the current attachment.
     report: InterfaceReport,
     preferred: Mode,
+    memory_bytes: u64,
     workers: Vec<Sender<Order>>,
     /// The settings of the device after the last attempt to attach. Attaching can reset the link, so a failed attempt
     /// is repeated only if the settings change or an operator requests it.
@@ -28,9 +29,10 @@ impl Interface {
     pub(super) fn new(
         report: InterfaceReport,
         preferred: Mode,
+        memory_bytes: u64,
         workers: Vec<Sender<Order>>,
     ) -> Self {
-        Self { report, preferred, workers, tried: None, active: None }
+        Self { report, preferred, memory_bytes, workers, tried: None, active: None }
     }
 
     pub(super) fn report(&self) -> InterfaceReport {
@@ -82,7 +84,7 @@ impl Interface {
     }
 
     fn attach(&mut self, device: Device) -> Result<(), XdpError> {
-        let (attachment, queues) = Attachment::open(&device, self.preferred)?;
+        let (attachment, queues) = Attachment::open(&device, self.preferred, self.memory_bytes)?;
         self.tried = Some(self.recount_queues(device));
         let state = InterfaceState::Active { mode: attachment.mode(), queues: queues.len() };
         self.hand_over(device.index, queues);

@@ -23,6 +23,8 @@ use std::sync::{Arc, Mutex};
 #[derive(Debug)]
 pub struct Xdp {
     preferred: Mode,
+    /// The memory for the frames of each interface, in bytes.
+    memory_bytes: u64,
     switch: Mutex<Switch>,
     reports: Mutex<Vec<InterfaceReport>>,
 }
@@ -59,16 +61,16 @@ pub enum InterfaceState {
 }
 
 impl Xdp {
-    /// Returns the settings for the named interfaces, or `None` if there are none.
-    pub fn new(interfaces: &[String], preferred: Mode) -> Option<Arc<Self>> {
+    /// Returns the settings for the named interfaces, which share `memory_bytes`. Returns `None` if there are none.
+    pub fn new(interfaces: &[String], preferred: Mode, memory_bytes: u64) -> Option<Arc<Self>> {
         let report = |name: &String| InterfaceReport {
             name: name.clone(),
             state: InterfaceState::Starting,
             totals: Totals::default(),
         };
         let reports = Mutex::new(interfaces.iter().map(report).collect());
-        (!interfaces.is_empty())
-            .then(|| Arc::new(Self { preferred, switch: Mutex::default(), reports }))
+        let memory_bytes = memory_bytes.checked_div(interfaces.len() as u64)?;
+        Some(Arc::new(Self { preferred, memory_bytes, switch: Mutex::default(), reports }))
     }
 
     /// Returns the state of each interface, which is at most a second old.

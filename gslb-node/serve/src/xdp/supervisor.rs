@@ -47,7 +47,8 @@ impl Supervisor {
         let (sender, requests) = mpsc::channel();
         let mut switch = xdp.switch.lock().ignore_poison();
         switch.supervisor = Some(sender);
-        let interface = |report| Interface::new(report, xdp.preferred, workers.to_vec());
+        let interface =
+            |report| Interface::new(report, xdp.preferred, xdp.memory_bytes, workers.to_vec());
         let task = Task {
             xdp: Arc::clone(xdp),
             counters: Arc::default(),

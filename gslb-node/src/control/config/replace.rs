@@ -18,6 +18,7 @@ use crate::control::changes::summaries::OMITTED;
 use crate::control::changes::{Changes, plan};
 use crate::health::secret_headers::withheld_notes;
 use crate::health::site_warnings::site_loss_notes;
+use crate::trial::witnesses::memory_notes;
 use crate::tsig;
 use crate::zones::HiddenReport;
 use axum::Json;
@@ -228,6 +229,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             hidden_notes(&state, next),
             lines(&risks(&state.config, next)),
             site_loss_notes(&state, next),
+            memory_notes(&state, next),
             meaning_notes(&state, next, put.past),
             runtime_notes(&state, next),
             record_notes(&state, next),

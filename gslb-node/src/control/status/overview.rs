@@ -35,12 +35,14 @@ pub(crate) async fn status(
     clients: Arc<Clients>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<StatusReply>> {
-    let (at, lookups, measurements) = tokio::join!(
+    // Each of these requests takes a round trip to the most distant node.
+    let (at, lookups, measurements, read) = tokio::join!(
         refresh_reports(&features.context),
         collect_lookups(&features.context, &features.host_names),
-        covering_measurements(&features.probes)
+        covering_measurements(&features.probes),
+        features.context.read(params.consistency)
     );
-    let (effective, read) = features.context.read_effective(params.consistency).await?;
+    let (effective, (_, read)) = (features.context.cluster.effective_state(), read?);
     let raft = features.context.cluster.status();
     let (members, observers) = known_nodes(&reports, &effective, &raft).await;
     let nodes = [&*members, &*observers].concat();

@@ -30,6 +30,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         is_stranger: raft.has_wrong_data_folder,
         stray: raft.stray,
         lost_entries: raft.lost_entries.clone(),
+        clones: raft.clones.clone(),
         space: raft.space,
         disk: raft.disk,
         ways: context.direct_links(),

@@ -48,19 +48,23 @@ pub(crate) async fn wait(
     let start = Instant::now();
     let deadline = start + Duration::from_millis(limit_ms);
     let state = context.cluster.state();
-    let conflicts = context.cluster.takeover_status().conflicts;
+    let other_side = |id: &u64| {
+        let mut conflicts = context.cluster.takeover_status().conflicts.into_iter();
+        conflicts.find(|side| side.nodes.contains_key(id)).as_ref().map(outcome_on_other_side)
+    };
     // Include the lost nodes: a lost node that responds is either about to rejoin, or on the other side of a conflict.
     let members = state.nodes.iter().filter(|(id, _)| !state.is_witness(**id));
     let waits = members.map(async |(id, record)| {
-        let outcome = match conflicts.iter().find(|side| side.nodes.contains_key(id)) {
-            Some(side) => outcome_on_other_side(side),
+        let outcome = match other_side(id) {
+            Some(outcome) => outcome,
             None => wait_for_node(&context, *id, params.revision, deadline).await,
         };
-        (record.name.clone(), outcome)
+        // The wait itself may have revealed a conflict.
+        (record.name.clone(), other_side(id).unwrap_or(outcome))
     });
     let mut outcomes = futures::future::join_all(waits).await;
     // The other side may also have nodes that this side has removed, or has never known.
-    for side in &conflicts {
+    for side in &context.cluster.takeover_status().conflicts {
         let unlisted = side.nodes.iter().filter(|(id, _)| !state.nodes.contains_key(*id));
         outcomes.extend(unlisted.map(|(_, name)| (name.clone(), outcome_on_other_side(side))));
     }
@@ -130,8 +134,7 @@ async fn until_served(context: &Context, revision: Revision) {
 
 enum WaitOutcome {
     Serves,
-    /// The node responded within the last 5 s but does not serve the requested revision. The value is the revision that
-    /// it last reported.
+    /// The node is alive, but does not serve the requested revision. The value is the revision that it last reported.
     Behind(Option<Revision>),
     /// The node has not responded for 5 s.
     Silent,
@@ -164,7 +167,7 @@ async fn wait_for_node(
         if report.as_ref().is_some_and(|report| serves(context, report, revision)) {
             return WaitOutcome::Serves;
         }
-        if report.is_none() && context.heartbeats.is_silent(id) {
+        if report.is_none() && context.heartbeats.is_silent(id) && !context.cluster.is_alive(id) {
             return WaitOutcome::Silent;
         }
         if Instant::now() + RETRY_DELAY >= deadline {

@@ -162,6 +162,10 @@ impl ClusterView<'_> {
             (WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
             (WarningCode::References, site_warnings::reference_notes(self.state, self.nodes)),
             (WarningCode::SiteLoss, site_warnings::site_loss_notes(self.state, &self.state.config)),
+            (
+                WarningCode::WitnessMemory,
+                trial::witnesses::memory_notes(self.state, &self.state.config),
+            ),
             (WarningCode::PartialWeight, self.remarks.share_notes(self.state)),
             (WarningCode::Probe, self.remarks.probe_findings(self.state, &FindingSeverity::Note)),
         ];

@@ -21,12 +21,27 @@ use std::{io, ptr, slice};
 
 /// Maximum number of frames in a batch.
 pub(crate) const BATCH: usize = 64;
-/// Number of frames of a socket.
+/// Maximum number of frames of a socket.
 pub(crate) const FRAMES: usize = RING_SIZE as usize;
+/// Minimum number of frames of a socket. A driver needs about as many to fill its receive ring.
+const FRAMES_MIN: usize = 512;
 /// Size of a frame. The kernel reserves the first 256 bytes.
 const FRAME_SIZE: u64 = 2_048;
 /// The socket option for the number of frames that one call sends in copy mode. The default is 32.
 const XDP_MAX_TX_SKB_BUDGET: i32 = 9;
+
+/// The size of the frames of all open sockets, in bytes.
+static FRAME_BYTES: AtomicU64 = AtomicU64::new(0);
+
+/// Returns the memory that the frames of all open queues lock, in bytes.
+pub fn frame_bytes() -> u64 {
+    FRAME_BYTES.load(Relaxed)
+}
+
+/// Returns the number of frames of a socket that should use at most `memory_bytes`.
+fn frame_count(memory_bytes: u64) -> usize {
+    (memory_bytes / FRAME_SIZE).clamp(FRAMES_MIN as u64, FRAMES as u64) as usize
+}
 
 /// The frame counts of a socket.
 #[derive(Clone, Copy, Debug, Default)]
@@ -98,10 +113,22 @@ pub(crate) struct XdpSocket {
     dropped: u64,
 }
 
+impl Drop for XdpSocket {
+    fn drop(&mut self) {
+        FRAME_BYTES.fetch_sub(self.memory.length as u64, Relaxed);
+    }
+}
+
 impl XdpSocket {
-    pub(crate) fn open(device_index: u32, queue: u32, preferred: Mode) -> io::Result<Self> {
+    pub(crate) fn open(
+        device_index: u32,
+        queue: u32,
+        preferred: Mode,
+        memory_bytes: u64,
+    ) -> io::Result<Self> {
+        let frames = frame_count(memory_bytes);
         let socket = Socket::new(Domain::from(libc::AF_XDP), Type::RAW, None)?;
-        let memory = Mapping::anonymous(FRAMES * FRAME_SIZE as usize)?;
+        let memory = Mapping::anonymous(frames * FRAME_SIZE as usize)?;
         let (addr, len) = (memory.start as u64, memory.length as u64);
         let area = libc::xdp_umem_reg_v1 { addr, len, chunk_size: FRAME_SIZE as u32, headroom: 0 };
         set_option(&socket, libc::XDP_UMEM_REG, &area)?;
@@ -126,10 +153,11 @@ impl XdpSocket {
                 monitor,
                 memory,
                 batch: Vec::with_capacity(BATCH),
-                free: (0..FRAMES as u64).map(|n| n * FRAME_SIZE).collect(),
+                free: (0..frames as u64).map(|n| n * FRAME_SIZE).collect(),
                 dropped: 0,
             }
         };
+        FRAME_BYTES.fetch_add(len, Relaxed);
         this.recycle();
         this.bind(device_index, queue, preferred)?;
         Ok(this)

@@ -91,5 +91,5 @@ fn exchange(socket: &UdpSocket, query: &[u8]) -> Vec<u8> {
 
 /// Attaches an XDP program to the server's device, as other software might.
 fn occupy(wire: &Wire) -> Attachment {
-    Attachment::open(&Device::find(&wire.server.device).unwrap(), Mode::Copy).unwrap().0
+    Attachment::open(&Device::find(&wire.server.device).unwrap(), Mode::Copy, u64::MAX).unwrap().0
 }
