@@ -18,7 +18,10 @@ const PLAIN: u8 = 0;
 const PIECE: u8 = 1;
 const KNOWN: u8 = 2;
 
-/// Returns the blocks of one message. They are compressed only as the connection takes them.
+/// Small blocks are sent together, because an HTTP/2 receiver closes a connection that floods it with tiny frames.
+const BATCH_BYTES_MIN: usize = 1_024;
+
+/// Returns the blocks of one message, in batches. They are compressed only as the connection takes them.
 pub(super) fn encode(
     message: Bytes,
     known: Arc<BTreeSet<PieceName>>,
@@ -29,11 +32,20 @@ pub(super) fn encode(
         true => block(KNOWN, &name),
         false => block(PIECE, &pieces::deflate(name.to_vec(), &piece)),
     });
-    small.map(|message| block(PLAIN, &message)).into_iter().chain(pieces)
+    let mut blocks = small.map(|message| block(PLAIN, &message)).into_iter().chain(pieces);
+    std::iter::from_fn(move || {
+        let mut batch = blocks.next()?;
+        while batch.len() < BATCH_BYTES_MIN
+            && let Some(next) = blocks.next()
+        {
+            batch.extend(next);
+        }
+        Some(batch.into())
+    })
 }
 
-fn block(kind: u8, content: &[u8]) -> Bytes {
-    [&[kind][..], &(content.len() as u16).to_le_bytes(), content].concat().into()
+fn block(kind: u8, content: &[u8]) -> Vec<u8> {
+    [&[kind][..], &(content.len() as u16).to_le_bytes(), content].concat()
 }
 
 #[derive(Default)]
@@ -115,6 +127,14 @@ mod tests {
         assert_eq!(decode(&mut decoder, &second).unwrap(), messages.concat());
         decoder.forget_pieces();
         assert!(decode(&mut decoder, &second).is_err());
+    }
+
+    #[test]
+    fn repetitive_message_gives_no_tiny_frames() {
+        let sizes =
+            Vec::from_iter(encode(vec![0; 1 << 20].into(), Arc::default()).map(|it| it.len()));
+        let (_, full) = sizes.split_last().unwrap();
+        assert!(!full.is_empty() && full.iter().all(|size| *size >= BATCH_BYTES_MIN), "{sizes:?}");
     }
 
     proptest! {
