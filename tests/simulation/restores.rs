@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Number of seeds that are run by default.
-pub(crate) const SEEDS: u64 = 6;
+pub(crate) const SEEDS: u64 = 12;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const POLLS_MAX: usize = 240;
@@ -82,7 +82,8 @@ impl RestoreLab {
         self.until_united().await;
         self.crash(restored).await;
         let copies = Vec::from_iter(restored.iter().map(Node::copy));
-        self.start(restored).await;
+        self.start_without_third_node().await;
+        self.network.repair_all();
         let (name, reason) = ("leaked".to_owned(), String::new());
         self.commit(3, Command::RemoveToken(RemoveToken { name, reason })).await;
         self.commit(3, token("newer")).await;
@@ -91,18 +92,25 @@ impl RestoreLab {
 
         self.crash(restored).await;
         restored.iter().zip(copies).for_each(|(node, copy)| node.restore(copy));
-        for (from, to) in [(1, 3), (2, 3), (3, 1), (3, 2)] {
-            self.network.cut(from, to, false);
+        self.start_without_third_node().await;
+        // Without a change, the log of the restored nodes is often just the start of the third node's log.
+        let has_changes = seed % 4 != 3;
+        if has_changes {
+            self.commit(1, token("restored")).await;
+            self.fill_log(1, random.below(24)).await;
         }
-        self.start(restored).await;
-        self.commit(1, token("restored")).await;
-        self.fill_log(1, random.below(24)).await;
         self.network.repair_all();
         let is_split = |cluster: &Cluster| {
             let conflicts = cluster.takeover_status().conflicts;
             conflicts.iter().any(|side| side.reason == ConflictReason::DivergedLogs)
         };
-        self.until("every node reports the split", is_split).await;
+        let has_healed = || !has_changes && self.tokens(1) == ["newer"];
+        self.until("every node reports the split", |it| is_split(it) || has_healed()).await;
+        if has_healed() {
+            self.until_united().await;
+            self.crash(&self.nodes).await;
+            return "the restored nodes caught up".to_owned();
+        }
         if seed.is_multiple_of(3) {
             self.crash(&self.nodes).await;
             self.start(&self.nodes).await;
@@ -118,7 +126,8 @@ impl RestoreLab {
         let via = self.cluster(1 + random.below(3));
         via.choose_side(chosen.to_owned(), admin("lab"), "restored".to_owned()).await.unwrap();
         self.until_united().await;
-        assert_eq!(self.tokens(1), [kept], "the revocation lasts on either side");
+        let kept = Vec::from_iter(has_changes.then_some(kept));
+        assert_eq!(self.tokens(1), kept, "the revocation lasts on either side");
         let state = self.cluster(1).state();
         let mut discarded = state.takeovers.discarded.iter().flat_map(|list| &list.changes);
         assert!(discarded.any(|record| record.change.contains(lost)), "{:?}", state.takeovers);
@@ -138,6 +147,18 @@ impl RestoreLab {
         };
         self.until("the other nodes report the clone", is_reported).await;
         simulation::crash(&clone).await;
+    }
+
+    /// Cuts node 3 off and starts the others. Node 1 gets a head start, so it usually wins the election.
+    async fn start_without_third_node(&self) {
+        for (from, to) in [(1, 3), (2, 3), (3, 1), (3, 2)] {
+            self.network.cut(from, to, false);
+        }
+        self.nodes[0].start().await;
+        sleep(Timers::Continent.quorum_timeout()).await;
+        self.nodes[1].start().await;
+        let has_quorum = |cluster: &Cluster| cluster.status().quorum_age_ms.is_some();
+        self.until("the two nodes have a leader", has_quorum).await;
     }
 
     async fn form(&self) {

@@ -27,14 +27,15 @@ use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Cluster;
 use super::core::Core;
 use super::takeover::Branch;
 use super::transport::client::Lane;
 use super::types::{LogId, Raft, TypeConfig};
+use super::{Cluster, Origin};
 use clones::Clones;
 use gslb_identity::Peer;
-use gslb_state::{Feature, LogHash, Revision};
+use gslb_state::command::PassTime;
+use gslb_state::{Command, Feature, LogHash, Revision};
 pub(super) use hashes::RecentHashes;
 
 pub(super) const PATH: &str = "/cluster/v1/log-hash";
@@ -125,7 +126,8 @@ impl Core {
         postcard::to_stdvec(&Checkpoint { process, branch, newest, differs_at }).unwrap_or_default()
     }
 
-    fn compare(&self, node: u64, message: &[u8]) -> Option<()> {
+    /// Processes the checkpoint of a member. Returns its newest revision, if it is on this node's branch.
+    fn compare(&self, node: u64, message: &[u8]) -> Option<Revision> {
         let theirs: Checkpoint = postcard::from_bytes(message).ok()?;
         let (agreement, branch) = (&self.agreement, Branch::of(&self.view.state()));
         agreement.clones.record(node, theirs.process);
@@ -142,19 +144,36 @@ impl Core {
             Some((index, true)) if Some(index) >= known => {
                 agreement.differences.lock().ignore_poison().remove(&(branch, node));
             }
-            _ => agreement.record(branch, node, known?),
+            _ => known.into_iter().for_each(|index| agreement.record(branch, node, index)),
         }
-        Some(())
+        theirs.newest.map(|(revision, _)| revision)
     }
 
-    async fn exchange_hashes(&self, node: u64) -> Option<()> {
-        if self.observer.is_some() || !self.view.state().has(Feature::LogHashes) {
-            return None;
-        }
+    /// Exchanges checkpoints with a member. Returns its newest revision, if it is on this node's branch.
+    async fn exchange_hashes(&self, node: u64) -> Option<Revision> {
         let (own, ttl) = (self.checkpoint_for(node), self.timers.ping_timeout());
         let response = self.messenger.call(Lane::Request, Method::POST, PATH, node, own, ttl).await;
         let (StatusCode::OK, theirs) = response.ok()? else { return None };
         self.compare(node, &theirs)
+    }
+
+    async fn check_member(self: &Arc<Self>, node: u64) -> Option<()> {
+        if self.observer.is_some() || !self.view.state().has(Feature::LogHashes) {
+            return None;
+        }
+        let theirs = self.exchange_hashes(node).await?;
+        // A restored leader may have written no command yet, so that its hashes match those of a member that is ahead.
+        // A command makes the difference visible to all members.
+        let state = self.view.state();
+        let is_known = self.diverged_members().contains(&node);
+        let own = if is_known { state.index } else { self.metrics()?.last_log_index? };
+        if theirs.history == state.history && theirs.index > own {
+            drop(state);
+            let (command, origin) = (Command::PassTime(PassTime {}), Origin::new(self.actor()));
+            self.propose_as_leader(command, origin, self.timers.election()).await.ok()?;
+            self.exchange_hashes(node).await?;
+        }
+        Some(())
     }
 }
 
@@ -162,7 +181,7 @@ impl Cluster {
     /// Compares the logs of this node and another member now, so that [`Self::takeover_status`] is up to date.
     pub async fn compare_logs(&self, node: u64) {
         let core = Arc::clone(&self.core);
-        let _ = self.core.runtime.spawn(async move { core.exchange_hashes(node).await }).await;
+        let _ = self.core.runtime.spawn(async move { core.check_member(node).await }).await;
     }
 }
 
@@ -188,7 +207,7 @@ pub(super) async fn run(core: Arc<Core>) {
         let mut others = BTreeSet::from_iter(core.view.state().nodes.keys().copied());
         others.remove(&core.identity.node_id);
         tokio::select! {
-            _ = join_all(others.into_iter().map(|node| core.exchange_hashes(node))) => {}
+            _ = join_all(others.into_iter().map(|node| core.check_member(node))) => {}
             () = core.closed() => {}
         }
         core.sleep_unless_closed(EXCHANGE_INTERVAL).await;
