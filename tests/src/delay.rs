@@ -8,7 +8,7 @@
 use gslb_slowdown::scaled;
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -19,6 +19,8 @@ pub struct DelayProxy {
     address: SocketAddr,
     ended: Arc<AtomicBool>,
     streams: Arc<Mutex<Vec<TcpStream>>>,
+    /// The time that a connection needs for each byte, in µs.
+    byte_us: Arc<AtomicU64>,
 }
 
 impl DelayProxy {
@@ -26,7 +28,9 @@ impl DelayProxy {
     pub fn start(listen: std::net::IpAddr, target: SocketAddr, delay: Duration) -> Self {
         let listener = TcpListener::bind((listen, 0)).expect("an address of this host");
         let address = listener.local_addr().expect("a bound socket has an address");
-        let proxy = Self { address, ended: Arc::default(), streams: Arc::default() };
+        let (ended, streams, byte_us) = Default::default();
+        let proxy = Self { address, ended, streams, byte_us };
+        let byte_us = Arc::clone(&proxy.byte_us);
         let (ended, streams) = (Arc::clone(&proxy.ended), Arc::clone(&proxy.streams));
         std::thread::spawn(move || {
             for client in listener.incoming() {
@@ -34,7 +38,8 @@ impl DelayProxy {
                     return;
                 }
                 // If the target is unreachable, just close the client's connection.
-                let _ = client.and_then(|client| forward(client, target, delay, &streams));
+                let _ =
+                    client.and_then(|client| forward(client, target, delay, &byte_us, &streams));
             }
         });
         proxy
@@ -42,6 +47,11 @@ impl DelayProxy {
 
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Limits each direction of each connection to a number of bytes per second, or removes the limit.
+    pub fn limit(&self, bytes_per_second: Option<u64>) {
+        self.byte_us.store(bytes_per_second.map_or(0, |rate| 1_000_000 / rate), Ordering::Relaxed);
     }
 }
 
@@ -61,6 +71,7 @@ fn forward(
     client: TcpStream,
     target: SocketAddr,
     delay: Duration,
+    byte_us: &Arc<AtomicU64>,
     streams: &Mutex<Vec<TcpStream>>,
 ) -> io::Result<()> {
     let server = TcpStream::connect_timeout(&target, scaled(Duration::from_secs(2)))?;
@@ -69,7 +80,8 @@ fn forward(
         let (from, to) = (from.try_clone()?, to.try_clone()?);
         let (sender, receiver) = channel();
         std::thread::spawn(move || read(from, &sender, delay));
-        std::thread::spawn(move || write(to, &receiver));
+        let byte_us = Arc::clone(byte_us);
+        std::thread::spawn(move || write(to, &receiver, &byte_us));
     }
     streams.lock().expect("the lock is not poisoned").extend([client, server]);
     Ok(())
@@ -89,14 +101,20 @@ fn read(mut from: TcpStream, to: &Sender<(Instant, Vec<u8>)>, delay: Duration) {
 }
 
 /// Writes each queued chunk when it is due.
-fn write(mut to: TcpStream, from: &Receiver<(Instant, Vec<u8>)>) {
+fn write(mut to: TcpStream, from: &Receiver<(Instant, Vec<u8>)>, byte_us: &AtomicU64) {
     for (due, bytes) in from {
         let mut left = due.saturating_duration_since(Instant::now());
         while !left.is_zero() {
             std::thread::park_timeout(left);
             left = due.saturating_duration_since(Instant::now());
         }
-        if bytes.is_empty() || to.write_all(&bytes).is_err() {
+        let send = |packet: &[u8]| {
+            let time_us = byte_us.load(Ordering::Relaxed) * packet.len() as u64;
+            std::thread::park_timeout(Duration::from_micros(time_us));
+            to.write_all(packet)
+        };
+        let size = if byte_us.load(Ordering::Relaxed) == 0 { usize::MAX } else { 1_500 };
+        if bytes.is_empty() || bytes.chunks(size).try_for_each(send).is_err() {
             break;
         }
     }

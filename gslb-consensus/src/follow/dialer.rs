@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use super::error::FollowError;
 use super::geoip_files::PIECE_BYTES;
+use super::traffic::Feed;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use crate::pieces::{DEFLATE_PARAMETER, ENCODED, inflate};
 use gslb_identity::{Identity, IdentityError, NodeTls};
@@ -37,15 +38,17 @@ pub(crate) struct Dialer {
     addresses: Arc<MemberAddresses>,
 }
 
+/// Each purpose has its own connection, so that large transfers delay nothing else.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
-    Feed,
+    /// The traffic feed and small requests.
+    Urgent,
+    MainFeed,
     File,
 }
 
 enum Transport {
-    /// The first client carries the feed and small requests. Files use the second, so that they do not delay the feed.
-    Http(CurrentClients<[Client; 2]>),
+    Http(CurrentClients<[Client; 3]>),
     Simulated(Arc<dyn SimulatedUpstream>),
 }
 
@@ -77,7 +80,7 @@ impl Dialer {
                 .build()
                 .map_err(|error| IdentityError::Crypto(with_causes(&error)))
         };
-        let factory = move |tls: &NodeTls| Ok([client(tls)?, client(tls)?]);
+        let factory = move |tls: &NodeTls| Ok([client(tls)?, client(tls)?, client(tls)?]);
         Ok(Self {
             transport: Transport::Http(CurrentClients::new(identity, Box::new(factory))?),
             addresses,
@@ -123,7 +126,19 @@ impl Dialer {
         path: &str,
         body: Bytes,
     ) -> Result<Response, FollowError> {
-        self.send(Purpose::Feed, upstream, method, path, body).await
+        self.send(Purpose::Urgent, upstream, method, path, body).await
+    }
+
+    /// Requests a feed. `pieces` names the pieces that this node already has.
+    pub(super) async fn follow(
+        &self,
+        feed: Feed,
+        upstream: &str,
+        query: &str,
+        pieces: Bytes,
+    ) -> Result<Response, FollowError> {
+        let purpose = if feed == Feed::Main { Purpose::MainFeed } else { Purpose::Urgent };
+        self.send(purpose, upstream, Method::GET, &format!("{}?{query}", feed.path()), pieces).await
     }
 
     async fn send(
@@ -138,15 +153,18 @@ impl Dialer {
             match &self.transport {
                 Transport::Http(clients) => {
                     let url = format!("https://{upstream}{path}");
-                    let client = clients
-                        .get(|[feed, files]| if purpose == Purpose::Feed { feed } else { files });
+                    let client = clients.get(|[urgent, main_feed, file]| match purpose {
+                        Purpose::Urgent => urgent,
+                        Purpose::MainFeed => main_feed,
+                        Purpose::File => file,
+                    });
                     let sent = client.request(method, url).body(body).send();
                     sent.await.map_err(|error| with_causes(&error))
                 }
                 Transport::Simulated(caller) => caller.call(upstream, method, path, body).await,
             }
         };
-        let limit = if purpose == Purpose::Feed { RESPONSE_TIMEOUT } else { FILE_RESPONSE_TIMEOUT };
+        let limit = if purpose == Purpose::File { FILE_RESPONSE_TIMEOUT } else { RESPONSE_TIMEOUT };
         let response =
             timeout(limit, response).await.unwrap_or_else(|_| Err("timed out".to_owned()));
         let response = response.map_err(FollowError::Lost)?;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::{Method, Response};
+use reqwest::Response;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -25,6 +25,7 @@ use super::deaths::{Attempt, Deaths};
 use super::dialer::Dialer;
 use super::error::FollowError;
 use super::round::Round;
+use super::traffic::Feed;
 use crate::dial::with_causes;
 use crate::pieces::ENCODED;
 use gslb_identity::Identity;
@@ -88,6 +89,7 @@ impl FeedProgress {
 }
 
 pub(crate) struct Follower {
+    pub(crate) feed: Feed,
     pub(crate) identity: Arc<Identity>,
     pub(crate) dialer: Arc<Dialer>,
     /// The configured upstream nodes, in order of preference.
@@ -107,6 +109,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
+    #[tracing::instrument(name = "feed", skip_all, fields(kind = ?self.feed))]
     pub(crate) async fn run(mut self) {
         let mut round = Round::default();
         loop {
@@ -175,16 +178,19 @@ impl Follower {
         let skips_large = self.deaths.skips_large();
         let is_partial = self.assembly.serving().is_some_and(|serving| serving.state().is_partial);
         // An observer that is short of memory cannot keep pieces.
-        let mut path = format!("/feed/v1/follow?versions={VERSIONS}&blocks={}", !skips_large);
+        let mut query = format!("versions={VERSIONS}&blocks={}", !skips_large);
         if let Some(mark) =
             self.assembly.mark().filter(|_| !(force_full || skips_large || is_partial))
         {
-            path = format!("{path}&revision={}&sum={}", mark.revision, mark.sum);
+            query = format!("{query}&revision={}&sum={}", mark.revision, mark.sum);
         }
         self.assembly.restart();
         self.assembly.skip_large(skips_large);
         Ok(Stream {
-            response: self.dialer.call(upstream, Method::GET, &path, self.blocks.restart()).await?,
+            response: self
+                .dialer
+                .follow(self.feed, upstream, &query, self.blocks.restart())
+                .await?,
             decoder: if skips_large {
                 FrameDecoder::skipping_large()
             } else {

@@ -14,7 +14,7 @@
 //!
 //! A relay is an observer that feeds other observers. The feed passes through at most two nodes before it reaches an
 //! observer, and never forms a loop. If an observer has crashed twice while handling the same state, it skips large
-//! objects such as zones; see `deaths`.
+//! objects such as zones; see `deaths`. A second, small feed overtakes large changes; see `traffic`.
 
 mod blocks;
 mod broadcast;
@@ -33,6 +33,7 @@ mod signature_store;
 mod state_saver;
 mod store;
 mod stream;
+mod traffic;
 
 pub use error::FollowError;
 pub use follower::FeedStatus;
@@ -43,8 +44,10 @@ pub use signature_store::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 
 pub(crate) use blocks::BlockDecoder;
 pub(crate) use broadcast::{FeedBroadcast, FeederStatus, Probes};
+pub(crate) use deaths::Deaths;
 pub(crate) use dialer::{Dialer, SimulatedUpstream};
 pub(crate) use follower::{FeedProgress, Follower};
 pub(crate) use routes::{FeedServer, router};
 pub(crate) use state_saver::StateSaver;
 pub(crate) use store::Store;
+pub(crate) use traffic::{Feed, publish_ahead};

@@ -21,6 +21,7 @@ use super::geoip_files::PlaceFileStore;
 use super::observer_reports::{ObserverReport, ObserverReports, RefusedObserver};
 use super::signature_store::SignatureStore;
 use super::stream::stream;
+use super::traffic::Feed;
 use crate::pieces::ENCODED;
 use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
@@ -40,6 +41,7 @@ pub(super) const VERSION_HEADER: &str = "x-gslb-feed";
 #[derive(Clone)]
 pub(crate) struct FeedServer {
     pub(crate) broadcast: Arc<FeedBroadcast>,
+    pub(crate) traffic: Arc<FeedBroadcast>,
     pub(crate) observer_reports: Arc<ObserverReports>,
     pub(crate) demands: Arc<ObserverReports>,
     pub(crate) geoip_files: Arc<PlaceFileStore>,
@@ -51,7 +53,8 @@ type Refusal = (StatusCode, String);
 
 pub(crate) fn router(server: FeedServer) -> Router {
     Router::new()
-        .route("/feed/v1/follow", get(follow))
+        .route(Feed::Main.path(), get(|query, call| follow(Feed::Main, query, call)))
+        .route(Feed::Traffic.path(), get(|query, call| follow(Feed::Traffic, query, call)))
         .route("/feed/v1/report", post(report))
         .route("/feed/v1/demand", post(demand))
         .route("/feed/v1/place/{sha256}", get(place))
@@ -122,10 +125,17 @@ fn admit(server: &FeedServer, peer: Option<&Peer>) -> Result<u64, Refusal> {
 }
 
 async fn follow(
+    feed: Feed,
     Query(query): Query<FollowQuery>,
     call: ObserverRequest,
 ) -> Result<Response, Refusal> {
-    let broadcast = call.server.broadcast;
+    let broadcast = match feed {
+        Feed::Main => call.server.broadcast,
+        Feed::Traffic => call.server.traffic,
+    };
+    if broadcast.status().is_none() {
+        return Err((StatusCode::SERVICE_UNAVAILABLE, "this node has no data yet".to_owned()));
+    }
     let theirs: Versions = query
         .versions
         .parse()

@@ -17,15 +17,15 @@ use super::core::Core;
 use super::errors::StartError;
 use crate::background::in_place;
 use crate::follow::{
-    BlockDecoder, Dialer, FeedBroadcast, FeedProgress, FeedServer, FeedStatus, FeederStatus,
-    FollowError, Follower, ObserverReport, PlaceFileStore, PlaceStore, Probes, SignatureStore,
-    SimulatedUpstream, StateSaver, Store,
+    BlockDecoder, Deaths, Dialer, Feed, FeedBroadcast, FeedProgress, FeedServer, FeedStatus,
+    FeederStatus, FollowError, Follower, ObserverReport, PlaceFileStore, PlaceStore, Probes,
+    SignatureStore, SimulatedUpstream, StateSaver, Store, publish_ahead,
 };
 use crate::raft::disk::log::{DataDir, OpenError};
 use crate::raft::disk::space_keeper;
 use crate::raft::leader::wall_clock::ms;
 use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo};
-use gslb_state::{Revision, State, Subject};
+use gslb_state::{Feature, Revision, State, Subject};
 
 /// Maximum number of nodes that the feed may pass through before it reaches an observer. The count includes the member
 /// at which the feed starts.
@@ -53,6 +53,9 @@ pub(crate) struct ObserverPart {
     pub(super) dialer: Arc<Dialer>,
     pub(super) upstreams: Vec<String>,
     progress: Arc<watch::Sender<FeedProgress>>,
+    traffic_progress: Arc<watch::Sender<FeedProgress>>,
+    /// The last state of the traffic feed for which the main feed was late.
+    ahead: watch::Sender<Arc<State>>,
     places: watch::Sender<GeoIpEdition>,
     probes: watch::Sender<(Revision, Probes)>,
     store: Store,
@@ -62,7 +65,15 @@ pub(crate) struct ObserverPart {
 impl ObserverPart {
     /// Returns the time since the upstream node last confirmed a quorum.
     pub(super) fn quorum_age(&self) -> Option<Duration> {
-        self.progress.borrow().quorum_age()
+        let feeds = [&self.progress, &self.traffic_progress];
+        feeds.into_iter().filter_map(|progress| progress.borrow().quorum_age()).min()
+    }
+
+    fn progress_of(&self, feed: Feed) -> &Arc<watch::Sender<FeedProgress>> {
+        match feed {
+            Feed::Main => &self.progress,
+            Feed::Traffic => &self.traffic_progress,
+        }
     }
 }
 
@@ -79,6 +90,11 @@ pub(super) fn build_feed_parts(
     );
     let feed_server = FeedServer {
         broadcast,
+        traffic: FeedBroadcast::new(
+            &identity.cluster_uuid,
+            watch::Sender::default().subscribe(),
+            watch::Sender::default().subscribe(),
+        ),
         observer_reports: Arc::default(),
         demands: Arc::default(),
         geoip_files,
@@ -101,6 +117,8 @@ pub(super) fn build_feed_parts(
         dialer: Arc::new(dialer),
         upstreams: config.feed.upstreams.clone(),
         progress: Arc::default(),
+        traffic_progress: Arc::default(),
+        ahead: watch::Sender::default(),
         places: watch::Sender::default(),
         probes: watch::Sender::default(),
         store: Store::new(&config.data_dir),
@@ -111,19 +129,20 @@ pub(super) fn build_feed_parts(
 
 impl Core {
     pub(super) fn register_feeder_status(self: &Arc<Self>) {
-        let core = Arc::downgrade(self);
-        self.feed_server
-            .broadcast
-            .set_status_source(Arc::new(move || core.upgrade()?.feeder_status()));
+        let FeedServer { broadcast, traffic, .. } = &self.feed_server;
+        for (feed, broadcast) in [(Feed::Main, broadcast), (Feed::Traffic, traffic)] {
+            let core = Arc::downgrade(self);
+            broadcast.set_status_source(Arc::new(move || core.upgrade()?.feeder_status(feed)));
+        }
     }
 
-    pub(super) fn feeder_status(&self) -> Option<FeederStatus> {
+    pub(super) fn feeder_status(&self, feed: Feed) -> Option<FeederStatus> {
         let own = FeedHop { id: self.identity.node_id, name: self.identity.name.clone() };
         let (age, mut path) = match &self.observer {
             // A removed node reports no quorum, so that its observers move to another node at once.
             None => (self.quorum_age().filter(|_| !self.is_removed_by_takeover()), Vec::new()),
             Some(part) => {
-                let current = part.progress.borrow();
+                let current = part.progress_of(feed).borrow();
                 // Return `None` until the first heartbeat arrives, because the feed's path from a member is unknown
                 // until then.
                 current.status.path.first()?;
@@ -138,10 +157,49 @@ impl Core {
     }
 
     pub(super) async fn feed(self: Arc<Self>) {
-        let broadcast = Arc::clone(&self.feed_server.broadcast);
+        let FeedServer { broadcast, traffic, .. } = self.feed_server.clone();
+        let traffic = async {
+            match &self.observer {
+                Some(part) => self.relay_traffic(part, traffic).await,
+                None => traffic.run(Feed::Traffic, self.view.watch_state()).await,
+            }
+        };
         tokio::select! {
-            () = broadcast.run(self.view.watch_state()) => {}
+            () = broadcast.run(Feed::Main, self.view.watch_state()) => {}
+            () = traffic => {}
             () = self.closed() => {}
+        }
+    }
+
+    /// Follows the traffic feed once all nodes support it, and passes it on to downstream observers.
+    async fn relay_traffic(&self, part: &ObserverPart, broadcast: Arc<FeedBroadcast>) {
+        let mut main = self.view.watch_state();
+        let _ = main.wait_for(|state| state.has(Feature::BulkTransfers)).await;
+        let follower = self.follower(part, Feed::Traffic);
+        let states = follower.states.subscribe();
+        tokio::select! {
+            () = follower.run() => {}
+            () = broadcast.run(Feed::Traffic, states.clone()) => {}
+            () = publish_ahead(states, main, &part.ahead) => {}
+        }
+    }
+
+    /// Returns a follower that starts without a state, and stores nothing.
+    fn follower(&self, part: &ObserverPart, feed: Feed) -> Follower {
+        Follower {
+            feed,
+            identity: Arc::clone(&self.identity),
+            dialer: Arc::clone(&part.dialer),
+            upstreams: part.upstreams.clone(),
+            assembly: Assembly::default(),
+            blocks: BlockDecoder::default(),
+            deaths: Deaths::default(),
+            states: watch::Sender::new(self.view.state()),
+            to_store: watch::Sender::default(),
+            progress: Arc::clone(part.progress_of(feed)),
+            places: watch::Sender::default(),
+            probes: watch::Sender::default(),
+            logged_failures: BTreeMap::new(),
         }
     }
 
@@ -159,7 +217,6 @@ impl Core {
             self.view.publish_from_feed(Arc::new(serving.state().clone()));
         }
         let to_store = watch::Sender::new(None);
-        let states = watch::Sender::new(self.view.state());
         let id = self.identity.node_id;
         let deaths = store.deaths.clone();
         let saver = StateSaver::new(store, to_store.subscribe(), stored.is_some(), id);
@@ -172,21 +229,15 @@ impl Core {
             // Release the lock on the data directory last.
             drop(data_dir);
         });
-        tasks.spawn(Arc::clone(self).publish_fed_states(states.subscribe()));
         let follower = Follower {
-            identity: Arc::clone(&self.identity),
-            dialer: Arc::clone(&part.dialer),
-            upstreams: part.upstreams.clone(),
             assembly: stored.map_or_else(Assembly::default, Assembly::from),
-            blocks: BlockDecoder::default(),
             deaths,
-            states,
             to_store,
-            progress: Arc::clone(&part.progress),
             places: part.places.clone(),
             probes: part.probes.clone(),
-            logged_failures: BTreeMap::new(),
+            ..self.follower(part, Feed::Main)
         };
+        tasks.spawn(Arc::clone(self).publish_fed_states(follower.states.subscribe()));
         let core = Arc::clone(self);
         tasks.spawn(async move {
             tokio::select! {
@@ -244,6 +295,22 @@ impl Cluster {
             let mut progress = part.progress.subscribe();
             let _ = progress.wait_for(|current| current.status.upstream.is_some()).await;
         }
+    }
+
+    /// Waits until this observer can send requests upstream. The main feed may still be delivering the state.
+    pub async fn wait_until_connected(&self) {
+        let Some(part) = &self.core.observer else { return };
+        let mut traffic = part.traffic_progress.subscribe();
+        tokio::select! {
+            () = self.wait_until_fed() => {}
+            _ = traffic.wait_for(|current| current.status.upstream.is_some()) => {}
+        }
+    }
+
+    /// Returns a receiver for the newest regions, pools and traffic state that have overtaken an observer's main feed.
+    /// They apply only while their revision is higher than that of [`Self::state`]. Returns `None` on a member.
+    pub fn watch_ahead(&self) -> Option<watch::Receiver<Arc<State>>> {
+        self.core.observer.as_ref().map(|part| part.ahead.subscribe())
     }
 
     /// Sends this observer's report upstream, together with the reports of the observers that it feeds.
@@ -386,7 +453,8 @@ impl Cluster {
     fn upstream(&self) -> Result<(&ObserverPart, String), FollowError> {
         let not_connected = || FollowError::Lost("not connected to any node".to_owned());
         let part = self.core.observer.as_ref().ok_or_else(not_connected)?;
-        let upstream = part.progress.borrow().status.upstream.clone();
+        let feeds = [&part.progress, &part.traffic_progress];
+        let upstream = feeds.iter().find_map(|progress| progress.borrow().status.upstream.clone());
         upstream.map(|address| (part, address)).ok_or_else(not_connected)
     }
 }

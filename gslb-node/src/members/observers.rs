@@ -44,8 +44,14 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
         }
         if report.served < revision && !has_failed_build(report) {
             let served = report.served;
+            let note = match &report.pending {
+                Some(pending) if pending.traffic_served >= revision => {
+                    ". It is receiving or building a large change; its health, drains and weights are current"
+                }
+                _ => "",
+            };
             warnings.push(format!(
-                "observer {name} is behind: it serves revision {served}, the cluster is at {revision}"
+                "observer {name} is behind: it serves revision {served}, the cluster is at {revision}{note}"
             ));
         }
         if report.space.level != SpaceLevel::Roomy {

@@ -19,12 +19,12 @@ pub(super) async fn report(reports: Arc<Reports>, mut anycast: Option<watch::Rec
         (reports.context.served.clone(), cluster.observer_report_changes());
     let mut progress = reports.context.pending.clone();
     loop {
-        cluster.wait_until_fed().await;
+        cluster.wait_until_connected().await;
         served.mark_unchanged();
         progress.mark_unchanged();
         anycast.iter_mut().for_each(watch::Receiver::mark_unchanged);
         downstream.mark_unchanged();
-        // On a slow link, the response is queued behind the feed. It must not hold back the next report.
+        // A slow response must not hold back the next report.
         let due = Instant::now() + OBSERVER_REPORT_INTERVAL;
         if let Ok(Err(error)) =
             timeout_at(due, cluster.report(reports.encoded_report().into())).await

@@ -205,12 +205,11 @@ impl Builder {
         served: &ZoneKeys,
     ) -> Option<ZoneKeys> {
         let feed = self.signatures.feed.as_ref()?;
-        let Sources { states, emergencies, fallback, .. } = &self.sources;
-        let committed = || fallback.filter(&Arc::clone(&states.borrow()));
+        let sources @ Sources { emergencies, fallback, .. } = &self.sources;
+        let committed = || fallback.filter(&sources.committed().0);
         let view = || {
             let held = Arc::clone(&emergencies.borrow());
-            let state = Arc::clone(&states.borrow());
-            held.view(&state)
+            held.view(&sources.committed().0)
         };
         let newest = || fallback.filter(&view().state);
         let Inputs { state, own, table, .. } = inputs;

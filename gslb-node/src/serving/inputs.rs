@@ -1,11 +1,13 @@
 //! The inputs of a serving set.
 
+use futures::future::OptionFuture;
 use geo::PlaceTable;
 use gslb_consensus::emergency::{HeldChanges, ServingReporter};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::OwnVerdicts;
-use gslb_state::State;
+use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::emergency::EmergencyView;
+use gslb_state::{Revision, State};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -16,6 +18,8 @@ use crate::geoip::tables::GeoipTables;
 #[derive(Clone)]
 pub(crate) struct Sources {
     pub(crate) states: watch::Receiver<Arc<State>>,
+    /// On an observer, the traffic state that has overtaken a large change.
+    ahead: Option<watch::Receiver<Arc<State>>>,
     pub(crate) tables: watch::Receiver<GeoipTables>,
     /// The node's own probe results, which apply while it has no quorum.
     pub(crate) own: watch::Receiver<OwnVerdicts>,
@@ -31,6 +35,8 @@ pub(super) struct Inputs {
     /// The committed state with the emergency changes, and without the parts (such as a configuration or GeoIP data)
     /// whose build has crashed this node.
     pub(super) state: Arc<State>,
+    /// The revision up to which `state` has all health changes, drains and weights. It may exceed that of `state`.
+    pub(super) traffic_revision: Revision,
     /// The emergency changes that `state` contains.
     pub(super) emergencies: Arc<EmergencyView>,
     pub(super) own: OwnVerdicts,
@@ -49,7 +55,22 @@ impl Sources {
         fallback: Fallback,
     ) -> Self {
         let (states, emergencies) = (cluster.watch(), cluster.watch_emergencies());
-        Self { states, tables, own, fallback, emergencies, reporter: cluster.serving_reporter() }
+        let (ahead, reporter) = (cluster.watch_ahead(), cluster.serving_reporter());
+        Self { states, ahead, tables, own, fallback, emergencies, reporter }
+    }
+
+    /// Returns the committed state with the newest known traffic state, and the revision of that traffic state.
+    pub(super) fn committed(&self) -> (Arc<State>, Revision) {
+        let state = Arc::clone(&self.states.borrow());
+        let ahead = self.ahead.as_ref().map(|ahead| Arc::clone(&ahead.borrow()));
+        let Some(ahead) = ahead.filter(|ahead| ahead.revision() > state.revision()) else {
+            let revision = state.revision();
+            return (state, revision);
+        };
+        let combined = with_structure_of(&ahead, &state);
+        let revision = if combined.defers_override { state.revision() } else { ahead.revision() };
+        let state = State { time_ms: ahead.time_ms, ..State::clone(&state) };
+        (Arc::new(state.with_traffic(combined.state.traffic())), revision)
     }
 
     /// Returns the latest inputs, and marks them as seen.
@@ -58,7 +79,9 @@ impl Sources {
         // committed, so with the opposite order it could be missing from both reads.
         let own = self.own.borrow_and_update().clone();
         let held = Arc::clone(&self.emergencies.borrow_and_update());
-        let committed = Arc::clone(&self.states.borrow_and_update());
+        self.states.mark_unchanged();
+        self.ahead.iter_mut().for_each(watch::Receiver::mark_unchanged);
+        let (committed, traffic_revision) = self.committed();
         let emergencies = held.view(&committed);
         let state = self.fallback.filter(&emergencies.state);
         let is_fallback = !state.has_same_structure(&committed);
@@ -67,6 +90,7 @@ impl Sources {
         Inputs {
             table: Arc::clone(tables.table_for(&state)),
             state,
+            traffic_revision,
             emergencies,
             own,
             has_geoip_files,
@@ -80,6 +104,7 @@ impl Sources {
             changed = self.states.changed() => changed.is_ok(),
             changed = self.tables.changed() => changed.is_ok(),
             Ok(()) = self.own.changed() => true,
+            Some(Ok(())) = OptionFuture::from(self.ahead.as_mut().map(|it| it.changed())) => true,
             Ok(()) = self.emergencies.changed() => true,
         }
     }

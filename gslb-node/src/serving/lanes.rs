@@ -92,6 +92,7 @@ impl Lanes {
     ) -> Result<Self, String> {
         let empty = Inputs {
             state: Arc::default(),
+            traffic_revision: Revision::default(),
             emergencies: Arc::default(),
             own: OwnVerdicts::new(),
             table: Arc::clone(&sources.tables.borrow().own),
@@ -176,7 +177,8 @@ impl Lanes {
         }
         let failed = self.sources.fallback.failed_parts(&Arc::clone(&self.sources.states.borrow()));
         self.outputs.pending.send_if_modified(|pending| {
-            let traffic_served = if is_current { revision } else { pending.traffic_served };
+            let traffic_served =
+                if is_current { latest.traffic_revision } else { pending.traffic_served };
             replace(pending, PendingChange { traffic_served, failed }) != *pending
         });
     }

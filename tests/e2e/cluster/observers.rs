@@ -1,15 +1,19 @@
 //! Tests that observers answer like members, switch upstream when a member dies, and start while no member is running.
 
 use crate::steering::geoip;
-use crate::traffic::{self, REGIONS};
-use gslb_tests::client::Query;
+use crate::traffic::{self, REGIONS, ZONE, www};
+use gslb_model::digest::{hex, sha256};
+use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::delay::DelayProxy;
+use gslb_tests::endpoint::Endpoint;
 use gslb_tests::node::Node;
 use gslb_tests::operator::{find, list};
 use gslb_tests::registers::for_node;
 use gslb_tests::wait;
 use serde_json::Value;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 /// Returns a node's answers for a range of clients, names and types.
 fn answers(server: SocketAddr) -> Vec<String> {
@@ -144,6 +148,67 @@ fn observers_answer_like_members_and_survive_outages() {
     edge.kill();
 
     observers_work_without_members(&mut cluster, [near, far]);
+}
+
+const NEW_ADDRESS: &str = "198.51.100.9";
+
+/// Returns the usual traffic file with 1 MB of records that cannot be compressed, and another IPv4 endpoint in `fra`.
+fn large_change(servers: &[Endpoint]) -> String {
+    let data =
+        |n| String::from_iter((0..300).map(|at| hex(&sha256(format!("{n} {at}").as_bytes()))));
+    let records = (0..100).map(|n| format!("x{n} 300 TYPE65280 \\\\# 9600 {}\n", data(n)));
+    let zone = ZONE
+        .replace("www-static", &(String::from_iter(records) + "new 300 A 192.0.2.9\nwww-static"));
+    traffic::with_zone(&zone, servers)
+        .replace("web-fra-4", "web-fra-new")
+        .replace(&REGIONS[0].v4(), NEW_ADDRESS)
+}
+
+#[test]
+fn failover_overtakes_a_large_change_on_a_slow_link() {
+    let (setup, servers) = (Setup { nodes: 1, ..Setup::default() }, traffic::servers());
+    let mut cluster = Cluster::form(&setup);
+    let member = cluster.nodes[0].raft().parse().unwrap();
+    let link = DelayProxy::start(cluster.nodes[0].address(), member, Duration::from_millis(5));
+    let near = cluster.add_observer("near", &setup, &[link.address().to_string()], &[]);
+    let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
+    cluster.apply(&traffic::file(&servers));
+    cluster.operator.run("dnssec enable shop.example --wait --reason test", &[]);
+    wait_for_upstream(&cluster, &far, &["near"]);
+    cluster.operator.run("drain web-fra-4 --for 1h --reason test --wait", &[]);
+    let is_signed_for = |region: usize| {
+        move |answer: &Response| {
+            answer.data().contains(&REGIONS[region].v4())
+                && answer.answers.iter().any(|record| record.contains("RRSIG"))
+        }
+    };
+    let (www, new) = (www().dnssec(), Query::new("new.shop.example.", "A"));
+    www.until(far.dns(), is_signed_for(1));
+
+    // At this rate, the change would take 200 s.
+    link.limit(Some(5_000));
+    let file = cluster.write("large.toml", large_change(&servers));
+    cluster.operator.run("apply --yes -f", &[&file]);
+    let output = cluster.operator.run("drain iad --for 1h --reason test --wait", &[]).out;
+    assert!(output.contains("near") && output.contains("far"), "{output}");
+    // The members have dropped the drain of the removed endpoint, but the observers still have that endpoint.
+    for observer in [&near, &far] {
+        let answer = www.ask(observer.dns());
+        assert!(is_signed_for(2)(&answer), "{answer:?}");
+    }
+    cluster.operator.run("clear iad --wait", &[]);
+    servers[1].answer_with(500);
+    for observer in [&near, &far] {
+        www.until(observer.dns(), is_signed_for(2));
+        assert!(new.ask(observer.dns()).answers.is_empty(), "the large change is still on its way");
+    }
+    cluster.operator.wait_for("status", "its health, drains and weights are current");
+
+    link.limit(None);
+    for observer in [&near, &far] {
+        new.until(observer.dns(), |answer| !answer.answers.is_empty());
+        www.until(observer.dns(), |answer| answer.data().contains(&NEW_ADDRESS.to_owned()));
+    }
 }
 
 /// Checks that `status` soon warns about a frozen observer instead of treating its last report as current.
