@@ -135,14 +135,23 @@ fn real_load_balancers_report(cluster: &Cluster) {
         (0..4).for_each(|_| visit(one, 7));
         lines(&haproxy.log(), "127.1.7.9 127.1.7.9") >= 12
     });
-    // HAProxy truncates these lines at each position of the text that imitates a measurement.
-    for padding in 780..900 {
+    // HAProxy truncates these lines right after the text that imitates a measurement. The position of that text varies
+    // with the number of digits in the timers before it, so each round corrects the padding by the last line.
+    let mut padding = 700;
+    wait::until_true("a truncated line", || {
         let mut stream = TcpStream::connect(format!("{one}:8080")).unwrap();
-        let url = format!("/{},198.51.100.7,443000,{}", "a".repeat(padding), "b".repeat(100));
+        let url = format!("/{},198.51.100.7,443000{}", "a".repeat(padding), "b".repeat(400));
+        let before = haproxy.log().matches("GET /a").count();
         write!(stream, "GET {url} HTTP/1.0\r\n\r\n").unwrap();
         stream.read_to_end(&mut Vec::new()).unwrap();
-    }
-    wait::until_true("a truncated line", || haproxy.log().contains(",198.51.100.7,443000\n"));
+        let is_logged =
+            |log: &String| log.matches("GET /a").count() > before && log.ends_with('\n');
+        let log = wait::until_matches("the request in the log", || haproxy.log(), is_logged);
+        let line = log.lines().rfind(|line| line.contains("GET /a")).unwrap();
+        let kept = line.split_once("GET /").unwrap().1.len();
+        padding = kept - ",198.51.100.7,443000".len();
+        line.ends_with(",198.51.100.7,443000")
+    });
     let log = haproxy_log.display().to_string();
     let table = cluster.operator.run("latency table --region fra --least 1", &[&log]).out;
     assert!(table.contains("127.1.7.0/24") && !table.contains("198.51.100"), "{table}");
