@@ -7,6 +7,9 @@
 /// response.
 pub const REMOVED_HEADER: &str = "gslb-removed";
 
+/// The header of `/livez` on a member that has a quorum and can serve every request.
+pub const QUORUM_HEADER: &str = "gslb-quorum";
+
 /// The start of the first line of an exported traffic file. The revision of the exported configuration follows.
 pub const EXPORT_HEADER_PREFIX: &str = "# exported from configuration ";
 

@@ -10,7 +10,7 @@ use crate::{ConnectError, CtlError, Result};
 use futures::future::join_all;
 use gslb_api::{
     ACCEPT_HEADER, Accepted, ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole,
-    PERSON_HEADER, REMOVED_HEADER, StatusReply,
+    PERSON_HEADER, QUORUM_HEADER, REMOVED_HEADER, StatusReply,
 };
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
@@ -24,6 +24,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::TcpStream;
+
+/// Time for the nearest server to respond, after which the client tries the servers in order.
+const NEAR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Connect timeout, after which the client tries the next node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -356,16 +359,21 @@ impl Client {
         if self.servers.len() < 2 || self.has_selected.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let first =
+        let near =
             nearest(self.servers.iter().map(|server| accepts_connections(server)).collect()).await;
-        self.preferred.store(first, Ordering::Relaxed);
-        let mut checks = Vec::new();
-        for server in self.servers_in_order() {
-            let request = self.http.get(url(server, "/livez", &[])?).timeout(timeout);
-            checks.push(check_liveness(server.clone(), request));
-        }
-        let index = first_success(checks).await.map_err(CtlError::Unreachable)?;
-        self.preferred.store((first + index) % self.servers.len(), Ordering::Relaxed);
+        let liveness = |server| Ok(self.http.get(url(server, "/livez", &[])?).timeout(timeout));
+        // An observer or a node without a quorum would respond differently, so it keeps its place in the order.
+        let index = match self.servers.get(near).filter(|_| near > 0) {
+            Some(server) if has_quorum(liveness(server)?).await => near,
+            _ => {
+                let check =
+                    |server| liveness(server).map(|it| check_liveness(server.to_owned(), it));
+                let checks =
+                    self.servers.iter().map(|server| check(server)).collect::<Result<_>>()?;
+                first_success(checks).await.map_err(CtlError::Unreachable)?
+            }
+        };
+        self.preferred.store(index, Ordering::Relaxed);
         self.has_selected.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -428,13 +436,19 @@ impl Client {
     }
 }
 
-/// Succeeds if the server sends any HTTP response. Reads the body, so that the connection can be reused.
 async fn accepts_connections(server: &str) -> bool {
     let Ok(url) = url(server, "/", &[]) else { return false };
     let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default());
     TcpStream::connect(format!("{host}:{}", port.unwrap_or_default())).await.is_ok()
 }
 
+/// Returns whether the server soon responds to a liveness check as a member with a quorum.
+async fn has_quorum(request: RequestBuilder) -> bool {
+    let Ok(response) = request.timeout(NEAR_TIMEOUT).send().await else { return false };
+    response.headers().contains_key(QUORUM_HEADER) && response.bytes().await.is_ok()
+}
+
+/// Succeeds if the server sends any HTTP response. Reads the body, so that the connection can be reused.
 async fn check_liveness(
     server: String,
     request: RequestBuilder,

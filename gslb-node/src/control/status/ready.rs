@@ -2,10 +2,13 @@
 
 use super::clients::Clients;
 use super::own_report::feed_line;
+use crate::context::Context;
+use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
+use gslb_api::QUORUM_HEADER;
 use gslb_consensus::raft::Role;
 use gslb_state::Revision;
 use std::fmt::Write as _;
@@ -14,8 +17,10 @@ use std::sync::Arc;
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// `GET /livez`: returns `ok` while the process is running.
-pub(crate) async fn live() -> &'static str {
-    "ok\n"
+pub(crate) async fn live(context: Arc<Context>) -> impl IntoResponse {
+    let is_full_member = !context.cluster.is_observer() && !context.identity.witness;
+    let has_quorum = is_full_member && !has_lost_quorum(&context.cluster.status());
+    (has_quorum.then_some([(QUORUM_HEADER, "1")]), "ok\n")
 }
 
 /// `GET /v1/openapi.json`: returns the description of this API as an OpenAPI 3.1 document.
