@@ -1,4 +1,4 @@
-//! Simulates what operators do with virtual machines: a majority is restored from old copies, and a node is cloned.
+//! Simulates a majority of voters that is restored from old disk snapshots, and a cloned node.
 //!
 //! ```text
 //! copy two voters --> more changes --> restore both while the third is cut off --> changes on their side --> repair

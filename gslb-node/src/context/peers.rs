@@ -104,7 +104,13 @@ impl Heartbeats {
             let rtt_ms = shortest.and_then(|rtt| u64::try_from(rtt.as_millis()).ok());
             Some((
                 id,
-                Way { heard: is_reachable, missed, why: reason.flatten(), rtt_ms, via: None },
+                Way {
+                    heard: is_reachable,
+                    missed,
+                    why: reason.flatten(),
+                    rtt_ms,
+                    ..Way::default()
+                },
             ))
         };
         nodes.filter_map(link_state).collect()
@@ -164,7 +170,7 @@ impl Context {
             if let Some(via) = self.cluster.relay_to(*id) {
                 *link = Way { missed: Some(Miss::Silence), via: Some(via), ..Way::default() };
             } else if link.missed == Some(Miss::Silence) && self.cluster.is_alive(*id) {
-                link.why = Some("answers only small requests".to_owned());
+                link.pings = true;
             }
         }
         links

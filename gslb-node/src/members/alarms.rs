@@ -40,10 +40,10 @@ impl Members<'_> {
         let cloned: BTreeSet<u64> =
             self.reports().flat_map(|report| report.clones.iter().copied()).collect();
         cloned.into_iter().map(|id| {
-            let node = self.name(id);
+            let (node, address) = (self.name(id), self.address(id));
             format!(
                 "several processes run as node {node}, probably because its machine or its directories were \
-                 copied. They can vote twice and lose changes. Stop the copy and empty its directories"
+                 copied. They can vote twice and lose changes. Keep the one at {address}; stop the copy and empty its directories"
             )
         })
     }
@@ -100,6 +100,7 @@ pub(crate) mod tests {
     struct TestCluster {
         nodes: Vec<NodeStatus>,
         raft: RaftStatus,
+        other_side: BTreeSet<u64>,
     }
 
     impl TestCluster {
@@ -127,7 +128,7 @@ pub(crate) mod tests {
             let link = Way { heard: true, rtt_ms: Some(1), ..Way::default() };
             let ways = |id| (1..=voters).filter(|o| *o != id).map(|o| (o, link.clone())).collect();
             let nodes = (1..=voters).map(|id| node(id, ways(id))).collect();
-            Self { nodes, raft }
+            Self { nodes, raft, other_side: BTreeSet::new() }
         }
 
         fn report(&mut self, id: usize) -> &mut NodeReport {
@@ -161,7 +162,9 @@ pub(crate) mod tests {
             let timers = Timers::Region;
             let (nodes, raft, when_stale) = (&self.nodes, &self.raft, WhenStale::Serve);
             let former_names = &BTreeMap::from([(7, "old".to_owned())]);
-            Members { nodes, former_names, raft, timers, when_stale, generation }.alarms(REVISION)
+            let other_side = &self.other_side;
+            Members { nodes, former_names, raft, timers, when_stale, generation, other_side }
+                .alarms(REVISION)
         }
     }
 
@@ -288,6 +291,8 @@ pub(crate) mod tests {
             alarms[0].contains("2 of 3 voters are reachable, so an election is in progress"),
             "{alarms:?}"
         );
+        election.other_side = BTreeSet::from([3]);
+        assert!(election.alarms()[0].contains("The cluster is split"), "{:?}", election.alarms());
         cluster.raft.quorum_age_ms = None;
         let alarms = cluster.alarms();
         assert!(alarms[0].starts_with("no quorum since this node started"), "{alarms:#?}");

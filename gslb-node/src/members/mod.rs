@@ -31,6 +31,8 @@ pub(crate) struct Members<'a> {
     pub(crate) when_stale: WhenStale,
     /// The format generation of the replicated state.
     pub(crate) generation: Generation,
+    /// The nodes that have committed a different log. Their revisions are not comparable with this node's.
+    pub(crate) other_side: &'a BTreeSet<u64>,
 }
 
 impl Members<'_> {

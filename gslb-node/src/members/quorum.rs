@@ -82,6 +82,9 @@ impl Members<'_> {
                     that its address in [raft] is the one that `gslbctl node add` was given"
                 .to_owned();
         }
+        if !self.other_side.is_empty() {
+            return "The cluster is split, and this side has too few voters: gslbctl cluster choose".to_owned();
+        }
         if let Some(leader) = self.leader_behind_broken_link() {
             let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
             return format!(

@@ -11,7 +11,10 @@ impl Members<'_> {
     /// Returns alarms for the problems that the nodes report about themselves. `revision` is the revision of the
     /// replicated state.
     pub(crate) fn self_reported_alarms(&self, revision: Revision) -> Vec<String> {
-        let per_node = self.reports().flat_map(|report| node_alarms(report, revision));
+        let per_node = self.reports().flat_map(|report| {
+            let is_comparable = !self.other_side.contains(&report.id);
+            node_alarms(report, if is_comparable { revision } else { report.revision })
+        });
         per_node.chain(self.stray_nodes()).chain(self.versions()).collect()
     }
 

@@ -52,8 +52,8 @@ impl Members<'_> {
                 "{address} answers, but {}. Check the clocks (timedatectl) and identity directories of both nodes",
                 reason.as_deref().unwrap_or("the certificates do not match")
             ),
-            Some(Way { missed: Some(Miss::Silence), why: Some(symptom), .. }) => format!(
-                "{address} {symptom}, so the node is alive but may be behind. Check its load, and the MTU of \
+            Some(Way { missed: Some(Miss::Silence), pings: true, .. }) => format!(
+                "{address} answers only small requests, so the node is alive but may be behind. Check its load, and the MTU of \
                  its links (gslbctl doctor)"
             ),
             _ => format!(

@@ -1,5 +1,5 @@
-//! Checks that the members have committed the same log. Raft guarantees that only while disks keep their contents, so a
-//! majority that is restored from old copies commits a second log with the same revisions.
+//! Checks that the members have committed the same log. Raft guarantees this only if no disk loses data. A majority that
+//! is restored from old disk snapshots can commit different entries at the same log indexes.
 //!
 //! ```text
 //!  applied entries --> hashes --> exchange with each member --+--> differences --> Raft messages are refused;

@@ -22,17 +22,32 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(120);
 /// The time without a step-down after which the timeout returns to its first value.
 const BACKOFF_RESET: Duration = Duration::from_secs(600);
 
+/// The time for which a leader tolerates a stalled log. It doubles with each step-down.
+struct Backoff {
+    first: Duration,
+    /// The time of the last step-down, and the timeout after it.
+    last: Option<(Instant, Duration)>,
+}
+
+impl Backoff {
+    fn timeout(&self) -> Duration {
+        let recent = self.last.filter(|(at, _)| at.elapsed() <= BACKOFF_RESET);
+        recent.map_or(self.first, |(_, timeout)| timeout)
+    }
+
+    fn record_step_down(&mut self) {
+        self.last = Some((Instant::now(), (self.timeout() * 2).min(TIMEOUT_MAX)));
+    }
+}
+
 /// Watches the commit index until the node shuts down.
 pub(in crate::raft) async fn run(core: Arc<Core>) {
-    let first_timeout = core.timers.election() * 2;
-    let (mut timeout, mut stepped_down) = (first_timeout, Instant::now());
+    let mut backoff = Backoff { first: core.timers.election() * 2, last: None };
     let (mut watched, mut since) = (None, Instant::now());
     while !*core.closing.borrow() {
         core.sleep_unless_closed(core.timers.election() / 2).await;
         core.inbox.expire();
-        if stepped_down.elapsed() > BACKOFF_RESET {
-            timeout = first_timeout;
-        }
+        let timeout = backoff.timeout();
         // A large entry that is sent whole shows no progress until it has arrived.
         let metrics = core.metrics().filter(|_| core.messenger.sends_pieces());
         let pending = metrics.as_ref().and_then(first_pending);
@@ -44,7 +59,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
             && let Some(successor) = core.successor_among_unreached(&metrics, timeout).await
         {
             core.yield_leadership(successor).await;
-            (timeout, stepped_down) = ((timeout * 2).min(TIMEOUT_MAX), Instant::now());
+            backoff.record_step_down();
         }
     }
 }
@@ -86,5 +101,23 @@ impl Core {
             () = self.sleep_unless_closed(self.timers.quorum_timeout()) => {}
         }
         raft.runtime_config().elect(true);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn timeout_doubles_up_to_a_limit_and_resets_after_a_calm_period() {
+        let mut backoff = Backoff { first: Duration::from_secs(20), last: None };
+        for seconds in [20, 40, 80, 120, 120] {
+            assert_eq!(backoff.timeout().as_secs(), seconds);
+            backoff.record_step_down();
+        }
+        tokio::time::advance(BACKOFF_RESET).await;
+        assert_eq!(backoff.timeout(), TIMEOUT_MAX);
+        tokio::time::advance(Duration::from_millis(1)).await;
+        assert_eq!(backoff.timeout(), backoff.first);
     }
 }

@@ -12,7 +12,7 @@ pub struct Budget {
     pub memory_bytes: u64,
     /// The CPU time of the build, in ms.
     pub cpu_ms: u64,
-    /// The part of `memory_bytes` that the node uses whatever it serves, in bytes: its AF_XDP frames.
+    /// The memory of the node's AF_XDP frames, in bytes. It counts against `memory_bytes`.
     #[serde(default)]
     pub fixed_bytes: u64,
 }

@@ -178,6 +178,9 @@ pub struct Way {
     /// The error message of the last request, if it adds detail to `missed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// Whether the peer responds to pings, although the last request timed out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pings: bool,
     /// The lowest RTT of the last few requests, in ms; null if the peer has not responded yet.
     pub rtt_ms: Option<u64>,
     /// The ID of the member that relays requests while the direct link is broken.

@@ -236,7 +236,17 @@ impl ClusterView<'_> {
         let mut nodes = self.members.to_vec();
         nodes.retain(|status| status.node.member != MemberKind::Lost);
         let (former_names, generation) = (&former_names, self.state.generation);
-        let members = Members { nodes: &nodes, former_names, raft, timers, when_stale, generation };
+        let conflicts = features.context.cluster.takeover_status().conflicts;
+        let other_side = &conflicts.into_iter().flat_map(|side| side.nodes.into_keys()).collect();
+        let members = Members {
+            nodes: &nodes,
+            former_names,
+            raft,
+            timers,
+            when_stale,
+            generation,
+            other_side,
+        };
         let mut alarms = members.alarms(self.revision);
         alarms.extend(members::upgrade::finishing_warnings(self.nodes, generation));
         (alarms, has_lost_quorum(raft))

@@ -311,3 +311,14 @@ unsafe fn option<T>(socket: &Socket, name: i32) -> io::Result<T> {
         Ok(value)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frames_fit_the_memory_within_their_limits() {
+        let kib = |memory_kib: u64| (frame_count(memory_kib << 10) as u64 * FRAME_SIZE) >> 10;
+        assert_eq!([0, 1_024, 3_001, 8_192, 8_194].map(kib), [1_024, 1_024, 3_000, 8_192, 8_192]);
+    }
+}
