@@ -2,7 +2,7 @@
 
 fn main() {
     println!(
-        "\nThese tests start no nodes. `cargo verify` runs all checks and installs what they need; `cargo verify --quick` \
-         takes formatting, lints and unit tests.\n"
+        "\nThese tests start no nodes. `cargo verify` adds lints and the main end-to-end tests, and \
+         `cargo verify --full` runs every check.\n"
     );
 }

@@ -98,8 +98,8 @@ pub(crate) struct Options {
     /// Ignored flag, accepted for compatibility with the standard test harness.
     #[arg(long, hide = true)]
     nocapture: bool,
-    /// Ignored flag, accepted for compatibility with the standard test harness.
-    #[arg(long, hide = true)]
+    /// Treat the filters as whole names, such as `seed_7`.
+    #[arg(long)]
     exact: bool,
     /// Ignored flag, accepted for compatibility with the standard test harness.
     #[arg(long, hide = true)]
@@ -129,7 +129,11 @@ impl Options {
         }
         cases.retain(|case| {
             let name = format!("simulation::{case}");
-            self.filter.is_empty() || self.filter.iter().any(|part| name.contains(part.as_str()))
+            let matches = |part: &String| match self.exact {
+                true => *part == case.to_string(),
+                false => name.contains(part.as_str()),
+            };
+            self.filter.is_empty() || self.filter.iter().any(matches)
         });
         cases
     }

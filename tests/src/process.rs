@@ -50,8 +50,8 @@ impl Process {
     /// Sends a signal by name, like `kill -s NAME`.
     pub fn signal(&self, name: &str) {
         let id = self.id().to_string();
-        let status = Command::new("kill").args(["-s", name, &id]).status();
-        status.expect("kill can be started");
+        let status = Command::new("sh").args(["-c", &format!("kill -s {name} {id}")]).status();
+        status.expect("sh can be started");
     }
 
     pub fn stop(&mut self) -> ExitStatus {

@@ -212,21 +212,6 @@ impl MixedCluster {
 }
 
 #[test]
-fn rolling_upgrade_from_first_release() {
-    upgrade_from(RELEASED[0], "0.1");
-}
-
-#[test]
-fn rolling_upgrade_from_second_release() {
-    upgrade_from(RELEASED[1], "0.2");
-}
-
-#[test]
-fn rolling_upgrade_from_third_release() {
-    upgrade_from(RELEASED[2], "0.3");
-}
-
-#[test]
 fn rolling_upgrade_from_fourth_release() {
     upgrade_from(RELEASED[3], "0.4.0");
 }
@@ -254,29 +239,53 @@ fn version_and_commit_are_shown_everywhere() {
     assert!(cluster.nodes[0].log().contains(shown));
 }
 
-#[test]
-fn previous_gslbctl_saves_backups_until_format_changes() {
-    let old = match old::release(RELEASED[2]) {
-        Ok(programs) => programs,
-        Err(reason) => return programs::skip(RELEASED[2], &reason),
-    };
-    let mut cluster = Cluster::form(&Setup { nodes: 1, programs: old.clone(), ..Setup::default() });
-    cluster.apply(&traffic::file(&[]));
-    cluster.nodes[0].program = Programs::built().node();
-    cluster.nodes[0].kill();
-    cluster.nodes[0].start();
-    let new = Operator::new(cluster.operator.context());
-    new.until("the generation to rise", "status", |status| {
-        status["generation"] == Generation::LAST_AUTOMATIC.number()
-    });
-    let mut previous = new.clone();
-    previous.program = old.ctl();
-    let file = cluster.directory().join("lab.gslb").display().to_string();
-    previous.run("snapshot save", &[&file]);
-    new.run("audit retention --max-records 1000000 --reason CHG-1", &[]);
-    let refused = previous.attempt("snapshot save", &[&file]);
-    assert!(refused.code != 0 && refused.err.contains("the version that wrote it"), "{refused:?}");
-    new.run("snapshot inspect", &[&file]);
+/// Tests that only `cargo verify --released` runs.
+mod older_releases {
+    use super::*;
+
+    #[test]
+    fn rolling_upgrade_from_first_release() {
+        upgrade_from(RELEASED[0], "0.1");
+    }
+
+    #[test]
+    fn rolling_upgrade_from_second_release() {
+        upgrade_from(RELEASED[1], "0.2");
+    }
+
+    #[test]
+    fn rolling_upgrade_from_third_release() {
+        upgrade_from(RELEASED[2], "0.3");
+    }
+
+    #[test]
+    fn previous_gslbctl_saves_backups_until_format_changes() {
+        let old = match old::release(RELEASED[2]) {
+            Ok(programs) => programs,
+            Err(reason) => return programs::skip(RELEASED[2], &reason),
+        };
+        let mut cluster =
+            Cluster::form(&Setup { nodes: 1, programs: old.clone(), ..Setup::default() });
+        cluster.apply(&traffic::file(&[]));
+        cluster.nodes[0].program = Programs::built().node();
+        cluster.nodes[0].kill();
+        cluster.nodes[0].start();
+        let new = Operator::new(cluster.operator.context());
+        new.until("the generation to rise", "status", |status| {
+            status["generation"] == Generation::LAST_AUTOMATIC.number()
+        });
+        let mut previous = new.clone();
+        previous.program = old.ctl();
+        let file = cluster.directory().join("lab.gslb").display().to_string();
+        previous.run("snapshot save", &[&file]);
+        new.run("audit retention --max-records 1000000 --reason CHG-1", &[]);
+        let refused = previous.attempt("snapshot save", &[&file]);
+        assert!(
+            refused.code != 0 && refused.err.contains("the version that wrote it"),
+            "{refused:?}"
+        );
+        new.run("snapshot inspect", &[&file]);
+    }
 }
 
 /// Upgrades a cluster from the release at `commit`, and checks that new formats are written only once all nodes are

@@ -7,11 +7,14 @@ use generation_14::Reopened;
 use gslb_state::{Generation, State};
 use gslb_tests::node::Node;
 use gslb_tests::operator::Operator;
-use gslb_tests::{programs, tree, wait};
+use gslb_tests::{tree, wait};
+use lzma_rust2::XzReader;
 use serde_json::Value;
+use std::fs::{self, File};
+use std::io::{self, BufReader};
 use std::net::UdpSocket;
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
 
@@ -114,10 +117,28 @@ const SECOND: Release = Release {
 /// Unpacks a release's stored cluster into a temporary directory.
 fn unpack(release: &Release) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    let packed = tree::data(&format!("released/{}/data.tar.xz", release.commit));
-    let unpacked = Command::new("tar").arg("-xJf").arg(packed).arg("-C").arg(dir.path()).status();
+    let archive = decompress(release, "data.tar", dir.path());
+    let unpacked = Command::new("tar").arg("-xf").arg(archive).arg("-C").arg(dir.path()).status();
     assert!(unpacked.unwrap().success());
     dir
+}
+
+/// Decompresses a file of a release into `dir`, and returns its path there.
+fn decompress(release: &Release, name: &str, dir: &Path) -> PathBuf {
+    let packed = File::open(tree::data(&format!("released/{}/{name}.xz", release.commit))).unwrap();
+    let mut plain = XzReader::new(BufReader::new(packed), false);
+    io::copy(&mut plain, &mut File::create(dir.join(name)).unwrap()).unwrap();
+    dir.join(name)
+}
+
+/// Removes the anycast settings from a node's file, because they need port 53 and thus privileges.
+fn remove_anycast(file: &Path) {
+    let mut settings: toml::Table = fs::read_to_string(file).unwrap().parse().unwrap();
+    if settings.remove("anycast").is_some() {
+        let listen = settings["dns"]["listen"].as_array_mut().unwrap();
+        listen.retain(|address| !address.as_str().unwrap().ends_with(":53"));
+        fs::write(file, settings.to_string()).unwrap();
+    }
 }
 
 /// Returns the regions' shares of the answers for a few names and clients.
@@ -144,11 +165,7 @@ fn column(reply: &Value, list: &str, field: &str) -> Vec<String> {
 
 /// Asserts that the configuration equals the one that the released version exported.
 fn assert_config_matches_export(operator: &Operator, dir: &Path, release: &Release) {
-    let exported = dir.join("export.toml");
-    let packed = tree::data(&format!("released/{}/export.toml.xz", release.commit));
-    let file = std::fs::File::create(&exported).unwrap();
-    let unpacked = Command::new("xz").arg("-dc").arg(packed).stdout(Stdio::from(file)).status();
-    assert!(unpacked.unwrap().success());
+    let exported = decompress(release, "export.toml", dir);
     let planned = operator.run("apply --dry-run --json -f", &[&exported.display().to_string()]);
     assert_eq!(planned.json()["changes"], Value::Array(Vec::new()), "{planned:?}");
 }
@@ -156,7 +173,7 @@ fn assert_config_matches_export(operator: &Operator, dir: &Path, release: &Relea
 /// Decodes and returns the stored state. Asserts that encoding it again gives the same bytes, because old and new nodes
 /// must have byte-identical states. The newest format must hold the same state in at most 20 % more bytes.
 fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
-    let file = std::fs::read(dir.join("n1/data/snapshots").join(snapshot)).unwrap();
+    let file = fs::read(dir.join("n1/data/snapshots").join(snapshot)).unwrap();
     // The file has "GSLBSNP1", the length-prefixed membership, the length-prefixed state and a checksum.
     let (head, rest) = file.split_at(12);
     let membership = u32::from_le_bytes(head[8..].try_into().unwrap()) as usize;
@@ -179,10 +196,6 @@ fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
 
 #[test]
 fn released_clusters_reopen_with_all_data() {
-    let test = "released_clusters_reopen_with_all_data";
-    if let Some(reason) = programs::missing(&["xz"]) {
-        return programs::skip(test, &reason);
-    }
     // Test the releases sequentially, because they use the same addresses.
     RELEASES.iter().for_each(check_release);
     generation_15::check_outage(&unpack(&RELEASES[3]).path().join("outage"));
@@ -191,12 +204,8 @@ fn released_clusters_reopen_with_all_data() {
 fn check_release(release: &Release) {
     let dir = unpack(release);
     let snapshot = assert_state_round_trips(dir.path(), release.snapshot);
-    let file = std::fs::read_to_string(dir.path().join("n1/node.toml")).unwrap();
-    // Nodes listen on their anycast addresses at port 53, which needs privileges.
-    if file.contains(":53\"")
-        && let Err(reason) = UdpSocket::bind("127.0.0.11:53")
-    {
-        return programs::skip(release.commit, &format!("port 53 cannot be used: {reason}"));
+    if UdpSocket::bind("127.0.0.11:53").is_err() {
+        NODES.iter().for_each(|(name, _)| remove_anycast(&dir.path().join(name).join("node.toml")));
     }
     let (nodes, operator) = start(dir.path(), NODES);
 

@@ -6,9 +6,6 @@ use std::path::PathBuf;
 /// The commits of all releases, oldest first.
 pub const RELEASED: [&str; 4] = ["cefa029", "f06c8e3", "b4a7068", "3329b84"];
 
-/// The environment variable that enables upgrades from releases other than the newest.
-pub const ALL_RELEASES: &str = "GSLB_TEST_ALL_RELEASES";
-
 /// Returns the directory in which `cargo verify` caches the binaries of a release.
 pub fn directory(commit: &str) -> PathBuf {
     programs::target().0.join("released").join(commit)
@@ -17,12 +14,8 @@ pub fn directory(commit: &str) -> PathBuf {
 /// Returns the binaries of a release.
 ///
 /// # Errors
-/// Fails if `cargo verify` has not provided the binaries, for example because the Git history is too shallow. For a
-/// release other than the newest, it also fails unless the environment variable [`ALL_RELEASES`] is set.
+/// Fails if `cargo verify` has not provided the binaries.
 pub fn release(commit: &str) -> Result<Programs, String> {
-    if RELEASED.last() != Some(&commit) && std::env::var_os(ALL_RELEASES).is_none() {
-        return Err("it is not the newest release (cargo verify --released tries all)".to_owned());
-    }
     let programs = Programs::in_directory(directory(commit));
     if programs.node().is_file() {
         return Ok(programs);

@@ -82,7 +82,7 @@ fn print_table(ceilings: &Ceilings) -> ExitCode {
 fn check(ceilings: &Ceilings) -> ExitCode {
     if count::is_valgrind_missing() {
         println!(
-            "instruction counts: SKIPPED, valgrind is not installed (apt-get install valgrind)"
+            "SKIPPED instruction counts: valgrind is not installed (apt-get install valgrind)"
         );
         return ExitCode::SUCCESS;
     }

@@ -1,4 +1,4 @@
-//! `cargo verify` runs all checks in order. `cargo fixup` formats the code, applies lint fixes, and regenerates the
+//! `cargo verify` runs the checks in order. `cargo fixup` formats the code, applies lint fixes, and regenerates the
 //! reference pages.
 
 #![allow(clippy::disallowed_methods, reason = "a command-line tool for developers")]
@@ -6,22 +6,27 @@
 mod calibration;
 mod disk;
 mod documentation;
+mod output;
 mod packages;
-mod panics;
 mod released;
 mod run;
 mod steps;
 
 use clap::{ArgAction, Parser};
 use gslb_tools::programs;
+use packages::Missing;
 use released::Releases;
 use run::Runner;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::thread;
-use steps::{ALONE, BACKGROUND, BUILD, FIXES, FOREGROUND, QUICK, RELEASE};
+use steps::{
+    ALONE, BACKGROUND, BENCHMARKS, BUILD, FIXES, FOREGROUND, FORMAT, OLDER_RELEASES, QUICK, RELEASE,
+};
 
-/// Runs every check of the project, and prints the duration of each. It does not modify the source tree.
+/// Checks the project, and prints the duration of each step. It does not modify the source tree.
+///
+/// Without flags, it needs only Rust and a C compiler, and installs nothing.
 #[derive(Parser)]
 #[command(name = "cargo verify")]
 struct Arguments {
@@ -31,18 +36,25 @@ struct Arguments {
     /// Run only the checks that every change needs: formatting, lints and unit tests.
     #[arg(long, conflicts_with = "fix")]
     quick: bool,
-    /// Do not install anything. Tests that need a missing program are reported as skipped.
+    /// Run every test, as CI does, and fail if one is skipped. This needs root, and installs other software.
+    #[arg(long, conflicts_with_all = ["fix", "quick"])]
+    full: bool,
+    /// Do not install anything.
     #[arg(long)]
     no_setup: bool,
-    /// Upgrade a live cluster from every release, not only from the newest. With DIRECTORY, unpack the old binaries from
-    /// DIRECTORY/COMMIT/gslb-node.xz instead of building them from the history.
+    /// Like --full, but upgrade a live cluster from every release, not only from the newest. With DIRECTORY, unpack the
+    /// old binaries from DIRECTORY/COMMIT/gslb-node.xz instead of building them from the history.
     #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, action = ArgAction::Set)]
     released: Option<Vec<PathBuf>>,
-    /// Also run the release checks: measure a million names with optimised binaries, and install both binaries from the
-    /// last commit with `cargo install --git`. Both checks build from scratch, which takes over 20 minutes.
+    /// Like --full, but also measure a million names with optimised binaries, and install both binaries from the last
+    /// commit with `cargo install --git`. Both checks build from scratch, which takes over 20 minutes.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     release: bool,
 }
+
+/// The last line of a default run.
+const FULL_ADDS: &str = "`cargo verify --full` adds the other end-to-end tests (other DNS servers, browsers, packages, \
+                         old binaries), network faults, all simulation seeds and benchmarks. It needs root.";
 
 fn main() -> ExitCode {
     if let Some(code) = documentation::write() {
@@ -64,8 +76,24 @@ fn main() -> ExitCode {
         return runner.summary();
     }
     disk::print_free_space();
-    // Install the tests' external programs in the background, because the build does not need them.
-    let mut installing = Some(thread::spawn(move || packages::set_up(!arguments.no_setup)));
+    if arguments.full || arguments.release || arguments.released.is_some() {
+        run_full(&mut runner, &arguments, configured_slowdown);
+        return runner.summary();
+    }
+    runner.run_together(&[&[FORMAT, BUILD]], &[]);
+    runner.prepare_tests(configured_slowdown);
+    runner.run_together(&steps::DEFAULT, &[]);
+    let code = runner.summary();
+    println!("{FULL_ADDS}");
+    code
+}
+
+fn run_full(runner: &mut Runner, arguments: &Arguments, configured_slowdown: Option<u32>) {
+    runner.forbids_skipping = true;
+    let missing = Missing::find();
+    let may_install = missing.announce(!arguments.no_setup);
+    // Install in the background, because the build does not need these programs.
+    let mut installing = may_install.then(|| thread::spawn(move || missing.install()));
     let releases = if arguments.released.is_some() { Releases::All } else { Releases::Newest };
     let packed = arguments.released.iter().flatten().next().map(PathBuf::as_path);
     if packed.is_some() && programs::find("xz").is_none() {
@@ -74,14 +102,9 @@ fn main() -> ExitCode {
     }
     // Build the old releases first, because that overwrites the current `gslb-node` in the target directory.
     runner.run_fn("released versions", || released::set_up(releases, packed));
-    runner.run_together(&[&[BUILD]], &[]);
+    runner.run_together(&[&[FORMAT, BUILD, BENCHMARKS]], &[]);
     let _ = installing.map(thread::JoinHandle::join);
-    runner.are_built = true;
-    runner.all_releases = arguments.released.is_some();
-    runner.temporary = disk::in_memory();
-    let slowdown = calibration::choose_slowdown(configured_slowdown);
-    runner.slowdown = Some(slowdown);
-    if slowdown == 1 {
+    if runner.prepare_tests(configured_slowdown) == 1 {
         runner.run_together(&FOREGROUND, &BACKGROUND);
     } else {
         // On a busy machine, run the background steps after the foreground steps. If they ran in parallel at the lowest
@@ -90,13 +113,15 @@ fn main() -> ExitCode {
         runner.run_together(&BACKGROUND, &[]);
     }
     runner.run_together(&[&ALONE], &[]);
+    if arguments.released.is_some() {
+        runner.run_together(&[&[OLDER_RELEASES]], &[]);
+    }
     if arguments.release {
         runner.are_built = false;
         runner.temporary = None;
         runner.run(&RELEASE);
         runner.run_fn("installation", install);
     }
-    runner.summary()
 }
 
 /// Installs both binaries into a temporary directory, and checks that each prints its version.

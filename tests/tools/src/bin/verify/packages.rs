@@ -1,6 +1,8 @@
 //! Installs the third-party programs that tests need.
 
 use gslb_tools::{programs, tree};
+use std::collections::BTreeMap;
+use std::io::{IsTerminal as _, stdin};
 use std::process::Command;
 
 /// The third-party programs that tests run, each with its Debian package and its purpose.
@@ -41,7 +43,7 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("ethtool", "ethtool", "the receive queues of AF_XDP"),
     ("nft", "nftables", "network partitions between nodes"),
     ("faketime", "faketime", "nodes whose clocks are wrong"),
-    ("xz", "xz-utils", "the stored data of released versions"),
+    ("xz", "xz-utils", "the packed binaries of released versions"),
     ("prometheus", "prometheus", "alerts and dashboards"),
     ("bird", "bird2", "anycast routes of three sites"),
     ("vtysh", "frr", "anycast routes with FRR"),
@@ -50,76 +52,93 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("dh", "debhelper", "the Debian package, which is installed on a copy of the machine"),
 ];
 
-/// Installs the missing programs if that is allowed. Otherwise prints which tests will be skipped.
-pub(crate) fn set_up(install: bool) {
-    set_up_debian(install);
-    set_up_python(install);
-    set_up_axe(install);
-}
-
-/// Installs axe-core from its npm package, because Debian does not package it.
-fn set_up_axe(install: bool) {
-    let is_missing = || programs::find(&programs::axe_script()).is_none();
-    let (package, directory) =
-        (format!("axe-core@{}", programs::AXE_VERSION), programs::axe_directory());
-    if install && is_missing() {
-        println!("installing {package} in {}", directory.display());
-        if programs::find("npm").is_none() && may_install() {
-            install_packages(&["npm"]);
-        }
-        let options = ["--loglevel=error", "--ignore-scripts", "--no-audit", "--no-fund"];
-        let mut npm = Command::new("npm");
-        let _ =
-            npm.args(["install", &package]).args(options).arg("--prefix").arg(&directory).status();
-    }
-    if is_missing() {
-        println!("axe-core is missing: its tests are SKIPPED (the accessibility of the console)");
-        println!("  to run them: npm install {package} --prefix {}", directory.display());
-    }
-}
-
 /// The test programs that are installed from PyPI.
 const PYTHON_PROGRAMS: [&str; 3] = ["octodns-sync", "check-jsonschema", "kubernetes-validate"];
 
-fn set_up_python(install: bool) {
-    let is_missing = || programs::missing(&PYTHON_PROGRAMS).is_some();
-    let (directory, pinned) =
-        (programs::python_environment(), tree::data("python-requirements.txt"));
-    let runs = |command: &mut Command| command.status().is_ok_and(|status| status.success());
-    let create = || runs(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&directory));
-    if install && is_missing() {
-        println!("installing {} in {}", PYTHON_PROGRAMS.join(", "), directory.display());
-        if !create() && may_install() {
-            install_packages(&["python3-venv"]);
-            create();
+/// The test software that is not installed.
+pub(crate) struct Missing {
+    /// The Debian packages, each with its purpose.
+    debian: BTreeMap<&'static str, &'static str>,
+    python: bool,
+    /// Whether axe-core is missing. It comes from npm, because Debian does not package it.
+    axe: bool,
+}
+
+impl Missing {
+    pub(crate) fn find() -> Self {
+        let lacks = |program: &str| programs::find(program).is_none();
+        let missing = NEEDED.iter().filter(|(program, ..)| lacks(program));
+        let mut debian = BTreeMap::from_iter(missing.map(|(_, name, purpose)| (*name, *purpose)));
+        let (python, axe) =
+            (PYTHON_PROGRAMS.into_iter().any(lacks), lacks(&programs::axe_script()));
+        if python && !succeeds(Command::new("python3").args(["-c", "import ensurepip"])) {
+            debian.insert("python3-venv", "the programs from PyPI");
         }
-        let options =
-            ["--quiet", "--disable-pip-version-check", "--retries=2", "--only-binary=:all:"];
-        let mut pip = Command::new(directory.join("bin/pip"));
-        runs(pip.arg("install").args(options).arg("--requirement").arg(&pinned));
+        if axe && lacks("npm") {
+            debian.insert("npm", "axe-core");
+        }
+        Self { debian, python, axe }
     }
-    if let Some(reason) = programs::missing(&PYTHON_PROGRAMS) {
-        println!("{reason}: their tests are SKIPPED (octoDNS, the schemas of the samples)");
-        println!("  to run them: pip install --requirement {}", tree::relative_path(&pinned));
+
+    /// Lists the missing software, and returns whether to install it. On a terminal, the user decides.
+    pub(crate) fn announce(&self, wants_install: bool) -> bool {
+        if self.debian.is_empty() && !self.python && !self.axe {
+            return false;
+        }
+        println!("the tests need this software, which is missing:");
+        self.debian.iter().for_each(|(name, purpose)| println!("  {name} (Debian): {purpose}"));
+        let target = tree::relative_path(&programs::target().0);
+        if self.python {
+            println!("  {} (PyPI, into {target}/): the samples", PYTHON_PROGRAMS.join(", "));
+        }
+        if self.axe {
+            println!("  axe-core (npm, into {target}/): the accessibility of the console");
+        }
+        if !self.debian.is_empty() && !may_install() {
+            println!("only root can install the Debian packages:");
+            println!("  apt-get install {}", self.debian_packages().join(" "));
+        }
+        let installs = wants_install && (!stdin().is_terminal() || is_confirmed());
+        match installs {
+            true => println!("installing it"),
+            false => println!("nothing is installed, so this run will skip tests and fail"),
+        }
+        installs
+    }
+
+    fn debian_packages(&self) -> Vec<&'static str> {
+        self.debian.keys().copied().collect()
+    }
+
+    /// Installs the software. A failure shows later, as a skipped test.
+    pub(crate) fn install(self) {
+        if !self.debian.is_empty() && may_install() {
+            install_packages(&self.debian_packages());
+        }
+        if self.python {
+            let directory = programs::python_environment();
+            succeeds(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&directory));
+            let mut pip = Command::new(directory.join("bin/pip"));
+            pip.args(["install", "--quiet", "--disable-pip-version-check", "--only-binary=:all:"]);
+            succeeds(pip.arg("--requirement").arg(tree::data("python-requirements.txt")));
+        }
+        if self.axe {
+            let mut npm = Command::new("npm");
+            npm.args(["install", &format!("axe-core@{}", programs::AXE_VERSION)]);
+            npm.args(["--loglevel=error", "--ignore-scripts", "--no-audit", "--no-fund"]);
+            succeeds(npm.arg("--prefix").arg(programs::axe_directory()));
+        }
     }
 }
 
-fn set_up_debian(install: bool) {
-    let missing = |(program, _, _): &&(&str, &str, &str)| programs::find(program).is_none();
-    let wanted: Vec<_> = NEEDED.iter().filter(missing).collect();
-    if wanted.is_empty() {
-        println!("all Debian packages that tests need are installed");
-        return;
-    }
-    let packages: Vec<&str> = wanted.iter().map(|(_, package, _)| *package).collect();
-    if install && may_install() {
-        println!("installing {}", packages.join(", "));
-        install_packages(&packages);
-    }
-    for (program, package, purpose) in NEEDED.iter().filter(missing) {
-        println!("{program} is missing: its tests are SKIPPED ({purpose})");
-        println!("  to run them, as root: apt-get install {package}");
-    }
+fn is_confirmed() -> bool {
+    println!("install it? [y/N]");
+    let answer = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+    ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.status().is_ok_and(|status| status.success())
 }
 
 fn may_install() -> bool {
@@ -151,7 +170,7 @@ fn install_packages(packages: &[&str]) {
     let apt = |arguments: &[&str]| {
         let mut command = Command::new("apt-get");
         command.env("DEBIAN_FRONTEND", "noninteractive").args(["-qq", "-o", "Dpkg::Use-Pty=0"]);
-        command.args(arguments).status().is_ok_and(|status| status.success())
+        succeeds(command.args(arguments))
     };
     let arguments = [&["install", "-y", "--no-install-recommends"], packages].concat();
     let done = apt(&arguments) || (apt(&["update"]) && apt(&arguments));

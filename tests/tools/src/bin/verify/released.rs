@@ -29,10 +29,7 @@ pub(crate) fn set_up(releases: Releases, packed: Option<&Path>) -> bool {
             Some(packed) => unpack(&packed.join(commit).join("gslb-node.xz"), &directory),
             None if directory.join("gslb-node").is_file() => Ok(()),
             None if !is_known(commit) => {
-                println!(
-                    "{commit} is not in this clone's history, so the upgrade from it is skipped"
-                );
-                Ok(())
+                Err(Error::other("it is not in this clone's history: run git fetch --unshallow"))
             }
             None => build(commit, &directory),
         };

@@ -1,9 +1,9 @@
 //! Runs steps sequentially or in parallel, and reports how long each step took.
 
-use super::documentation;
-use super::panics::Panics;
+use super::output::Output;
 use super::steps::Step;
-use gslb_tools::{old, programs, tree};
+use super::{calibration, disk, documentation};
+use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, ExitCode};
 use std::sync::mpsc;
@@ -19,8 +19,8 @@ pub(crate) struct Runner {
     pub(crate) temporary: Option<&'static str>,
     /// The factor for the deadlines of tests, or `None` before it is chosen.
     pub(crate) slowdown: Option<u32>,
-    /// Whether tests upgrade a cluster from every release, not only from the newest.
-    pub(crate) all_releases: bool,
+    /// Whether a step fails if one of its tests is skipped.
+    pub(crate) forbids_skipping: bool,
     results: Vec<StepResult>,
 }
 
@@ -29,12 +29,17 @@ struct StepResult {
     heading: &'static str,
     passed: bool,
     time: Duration,
-    /// The panic messages of the step's failed tests. They are repeated in the summary, because people read only the
-    /// end of a long log.
-    panics: Vec<String>,
+    /// The parts of the output that the summary repeats, because people read only the end of a long log.
+    output: Output,
 }
 
 impl Runner {
+    /// Sets the environment of the tests once the binaries are built. Returns the slowdown factor.
+    pub(crate) fn prepare_tests(&mut self, configured_slowdown: Option<u32>) -> u32 {
+        (self.are_built, self.temporary) = (true, disk::in_memory());
+        *self.slowdown.insert(calibration::choose_slowdown(configured_slowdown))
+    }
+
     /// Runs a step with its output going directly to the terminal.
     pub(crate) fn run(&mut self, step: &Step) {
         let mut command = self.command(step);
@@ -45,8 +50,12 @@ impl Runner {
     pub(crate) fn run_fn(&mut self, heading: &'static str, work: impl FnOnce() -> bool) {
         println!("\n== {heading} ==");
         let start = Instant::now();
-        let result =
-            StepResult { heading, passed: work(), time: start.elapsed(), panics: Vec::new() };
+        let result = StepResult {
+            heading,
+            passed: work(),
+            time: start.elapsed(),
+            output: Output::default(),
+        };
         result.print();
         self.results.push(result);
     }
@@ -82,21 +91,22 @@ impl Runner {
         started: &mpsc::Sender<()>,
     ) -> StepResult {
         let (start, mut text) = (Instant::now(), format!("\n== {} ==\n", step.heading));
-        let (mut has_warnings, mut panics) = (false, Panics::default());
+        let (mut has_warnings, mut output) = (false, Output::default());
         let passed = self.piped(step, is_low_priority, |line| {
             // Cargo prints a summary line for each crate that has warnings.
             has_warnings |= line.starts_with("warning: `") && line.contains(" generated ");
             if line.trim_start().starts_with("Running") {
                 let _ = started.send(());
             }
-            panics.read(line);
+            output.read(line);
             text.push_str(line);
             if is_first {
                 print!("{}", std::mem::take(&mut text));
             }
         });
-        let (passed, time) = (passed && !has_warnings, start.elapsed());
-        let result = StepResult { heading: step.heading, passed, time, panics: panics.lines };
+        let passed =
+            passed && !has_warnings && (output.skipped.is_empty() || !self.forbids_skipping);
+        let result = StepResult { heading: step.heading, passed, time: start.elapsed(), output };
         let _ = started.send(());
         // Print in one call, so that the output does not interleave with that of other steps.
         println!("{text}{}", result.summary_line());
@@ -139,7 +149,6 @@ impl Runner {
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         command.envs(self.temporary.map(|directory| ("TMPDIR", directory)));
         command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
-        command.envs(self.all_releases.then_some((old::ALL_RELEASES, "1")));
         // Use three test threads per core. Tests mostly wait for nodes, so this halves the time compared with one
         // thread per core.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {
@@ -152,18 +161,34 @@ impl Runner {
     /// Prints the table of all steps.
     pub(crate) fn summary(&self) -> ExitCode {
         let failed = self.results.iter().filter(|result| !result.passed);
-        for result in failed.clone().filter(|result| !result.panics.is_empty()) {
-            println!("\n== failures in {} ==\n{}", result.heading, result.panics.join("\n"));
+        for result in failed.clone().filter(|result| !result.output.panics.is_empty()) {
+            println!("\n== failures in {} ==\n{}", result.heading, result.output.panics.join("\n"));
+        }
+        let outputs = self.results.iter().map(|result| &result.output);
+        let skipped = Vec::from_iter(outputs.clone().flat_map(|output| &output.skipped).cloned());
+        if !skipped.is_empty() {
+            println!("\n== skipped ==\n{}", skipped.join("\n"));
         }
         println!("\n== summary ==");
         self.results.iter().for_each(StepResult::print);
-        let failed: Vec<&str> = failed.map(|result| result.heading).collect();
-        if failed.is_empty() {
-            println!("\nall passed");
-            return ExitCode::SUCCESS;
+        println!();
+        let counts = outputs.flat_map(|output| &output.counts);
+        let ran: u32 = counts.clone().map(|counts| counts.passed).sum();
+        if ran > 0 {
+            // The test harness counts a skipped test as passed.
+            let passed = (ran as usize).saturating_sub(skipped.len());
+            let failed: u32 = counts.map(|counts| counts.failed).sum();
+            println!("{passed} tests passed, {failed} failed, {} skipped", skipped.len());
         }
-        println!("\nfailed: {}", failed.join(", "));
-        ExitCode::FAILURE
+        let failed: Vec<&str> = failed.map(|result| result.heading).collect();
+        if !failed.is_empty() {
+            println!("failed: {}", failed.join(", "));
+            return ExitCode::FAILURE;
+        }
+        if skipped.is_empty() {
+            println!("all passed");
+        }
+        ExitCode::SUCCESS
     }
 }
 

@@ -15,14 +15,58 @@ const fn step(heading: &'static str, line: &'static str) -> Step {
     Step { heading, line, flag: None }
 }
 
-pub(crate) const BUILD: Step = step("build and lints", "build --locked --workspace --all-targets");
+pub(crate) const FORMAT: Step = step("format", "fmt --all --check");
 
-/// Lists of steps that run in parallel at normal priority. Most of these steps have deadlines and spend much of their
+/// Builds the binaries and all tests. A benchmark is built and linted only by `--full` and `--quick`.
+pub(crate) const BUILD: Step =
+    step("build and lints", "test --locked --workspace --no-run --lib --bins --test *");
+
+pub(crate) const BENCHMARKS: Step = step("benchmark lints", "build --locked --workspace --benches");
+
+/// The tests that start no nodes: unit, property, conformance and source tree tests.
+const UNIT_TESTS: Step = step("unit tests", "test --locked --workspace --tests --no-fail-fast");
+
+/// The main end-to-end scenarios. They need no other software and no privileges.
+const MAIN_SCENARIOS: Step = step(
+    "end-to-end tests",
+    "test --locked --workspace --test e2e -- --exact \
+     released::released_clusters_reopen_with_all_data \
+     cluster::backups::backup_is_saved_inspected_and_restored \
+     cluster::joining::nodes_join_with_single_use_tokens \
+     cluster::observers::observers_answer_like_members_and_survive_outages \
+     config::changes::all_nodes_serve_operator_changes \
+     config::mistaken_apply::mistaken_apply_needs_confirmation_and_can_be_undone \
+     failures::crashes::killing_leader_under_load_loses_nothing \
+     failures::large_changes::drained_endpoint_leaves_signed_answers_at_once \
+     health::endpoints::answers_follow_endpoint_failure_and_recovery \
+     rfc::rfc2136::section_2_5_updates_are_served_once_acknowledged \
+     steering::dials::set_weight_moves_traffic_under_every_policy \
+     steering::drills::drill_empties_region_and_survives_leader_change",
+);
+
+/// The lists of steps that a run without flags executes in parallel.
+pub(crate) const DEFAULT: [&[Step]; 2] = [
+    &[UNIT_TESTS],
+    &[
+        MAIN_SCENARIOS,
+        step(
+            "simulation",
+            "test --locked --workspace --test simulation -- --exact \
+             seed_0 seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
+        ),
+    ],
+];
+
+/// Lists of steps that `--full` runs in parallel at normal priority. Most of these steps have deadlines and spend much of their
 /// time waiting.
 pub(crate) const FOREGROUND: [&[Step]; 2] = [
     &[
         step("faults", "test --locked --workspace --test faults"),
-        step("tests", "test --locked --workspace --tests --no-fail-fast -- --skip run_alone::"),
+        UNIT_TESTS,
+        step(
+            "end-to-end tests",
+            "test --locked --workspace --test e2e -- --skip run_alone:: --skip older_releases::",
+        ),
     ],
     &[
         step("trial", "test --locked --workspace --test trial"),
@@ -39,11 +83,10 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
 /// Lists of CPU-bound steps, which run at low priority on the CPU time that the other steps leave unused.
 pub(crate) const BACKGROUND: [&[Step]; 2] = [
     &[step("simulation", "test --locked --workspace --test simulation")],
-    &[
-        Step { flag: Some(documentation::VARIABLE), ..step("documentation", DOC_TESTS) },
-        step("doc tests", DOC_TESTS),
-        step("format", "fmt --all --check"),
-    ],
+    &[Step {
+        flag: Some(documentation::VARIABLE),
+        ..step("documentation", "test --locked --workspace --doc")
+    }],
 ];
 
 /// Steps that measure a rate or a start time, or keep the CPU busy. They run one at a time, after all other steps.
@@ -59,7 +102,9 @@ pub(crate) const ALONE: [Step; 2] = [
     ),
 ];
 
-const DOC_TESTS: &str = "test --locked --workspace --doc";
+/// The additional step of `cargo verify --released`.
+pub(crate) const OLDER_RELEASES: Step =
+    step("older releases", "test --locked --workspace --test e2e -- older_releases::");
 
 /// The additional step of `cargo verify --release`. It is followed by the installation check.
 pub(crate) const RELEASE: Step =
@@ -67,7 +112,7 @@ pub(crate) const RELEASE: Step =
 
 /// The steps that every change needs, with the fastest first.
 pub(crate) const QUICK: [Step; 3] = [
-    step("format", "fmt --all --check"),
+    FORMAT,
     step("clippy", "clippy --locked --workspace --all-targets -- -D warnings"),
     step("unit tests", "test --locked --workspace --lib --no-fail-fast"),
 ];
@@ -80,3 +125,20 @@ pub(crate) const FIXES: [Step; 3] = [
         ..step("reference pages", "test --workspace --test e2e -- reference:: openapi::")
     },
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_tools::tree;
+
+    #[test]
+    fn each_main_scenario_exists() {
+        for test in MAIN_SCENARIOS.line.split(' ').filter(|word| word.contains("::")) {
+            let (module, name) = test.rsplit_once("::").unwrap();
+            let path = tree::root().join("tests/e2e").join(module.replace("::", "/"));
+            let read = std::fs::read_to_string;
+            let source = read(path.with_extension("rs")).or(read(path.join("mod.rs"))).unwrap();
+            assert!(source.contains(&format!("#[test]\nfn {name}(")), "{test}");
+        }
+    }
+}
