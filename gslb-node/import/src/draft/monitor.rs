@@ -52,6 +52,13 @@ impl Monitor {
         self.with(field, format_ms(ms))
     }
 
+    /// Sets the time between probes. It also applies after a failure, as in the sources, so that `fall` probes take as
+    /// long as they did there.
+    #[must_use]
+    pub fn with_interval(self, ms: u64) -> Self {
+        self.with_ms("interval", ms).with_ms("recheck", ms)
+    }
+
     pub fn is_https(&self) -> bool {
         self.kind == "https"
     }

@@ -183,8 +183,7 @@ impl<'r> Reader<'r> {
         let timeout = settings.seconds("timeout", if settings.kind == "bigip" { 90 } else { 120 });
         let fall = (timeout / interval).clamp(1, RISE_FALL_MAX.into()) as i64;
         let monitor = (monitor.named(settings.name).with("fall", fall).with("rise", 1))
-            .with_ms("interval", interval * 1000)
-            .with_ms("recheck", interval * 1000)
+            .with_interval(interval * 1000)
             .with_ms("timeout", (settings.seconds("probe-timeout", 5) * 1000).min(TIMEOUT_MS_MAX));
         Some((monitor, alias.address))
     }

@@ -102,8 +102,7 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
     let timeout = node.get("timeout").map(Node::number::<u16>).transpose()?;
     let monitor = monitor
         .named(name)
-        .with_ms("interval", interval_ms)
-        .with_ms("recheck", interval_ms)
+        .with_interval(interval_ms)
         .with_ms("timeout", timeout.map_or(interval_ms / 2, |seconds| u64::from(seconds) * 1000))
         .with_ms("cooldown", 0)
         .with("fall", fall.min(max_threshold))

@@ -193,12 +193,14 @@ fn parse_location(code: &str) -> Result<Clients, String> {
 fn with_timing(monitor: Monitor, record: &Record) -> Monitor {
     let setting =
         |key: &str| record.data.get("octodns.route53.healthcheck")?.text(key)?.parse::<u16>().ok();
-    let threshold = setting("failure_threshold").map(i64::from);
-    let monitor = monitor.with_some("fall", threshold).with_some("rise", threshold);
-    match setting("request_interval") {
-        Some(seconds) => monitor.with_ms("interval", u64::from(seconds) * 1000),
-        None => monitor,
+    let (threshold, seconds) = (setting("failure_threshold"), setting("request_interval"));
+    if threshold.is_none() && seconds.is_none() {
+        return monitor;
     }
+    // The defaults are those of the Route 53 provider of octoDNS.
+    let (threshold, seconds) =
+        (i64::from(threshold.unwrap_or(6)), u64::from(seconds.unwrap_or(10)));
+    monitor.with("fall", threshold).with("rise", threshold).with_interval(seconds * 1000)
 }
 
 /// Builds the monitor of a record with the octoDNS defaults. Like Route 53, the monitor accepts redirect status codes

@@ -55,8 +55,7 @@ pub(super) fn monitor(
     let interval_ms = u64::from(number("interval", default_interval)?) * 1000;
     Ok(monitor
         .with_some("port", check.port.map(u32::from))
-        .with_ms("interval", interval_ms)
-        .with_ms("recheck", interval_ms)
+        .with_interval(interval_ms)
         .with_ms("timeout", interval_ms.min(u64::from(number("timeout", 2)?) * 1000))
         .with_ms("cooldown", 0)
         .with("fall", number("minimumFailures", 1)?.min(RISE_FALL_MAX.into()))

@@ -17,11 +17,24 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 const EMPTY_TARGET_NOTE: &str = "some clients got no address, because their format matched the parent of another name: \
      they now get the records of the next format";
 
-/// The records of one name, excluding LUA records.
+/// The records of one name. The scripts of its LUA records are stored separately.
 struct Records {
     origin: Origin,
     /// Record sets by type, each with its lowest TTL.
     sets: BTreeMap<String, (u32, Picked)>,
+    /// The lowest TTL of the name's LUA records.
+    script_ttl: Option<u32>,
+}
+
+impl Records {
+    /// Returns the lowest TTL of the records that a steered name would serve.
+    fn steered_ttl(&self) -> Option<u32> {
+        let lowest = |is_wanted: fn(&str) -> bool| {
+            let sets = self.sets.iter().filter(|(rtype, _)| is_wanted(rtype));
+            sets.map(|(_, (ttl, _))| *ttl).chain(self.script_ttl).min()
+        };
+        lowest(|rtype| ["A", "AAAA", "CNAME"].contains(&rtype)).or_else(|| lowest(|_| true))
+    }
 }
 
 struct Zone {
@@ -87,7 +100,7 @@ impl Zone {
                 draft.left_out(&origin, "this is not a domain name");
                 continue;
             };
-            let mut records = Records { origin, sets: BTreeMap::new() };
+            let mut records = Records { origin, sets: BTreeMap::new(), script_ttl: None };
             for (rtype, record) in list.list().iter().flat_map(Node::entries) {
                 if let Err(reason) =
                     zone.add_record(&name, &rtype.to_ascii_uppercase(), record, &mut records, draft)
@@ -126,22 +139,22 @@ impl Zone {
         let Some(mut content) = record.as_text().or(record.text("content")) else {
             return Err(format!("its {rtype} record: expected one value, or `content`"));
         };
+        let number = |key| {
+            let text = record.text(key)?;
+            Some(text.parse::<u32>().map_err(|_| format!("{key}: {text:?} is not a whole number")))
+        };
+        let (ttl, weight) = (number("ttl").unwrap_or(Ok(self.ttl))?, number("weight").transpose()?);
         if rtype == "LUA" {
-            return self
-                .scripts
-                .add(name, &take_tokens(&mut content)?, &records.origin, draft)
-                .map(drop);
+            let answers =
+                self.scripts.add(name, &take_tokens(&mut content)?, &records.origin, draft)?;
+            records.script_ttl = records.script_ttl.into_iter().chain(answers.then_some(ttl)).min();
+            return Ok(());
         }
         if Formats::has_placeholder(content) {
             return Err(format!(
                 "its {rtype} record: record data cannot have placeholders such as %ip"
             ));
         }
-        let number = |key| {
-            let text = record.text(key)?;
-            Some(text.parse::<u32>().map_err(|_| format!("{key}: {text:?} is not a whole number")))
-        };
-        let (ttl, weight) = (number("ttl").unwrap_or(Ok(self.ttl))?, number("weight").transpose()?);
         let empty = || (ttl, Picked::among(Vec::new(), Selector::All));
         let (min_ttl, picked) = records.sets.entry(rtype.to_owned()).or_insert_with(empty);
         *min_ttl = ttl.min(*min_ttl);
@@ -211,7 +224,7 @@ impl Zone {
                 let target = service.target(client, &formats, &has_records);
                 let Some(target) = target else { return Ok(Decision::new()) };
                 if let Some((holder, records)) = self.find_records(&target) {
-                    ttl.set(records.sets.values().map(|set| set.0).chain(ttl.get()).min());
+                    ttl.set(records.steered_ttl().into_iter().chain(ttl.get()).min());
                     return self.decide(holder, client);
                 }
                 let exists = services.contains_key(&target) || !target.is_in(&self.apex);
@@ -246,7 +259,7 @@ impl Zone {
         let steered = |ttl| Steered { ttl, ..Steered::new(name.clone(), records.origin.clone()) };
         let is_weighted = records.sets.values().any(|(_, picked)| picked.selector != Selector::All);
         if is_weighted || self.scripts.has(name) {
-            let ttl = records.sets.values().map(|(ttl, _)| *ttl).min().unwrap_or(self.ttl);
+            let ttl = records.steered_ttl().unwrap_or(self.ttl);
             return names.add(
                 &self.apex,
                 steered(ttl),

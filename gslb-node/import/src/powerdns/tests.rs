@@ -197,6 +197,26 @@ domains:
 }
 
 #[test]
+fn lua_records_of_the_geoip_backend_keep_their_ttl() {
+    let geoip = r#"
+domains:
+  - domain: example.com
+    ttl: 1800
+    records:
+      example.com:
+        - soa: ns1.example.org. hostmaster.example.org. 1 7200 900 1209600 60
+        - ns: ns1.example.org.
+      www.example.com:
+        - txt: {ttl: 5, content: '"text"'}
+        - lua: {ttl: 45, content: "A \"ifportup(443, {'192.0.2.1', '192.0.2.2'})\""}
+    services:
+      shop.example.com: www.example.com
+"#;
+    let config = import("powerdns", &[("geo.yaml", geoip)]).config;
+    assert_eq!(Vec::from_iter(config.names.values().map(|name| name.ttl)), [45, 45]);
+}
+
+#[test]
 fn codes_are_in_lower_case() {
     let imported = script("countryCode() == 'DE' and '192.0.2.1' or '192.0.2.2'");
     assert_eq!(imported.records("www.example.com"), ["3600 A 192.0.2.2"]);

@@ -69,10 +69,7 @@ impl HealthCheck {
         let threshold = config.parsed::<i64>("FailureThreshold")?.unwrap_or(3);
         let monitor = monitor
             .with_some("port", config.parsed::<i64>("Port")?)
-            .with_ms(
-                "interval",
-                u64::from(config.parsed::<u16>("RequestInterval")?.unwrap_or(30)) * 1000,
-            )
+            .with_interval(u64::from(config.parsed::<u16>("RequestInterval")?.unwrap_or(30)) * 1000)
             .with("fall", threshold)
             .with("rise", threshold)
             .with_some("invert", is_inverted.then_some(true));

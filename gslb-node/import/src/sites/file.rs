@@ -1,5 +1,6 @@
 //! Reads and writes the site file, in which each line assigns servers or a location to a site.
 
+use super::columns::Columns;
 use super::map::MappedSite;
 use crate::draft::Endpoint;
 use crate::write::{comment, slug};
@@ -19,6 +20,8 @@ const EVIDENCE_SHOWN: usize = 8;
 /// Words by which the row of column headings in a CSV file is recognized.
 const HEADINGS: [&str; 8] =
     ["address", "datacenter", "host", "ip", "network", "region", "server", "site"];
+
+const EXPECTED: &str = "expected a site and its servers, such as: fra 192.0.2.0/24 lb.example.net";
 
 const HEADING: &str = "\
 # The site of each server. Each site is a region in traffic.toml.
@@ -56,15 +59,31 @@ impl SiteFile {
     /// Parses a site file.
     ///
     /// # Errors
-    /// Returns an error for each invalid line, and for each entry that contradicts an earlier one.
+    /// Returns an error for each invalid line, for each entry that contradicts an earlier one, and for a file
+    /// without entries.
     pub fn parse(text: &Text) -> Result<Self, Faults> {
         let mut file = Self { path: text.path.clone(), ..Self::default() };
         let mut errors: Vec<Fault> = Vec::new();
-        for (line, number) in text.text.split(['\n', '\r']).zip(1..) {
-            let added = parse_line(line).and_then(|entries| {
-                entries.into_iter().try_for_each(|(key, value)| file.add(key, value, number))
+        let lines = Vec::from_iter(text.text.split(['\n', '\r']));
+        let table = Columns::find(&lines);
+        for (index, line) in lines.iter().enumerate() {
+            let entries = match &table {
+                Some((header, _)) if index == *header => continue,
+                // A line above the header row may be a title.
+                Some((header, _)) if index < *header && file.entries.is_empty() => {
+                    Ok(parse_line(line).unwrap_or_default())
+                }
+                Some((_, columns)) => columns.row(line).map_or_else(|| parse_line(line), parse_row),
+                None => parse_line(line),
+            };
+            let added = entries.and_then(|entries| {
+                entries.into_iter().try_for_each(|(key, value)| file.add(key, value, index + 1))
             });
-            errors.extend(added.err().map(|reason| text.error(Some(number), reason)));
+            errors.extend(added.err().map(|reason| text.error(Some(index + 1), reason)));
+        }
+        // An import without sites writes only the heading.
+        if errors.is_empty() && file.entries.is_empty() && text.text != HEADING {
+            errors.push(text.error(None, format!("the file has no entries: {EXPECTED}")));
         }
         if errors.is_empty() { Ok(file) } else { Err(Faults(errors)) }
     }
@@ -96,10 +115,22 @@ impl fmt::Display for Key {
     }
 }
 
-fn parse_line(line: &str) -> Result<Vec<(Key, Value)>, String> {
-    let line = line.split('#').next().unwrap_or_default();
+fn words(text: &str) -> Vec<&str> {
     let is_separator = |c: char| c.is_whitespace() || ",;=\"'".contains(c);
-    let mut words: Vec<&str> = line.split(is_separator).filter(|word| !word.is_empty()).collect();
+    text.split(is_separator).filter(|word| !word.is_empty()).collect()
+}
+
+/// Parses the site and the servers from a row of a table.
+fn parse_row((site, servers): (String, String)) -> Result<Vec<(Key, Value)>, String> {
+    let (site, servers) = (slug(&site), words(&servers));
+    if site.is_empty() != servers.is_empty() {
+        return Err(EXPECTED.to_owned());
+    }
+    servers.iter().map(|word| Ok((parse_server(word)?, Value::Site(site.clone())))).collect()
+}
+
+fn parse_line(line: &str) -> Result<Vec<(Key, Value)>, String> {
+    let mut words = words(line.split('#').next().unwrap_or_default());
     let is_server =
         |word: &&str| word.trim_end_matches(':').contains(['.', ':']) || is_address(word);
     // Spreadsheets often have the address in the first column.
@@ -117,10 +148,7 @@ fn parse_line(line: &str) -> Result<Vec<(Key, Value)>, String> {
     match rest {
         [] if words.is_empty() => Ok(Vec::new()),
         [] | [_] if is_heading && words.len() > 1 && !rest.iter().any(is_server) => Ok(Vec::new()),
-        [] => {
-            Err("expected a site and its servers, such as: fra 192.0.2.0/24 lb.example.net"
-                .to_owned())
-        }
+        [] => Err(EXPECTED.to_owned()),
         _ if site.is_empty() || is_address(&written) => Err(format!(
             "{written:?} is not a site: start the line with a name of ASCII letters and digits"
         )),

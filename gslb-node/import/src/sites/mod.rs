@@ -8,6 +8,7 @@
 
 mod additions;
 mod apply;
+mod columns;
 mod file;
 mod infer;
 mod map;

@@ -53,7 +53,7 @@ fn state_keeps_routing_policies_and_health_checks() {
     assert_eq!(result.answer("example.com", "DE", &[]), "192.0.2.1 75%, 198.51.100.1 25%");
     assert_eq!(result.records("key.example.com"), ["300 TXT \"first\" \"second\""]);
     assert_has(&result.records("example.com").concat(), &["900 SOA ns1.example.net."]);
-    result.assert_written(&["path = \"/up\"", "interval = \"10s\""]);
+    result.assert_written(&["path = \"/up\"", "interval = \"10s\"", "recheck = \"10s\""]);
     assert_eq!(result.noted(NoteKind::LeftOut), "");
 }
 

@@ -27,7 +27,8 @@ fn parse(text: &str) -> Result<SiteFile, String> {
 
 fn with_file(text: &str) -> Imported {
     let files = [("records.json", &*route53_export(&RECORDS))];
-    try_import_with_sites("route53", &["records.json"], &files, parse(text).unwrap()).unwrap()
+    let sites = if text.is_empty() { SiteFile::default() } else { parse(text).unwrap() };
+    try_import_with_sites("route53", &["records.json"], &files, sites).unwrap()
 }
 
 #[test]
@@ -85,6 +86,27 @@ fn location_moves_a_site_and_enables_distance_filters() {
     let file = parse("north location Helsinki\nsouth location -33.9, 18.4").unwrap();
     let imported = try_import_with_sites("table", &["t.csv"], &[("t.csv", table)], file).unwrap();
     assert_eq!(imported.answer("www.example.com", "-26.0,28.0", &[]), "198.51.100.1");
+}
+
+#[test]
+fn table_with_title_and_extra_columns_equals_a_plain_file() {
+    let plain = with_file("main-hall 192.0.2.1 a.hall.example.net\nbackup 203.0.113.1 192.0.2.200");
+    let table = "Our servers,,,,\nAs of March,,,,\n,,,,\nOwner,Server,IP address,Data centre,Comment\n\
+        \"Shop, web\",web01,192.0.2.1,Main Hall,rack #4\nOps,a.hall.example.net,,Main Hall,see wiki.example.com\n\
+        ,,,,\nOps,web02,203.0.113.1 192.0.2.200,backup\n";
+    for table in [table.to_owned(), table.replace(',', ";"), table.replace(',', "\t")] {
+        assert_eq!(with_file(&table).config, plain.config, "{table}");
+    }
+    let errors =
+        parse(&format!("{table}Ops,web03,192.0.2.300,backup\nOps,web04,192.0.2.4,,")).unwrap_err();
+    assert_has(&errors, &["sites.map:9: \"192.0.2.300\" is not", "sites.map:10: expected a site"]);
+}
+
+#[test]
+fn file_without_entries_is_an_error() {
+    for text in ["", "# Nothing yet.\n", "Our servers\nsite,address,comment\n,,\n"] {
+        assert_has(&parse(text).unwrap_err(), &["the file has no entries"]);
+    }
 }
 
 #[test]
