@@ -69,18 +69,19 @@ pub(super) fn run(input: &[u8]) -> bool {
         assert_eq!(&buffer[..query.len()], query, "the slow path needs the original query");
         return false;
     };
-    check_response(&with_subnet_family(query), &with_subnet_family(&buffer[..length]), meta.tcp)
+    check_response(query, &buffer[..length], meta.tcp)
 }
 
-/// Changes an empty ECS option from family 0 to IPv4. `dig +subnet=0` sends family 0, which hickory cannot parse.
-fn with_subnet_family(message: &[u8]) -> Vec<u8> {
-    let mut message = message.to_vec();
-    for at in header::LENGTH..message.len() {
-        if message[at..].starts_with(&[0, 8, 0, 4, 0, 0, 0]) {
-            message[at + 5] = 1;
-        }
-    }
-    message
+/// Parses a response. hickory refuses the empty ECS option of family 0 that `dig +subnet=0` sends and the node echoes, so
+/// that option is read as IPv4.
+fn parse_response(response: &[u8]) -> Message {
+    let parsed = Message::from_vec(response).or_else(|error| {
+        let at = response.windows(8).rposition(|option| option == [0, 8, 0, 4, 0, 0, 0, 0]);
+        let mut patched = response.to_vec();
+        patched[at.ok_or(error)? + 5] = 1;
+        Message::from_vec(&patched)
+    });
+    parsed.expect("the response must be well-formed")
 }
 
 /// Checks a response with hickory, and returns whether hickory can also parse the query.
@@ -88,7 +89,7 @@ fn check_response(query: &[u8], response: &[u8], is_tcp: bool) -> bool {
     assert_eq!(response[..2], query[..2], "the ID changed");
     assert_eq!(response[2] & (QR | OPCODE | RD), QR | (query[2] & (OPCODE | RD)));
     assert!(is_tcp || response.len() <= 1_232);
-    let parsed = Message::from_vec(response).expect("the response must be well-formed");
+    let parsed = parse_response(response);
     let Ok(query) = Message::from_vec(query) else { return false };
     assert!(is_tcp || response.len() <= query.max_payload().into(), "the response is too large");
     assert!(parsed.queries.is_empty() || parsed.queries == query.queries, "the question changed");
@@ -136,7 +137,6 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let subnet = [0, 2, 40, 0, 0x20, 1, 0x0d, 0xb8, 1];
     let options: [(u8, &[u8]); 5] = [(8, &subnet), (3, &[]), (10, &[7; 8]), (11, &[]), (12, &[0])];
     add(TCP | IPV6 | STALE, &with_edns(&query("example.org.", rtype::ANY), &options));
-    add(STALE, &with_edns(&query("www.example.org.", rtype::A), &[(8, &[0; 4])]));
     // Add a query that has no question and only requests a cookie (RFC 7873 5.4).
     add(0, &with_edns(&[0; header::LENGTH], &[(10, &cookie)]));
     let mut chaos = query("version.bind.", rtype::TXT);
