@@ -11,7 +11,6 @@ use tokio::sync::{Notify, broadcast, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::traffic::{Feed, Reducer};
 use gslb_state::feed::{
     ADDRESS_PROBES, Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, Mark, PROBES,
     Sum, VERSIONS,
@@ -160,8 +159,7 @@ impl FeedBroadcast {
         Arc::clone(&self.sent().state)
     }
 
-    pub(crate) async fn run(self: Arc<Self>, feed: Feed, mut states: watch::Receiver<Arc<State>>) {
-        let mut reducer = Reducer::default();
+    pub(crate) async fn run(self: Arc<Self>, mut states: watch::Receiver<Arc<State>>) {
         let mut beats = interval(HEARTBEAT_INTERVAL);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut places = self.places.clone();
@@ -175,10 +173,6 @@ impl FeedBroadcast {
                 changed = states.changed() => match changed {
                     Ok(()) => {
                         let state = Arc::clone(&states.borrow_and_update());
-                        let state = match feed {
-                            Feed::Main => state,
-                            Feed::Traffic => Arc::new(reducer.reduce(&state)),
-                        };
                         self.broadcast_change(state).await;
                     }
                     Err(_) => return,

@@ -2,7 +2,6 @@
 
 use super::broadcast::{FeedBroadcast, FeederStatus, Probes};
 use super::stream::stream;
-use super::traffic::Feed;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use gslb_state::feed::{
@@ -51,7 +50,7 @@ fn start_with_probes() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>, watch:
         Some(FeederStatus { quorum_age_ms: Some(0), path: path.clone() })
     }));
     let states = watch::Sender::new(state(1));
-    tokio::spawn(Arc::clone(&broadcast).run(Feed::Main, states.subscribe()));
+    tokio::spawn(Arc::clone(&broadcast).run(states.subscribe()));
     (broadcast, states, probes)
 }
 

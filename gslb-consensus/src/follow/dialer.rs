@@ -137,8 +137,13 @@ impl Dialer {
         query: &str,
         pieces: Bytes,
     ) -> Result<Response, FollowError> {
-        let purpose = if feed == Feed::Main { Purpose::MainFeed } else { Purpose::Urgent };
-        self.send(purpose, upstream, Method::GET, &format!("{}?{query}", feed.path()), pieces).await
+        let (purpose, path) = match feed {
+            Feed::Main => (Purpose::MainFeed, format!("/feed/v1/follow?{query}")),
+            Feed::Traffic(config) => {
+                (Purpose::Urgent, format!("/feed/v1/traffic/{config}?{query}"))
+            }
+        };
+        self.send(purpose, upstream, Method::GET, &path, pieces).await
     }
 
     async fn send(

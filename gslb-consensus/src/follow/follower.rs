@@ -109,7 +109,6 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    #[tracing::instrument(name = "feed", skip_all, fields(kind = ?self.feed))]
     pub(crate) async fn run(mut self) {
         let mut round = Round::default();
         loop {

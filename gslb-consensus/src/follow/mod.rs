@@ -41,13 +41,14 @@ pub use geoip_downloads::{PLACE_FILE_BYTES_MAX, PlaceStore, stored_places};
 pub use geoip_files::PlaceFileStore;
 pub use observer_reports::{ObserverReport, RefusedObserver};
 pub use signature_store::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
+pub use traffic::CombineStates;
 
 pub(crate) use blocks::BlockDecoder;
-pub(crate) use broadcast::{FeedBroadcast, FeederStatus, Probes};
+pub(crate) use broadcast::{FeedBroadcast, FeederStatus, FeederStatusSource, Probes};
 pub(crate) use deaths::Deaths;
 pub(crate) use dialer::{Dialer, SimulatedUpstream};
 pub(crate) use follower::{FeedProgress, Follower};
 pub(crate) use routes::{FeedServer, router};
 pub(crate) use state_saver::StateSaver;
 pub(crate) use store::Store;
-pub(crate) use traffic::{Feed, publish_ahead};
+pub(crate) use traffic::{Feed, TrafficFeeds, config_revision, publish_ahead, traffic_part};

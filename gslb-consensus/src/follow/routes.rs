@@ -21,7 +21,7 @@ use super::geoip_files::PlaceFileStore;
 use super::observer_reports::{ObserverReport, ObserverReports, RefusedObserver};
 use super::signature_store::SignatureStore;
 use super::stream::stream;
-use super::traffic::Feed;
+use super::traffic::TrafficFeeds;
 use crate::pieces::ENCODED;
 use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
@@ -41,7 +41,7 @@ pub(super) const VERSION_HEADER: &str = "x-gslb-feed";
 #[derive(Clone)]
 pub(crate) struct FeedServer {
     pub(crate) broadcast: Arc<FeedBroadcast>,
-    pub(crate) traffic: Arc<FeedBroadcast>,
+    pub(crate) traffic: Arc<TrafficFeeds>,
     pub(crate) observer_reports: Arc<ObserverReports>,
     pub(crate) demands: Arc<ObserverReports>,
     pub(crate) geoip_files: Arc<PlaceFileStore>,
@@ -53,8 +53,8 @@ type Refusal = (StatusCode, String);
 
 pub(crate) fn router(server: FeedServer) -> Router {
     Router::new()
-        .route(Feed::Main.path(), get(|query, call| follow(Feed::Main, query, call)))
-        .route(Feed::Traffic.path(), get(|query, call| follow(Feed::Traffic, query, call)))
+        .route("/feed/v1/follow", get(main_feed))
+        .route("/feed/v1/traffic/{config}", get(traffic_feed))
         .route("/feed/v1/report", post(report))
         .route("/feed/v1/demand", post(demand))
         .route("/feed/v1/place/{sha256}", get(place))
@@ -124,23 +124,31 @@ fn admit(server: &FeedServer, peer: Option<&Peer>) -> Result<u64, Refusal> {
     Ok(*id)
 }
 
+async fn main_feed(query: Query<FollowQuery>, call: ObserverRequest) -> Result<Response, Refusal> {
+    follow(Arc::clone(&call.server.broadcast), query, call).await
+}
+
+async fn traffic_feed(
+    Path(config): Path<String>,
+    query: Query<FollowQuery>,
+    call: ObserverRequest,
+) -> Result<Response, Refusal> {
+    let FeedServer { broadcast, traffic, .. } = &call.server;
+    let feed = config.parse().ok().and_then(|config| traffic.get(config, broadcast.state()));
+    let gone = || (StatusCode::CONFLICT, "this node has another configuration".to_owned());
+    follow(feed.ok_or_else(gone)?, query, call).await
+}
+
 async fn follow(
-    feed: Feed,
+    broadcast: Arc<FeedBroadcast>,
     Query(query): Query<FollowQuery>,
     call: ObserverRequest,
 ) -> Result<Response, Refusal> {
-    let broadcast = match feed {
-        Feed::Main => call.server.broadcast,
-        Feed::Traffic => call.server.traffic,
-    };
-    if broadcast.status().is_none() {
-        return Err((StatusCode::SERVICE_UNAVAILABLE, "this node has no data yet".to_owned()));
-    }
     let theirs: Versions = query
         .versions
         .parse()
         .map_err(|reason: &str| (StatusCode::BAD_REQUEST, format!("`versions`: {reason}")))?;
-    let state = broadcast.state();
+    let state = call.server.broadcast.state();
     let ours = Versions::for_state(&state);
     if theirs.max < ours.min && state.has(Feature::GenerationInFeed) {
         call.server.observer_reports.record(vec![RefusedObserver::report(call.from, theirs)]);

@@ -7,24 +7,27 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::OptionFuture;
 use reqwest::Method;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+use tracing::Instrument as _;
 
 use super::cluster::{Cluster, ClusterConfig};
 use super::core::Core;
 use super::errors::StartError;
 use crate::background::in_place;
 use crate::follow::{
-    BlockDecoder, Deaths, Dialer, Feed, FeedBroadcast, FeedProgress, FeedServer, FeedStatus,
-    FeederStatus, FollowError, Follower, ObserverReport, PlaceFileStore, PlaceStore, Probes,
-    SignatureStore, SimulatedUpstream, StateSaver, Store, publish_ahead,
+    BlockDecoder, CombineStates, Deaths, Dialer, Feed, FeedBroadcast, FeedProgress, FeedServer,
+    FeedStatus, FeederStatus, FeederStatusSource, FollowError, Follower, ObserverReport,
+    PlaceFileStore, PlaceStore, Probes, SignatureStore, SimulatedUpstream, StateSaver, Store,
+    TrafficFeeds, config_revision, publish_ahead, traffic_part,
 };
 use crate::raft::disk::log::{DataDir, OpenError};
 use crate::raft::disk::space_keeper;
 use crate::raft::leader::wall_clock::ms;
-use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo};
+use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo, Serving};
 use gslb_state::{Feature, Revision, State, Subject};
 
 /// Maximum number of nodes that the feed may pass through before it reaches an observer. The count includes the member
@@ -47,6 +50,8 @@ pub struct FeedConfig {
     /// The endpoint probe results on which this node bases its answers. They come from its own probes or from its
     /// upstream node.
     pub probes: watch::Sender<BTreeMap<Subject, bool>>,
+    /// Adapts the traffic state to an earlier configuration. Without it, nothing overtakes a new configuration.
+    pub combine: Option<CombineStates>,
 }
 
 pub(crate) struct ObserverPart {
@@ -65,15 +70,11 @@ pub(crate) struct ObserverPart {
 impl ObserverPart {
     /// Returns the time since the upstream node last confirmed a quorum.
     pub(super) fn quorum_age(&self) -> Option<Duration> {
-        let feeds = [&self.progress, &self.traffic_progress];
-        feeds.into_iter().filter_map(|progress| progress.borrow().quorum_age()).min()
+        self.feeds().filter_map(|progress| progress.borrow().quorum_age()).min()
     }
 
-    fn progress_of(&self, feed: Feed) -> &Arc<watch::Sender<FeedProgress>> {
-        match feed {
-            Feed::Main => &self.progress,
-            Feed::Traffic => &self.traffic_progress,
-        }
+    fn feeds(&self) -> impl Iterator<Item = &watch::Sender<FeedProgress>> {
+        [&*self.progress, &*self.traffic_progress].into_iter()
     }
 }
 
@@ -90,11 +91,7 @@ pub(super) fn build_feed_parts(
     );
     let feed_server = FeedServer {
         broadcast,
-        traffic: FeedBroadcast::new(
-            &identity.cluster_uuid,
-            watch::Sender::default().subscribe(),
-            watch::Sender::default().subscribe(),
-        ),
+        traffic: TrafficFeeds::new(&identity.cluster_uuid, config.feed.combine),
         observer_reports: Arc::default(),
         demands: Arc::default(),
         geoip_files,
@@ -129,24 +126,24 @@ pub(super) fn build_feed_parts(
 
 impl Core {
     pub(super) fn register_feeder_status(self: &Arc<Self>) {
-        let FeedServer { broadcast, traffic, .. } = &self.feed_server;
-        for (feed, broadcast) in [(Feed::Main, broadcast), (Feed::Traffic, traffic)] {
-            let core = Arc::downgrade(self);
-            broadcast.set_status_source(Arc::new(move || core.upgrade()?.feeder_status(feed)));
-        }
+        self.feed_server.broadcast.set_status_source(self.feeder_status_source());
     }
 
-    pub(super) fn feeder_status(&self, feed: Feed) -> Option<FeederStatus> {
+    fn feeder_status_source(self: &Arc<Self>) -> FeederStatusSource {
+        let core = Arc::downgrade(self);
+        Arc::new(move || core.upgrade()?.feeder_status())
+    }
+
+    pub(super) fn feeder_status(&self) -> Option<FeederStatus> {
         let own = FeedHop { id: self.identity.node_id, name: self.identity.name.clone() };
         let (age, mut path) = match &self.observer {
             // A removed node reports no quorum, so that its observers move to another node at once.
             None => (self.quorum_age().filter(|_| !self.is_removed_by_takeover()), Vec::new()),
             Some(part) => {
-                let current = part.progress_of(feed).borrow();
                 // Return `None` until the first heartbeat arrives, because the feed's path from a member is unknown
                 // until then.
-                current.status.path.first()?;
-                (current.quorum_age(), current.status.path.clone())
+                let mut paths = part.feeds().map(|progress| progress.borrow().status.path.clone());
+                (part.quorum_age(), paths.find(|path| !path.is_empty())?)
             }
         };
         path.push(own);
@@ -158,29 +155,34 @@ impl Core {
 
     pub(super) async fn feed(self: Arc<Self>) {
         let FeedServer { broadcast, traffic, .. } = self.feed_server.clone();
-        let traffic = async {
-            match &self.observer {
-                Some(part) => self.relay_traffic(part, traffic).await,
-                None => traffic.run(Feed::Traffic, self.view.watch_state()).await,
-            }
-        };
+        let ahead = self.observer.as_ref().map(|part| part.ahead.clone()).unwrap_or_default();
+        let states = [self.view.watch_state(), ahead.subscribe()];
+        let following = self.observer.as_ref().map(|part| self.follow_traffic(part));
         tokio::select! {
-            () = broadcast.run(Feed::Main, self.view.watch_state()) => {}
-            () = traffic => {}
+            () = broadcast.run(self.view.watch_state()) => {}
+            () = traffic.run(states, self.feeder_status_source()) => {}
+            Some(()) = OptionFuture::from(following) => {}
             () = self.closed() => {}
         }
+        traffic.stop();
     }
 
-    /// Follows the traffic feed once all nodes support it, and passes it on to downstream observers.
-    async fn relay_traffic(&self, part: &ObserverPart, broadcast: Arc<FeedBroadcast>) {
+    /// Follows the traffic feed for this observer's configuration, once all nodes support it.
+    async fn follow_traffic(&self, part: &ObserverPart) {
         let mut main = self.view.watch_state();
         let _ = main.wait_for(|state| state.has(Feature::BulkTransfers)).await;
-        let follower = self.follower(part, Feed::Traffic);
-        let states = follower.states.subscribe();
-        tokio::select! {
-            () = follower.run() => {}
-            () = broadcast.run(Feed::Traffic, states.clone()) => {}
-            () = publish_ahead(states, main, &part.ahead) => {}
+        loop {
+            let base = self.view.state();
+            let config = config_revision(&base);
+            // The upstream node need not send the traffic state that the main feed has already delivered.
+            let assembly = Assembly::from(Serving::from_state(&traffic_part(&base)));
+            let follower = Follower { assembly, ..self.follower(part, Feed::Traffic(config)) };
+            let states = follower.states.subscribe();
+            tokio::select! {
+                () = follower.run().instrument(tracing::info_span!("traffic feed")) => {}
+                () = publish_ahead(base, states, self.view.watch_state(), &part.ahead) => {}
+                _ = main.wait_for(|state| config_revision(state) != config).map(drop) => {}
+            }
         }
     }
 
@@ -196,7 +198,11 @@ impl Core {
             deaths: Deaths::default(),
             states: watch::Sender::new(self.view.state()),
             to_store: watch::Sender::default(),
-            progress: Arc::clone(part.progress_of(feed)),
+            progress: Arc::clone(if feed == Feed::Main {
+                &part.progress
+            } else {
+                &part.traffic_progress
+            }),
             places: watch::Sender::default(),
             probes: watch::Sender::default(),
             logged_failures: BTreeMap::new(),
@@ -307,8 +313,8 @@ impl Cluster {
         }
     }
 
-    /// Returns a receiver for the newest regions, pools and traffic state that have overtaken an observer's main feed.
-    /// They apply only while their revision is higher than that of [`Self::state`]. Returns `None` on a member.
+    /// Returns a receiver for the newest traffic state that has overtaken an observer's main feed. It applies only while
+    /// its revision is higher than that of [`Self::state`]. Returns `None` on a member.
     pub fn watch_ahead(&self) -> Option<watch::Receiver<Arc<State>>> {
         self.core.observer.as_ref().map(|part| part.ahead.subscribe())
     }
@@ -453,8 +459,7 @@ impl Cluster {
     fn upstream(&self) -> Result<(&ObserverPart, String), FollowError> {
         let not_connected = || FollowError::Lost("not connected to any node".to_owned());
         let part = self.core.observer.as_ref().ok_or_else(not_connected)?;
-        let feeds = [&part.progress, &part.traffic_progress];
-        let upstream = feeds.iter().find_map(|progress| progress.borrow().status.upstream.clone());
+        let upstream = part.feeds().find_map(|progress| progress.borrow().status.upstream.clone());
         upstream.map(|address| (part, address)).ok_or_else(not_connected)
     }
 }

@@ -11,6 +11,7 @@ use crate::telemetry::{Metrics, start_log};
 use gslb_consensus::follow;
 use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Gate};
 use gslb_consensus::trail::Trail;
+use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_identity::Identity;
 use gslb_identity::crypto::random;
 use std::path::PathBuf;
@@ -108,6 +109,10 @@ pub(super) fn cluster_config(
             signatures: Arc::clone(&signatures.store),
             cookies: Arc::default(),
             probes: watch::Sender::default(),
+            combine: Some(|latest, active| {
+                let combined = with_structure_of(latest, active);
+                (combined.state, combined.defers_override)
+            }),
         },
     }
 }

@@ -3,6 +3,7 @@
 use crate::steering::geoip;
 use crate::traffic::{self, REGIONS, ZONE, www};
 use gslb_model::digest::{hex, sha256};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::delay::DelayProxy;
@@ -152,16 +153,21 @@ fn observers_answer_like_members_and_survive_outages() {
 
 const NEW_ADDRESS: &str = "198.51.100.9";
 
-/// Returns the usual traffic file with 1 MB of records that cannot be compressed, and another IPv4 endpoint in `fra`.
+/// Returns the usual traffic file with 1 MB of records and 500 pools that cannot be compressed, and with another
+/// IPv4 endpoint in `fra`.
 fn large_change(servers: &[Endpoint]) -> String {
     let data =
         |n| String::from_iter((0..300).map(|at| hex(&sha256(format!("{n} {at}").as_bytes()))));
     let records = (0..100).map(|n| format!("x{n} 300 TYPE65280 \\\\# 9600 {}\n", data(n)));
     let zone = ZONE
         .replace("www-static", &(String::from_iter(records) + "new 300 A 192.0.2.9\nwww-static"));
-    traffic::with_zone(&zone, servers)
-        .replace("web-fra-4", "web-fra-new")
-        .replace(&REGIONS[0].v4(), NEW_ADDRESS)
+    let usual = traffic::with_zone(&zone, servers).replace("web-fra-4", "web-fra-new");
+    let mut file = TrafficFile::extending(usual.replace(&REGIONS[0].v4(), NEW_ADDRESS));
+    for id in (0..500_u16).map(|n| hex(&sha256(&n.to_be_bytes())[..24])) {
+        file.pool(format!("p{id}"));
+        file.endpoint(format!("e{id}"), "sin").address("192.0.2.1");
+    }
+    file.finish()
 }
 
 #[test]

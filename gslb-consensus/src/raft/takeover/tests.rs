@@ -276,7 +276,7 @@ async fn removed_node_that_took_over_stays_removed() {
     assert_eq!(changes(&one), ["old"]);
     let saved = until_status(&three, |status| status.is_removed).await.discarded.unwrap();
     assert!(saved.changes[0].change.contains("new") && Path::new(&saved.file).exists());
-    assert_eq!(three.core.feeder_status(crate::follow::Feed::Main).unwrap().quorum_age_ms, None);
+    assert_eq!(three.core.feeder_status().unwrap().quorum_age_ms, None);
     let listed = one.state().takeovers.discarded[0].clone();
     assert!(listed.changes == saved.changes && Path::new(&listed.file).exists(), "{listed:?}");
     assert_eq!((three.status().role, changes(&three)), (Role::Stopped, vec!["new".to_owned()]));
