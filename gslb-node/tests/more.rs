@@ -2,7 +2,7 @@
 
 fn main() {
     println!(
-        "\nThese tests start no nodes. `cargo verify` adds lints and the main end-to-end tests, and \
+        "\n`cargo test` starts no nodes. `cargo verify` includes lints and the main end-to-end tests, and \
          `cargo verify --full` runs every check.\n"
     );
 }

@@ -12,7 +12,7 @@
 
 mod free_memory;
 mod observing;
-mod open_files;
+pub(crate) mod open_files;
 mod opening;
 mod removal;
 mod running_node;

@@ -7,7 +7,7 @@ const RECOMMENDED_LIMIT: u64 = 16_384;
 
 /// Raises the soft limit of this process to the hard limit, because shells usually allow only 1,024 files. Warns if the
 /// limit is still low.
-pub(super) fn raise_limit() {
+pub(crate) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum
         && setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).is_err()

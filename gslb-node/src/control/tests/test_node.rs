@@ -92,6 +92,8 @@ impl TestNode {
     /// Like [`Self::start`], but sets the source of cluster time and the leader's last check of each command.
     pub(crate) async fn start_with(clock: WallClock, gate: Option<Gate>) -> Self {
         let dir = tempfile::tempdir().unwrap();
+        // The test nodes of one process need more files than a shell allows by default.
+        crate::node::open_files::raise_limit();
         let [raft, listener] = [(), ()].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         listener.set_nonblocking(true).unwrap();
         let [raft_at, api_at] = [&raft, &listener].map(|l| l.local_addr().unwrap().to_string());

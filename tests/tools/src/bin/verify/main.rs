@@ -14,7 +14,7 @@ mod steps;
 
 use clap::{ArgAction, Parser};
 use gslb_tools::programs;
-use packages::Missing;
+use packages::{Missing, Setup};
 use released::Releases;
 use run::Runner;
 use std::path::PathBuf;
@@ -77,8 +77,7 @@ fn main() -> ExitCode {
     }
     disk::print_free_space();
     if arguments.full || arguments.release || arguments.released.is_some() {
-        run_full(&mut runner, &arguments, configured_slowdown);
-        return runner.summary();
+        return run_full(runner, &arguments, configured_slowdown);
     }
     runner.run_together(&[&[FORMAT, BUILD]], &[]);
     runner.prepare_tests(configured_slowdown);
@@ -88,12 +87,21 @@ fn main() -> ExitCode {
     code
 }
 
-fn run_full(runner: &mut Runner, arguments: &Arguments, configured_slowdown: Option<u32>) {
+fn run_full(
+    mut runner: Runner,
+    arguments: &Arguments,
+    configured_slowdown: Option<u32>,
+) -> ExitCode {
     runner.forbids_skipping = true;
     let missing = Missing::find();
-    let may_install = missing.announce(!arguments.no_setup);
+    let setup = missing.announce(!arguments.no_setup);
+    if setup == Setup::Declined {
+        println!("stopped; to run the tests without that software, add --no-setup");
+        return ExitCode::FAILURE;
+    }
     // Install in the background, because the build does not need these programs.
-    let mut installing = may_install.then(|| thread::spawn(move || missing.install()));
+    let mut installing =
+        (setup == Setup::Install).then(|| thread::spawn(move || missing.install()));
     let releases = if arguments.released.is_some() { Releases::All } else { Releases::Newest };
     let packed = arguments.released.iter().flatten().next().map(PathBuf::as_path);
     if packed.is_some() && programs::find("xz").is_none() {
@@ -122,6 +130,7 @@ fn run_full(runner: &mut Runner, arguments: &Arguments, configured_slowdown: Opt
         runner.run(&RELEASE);
         runner.run_fn("installation", install);
     }
+    runner.summary()
 }
 
 /// Installs both binaries into a temporary directory, and checks that each prints its version.

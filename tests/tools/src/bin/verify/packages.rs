@@ -64,6 +64,13 @@ pub(crate) struct Missing {
     axe: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Setup {
+    Install,
+    Skip,
+    Declined,
+}
+
 impl Missing {
     pub(crate) fn find() -> Self {
         let lacks = |program: &str| programs::find(program).is_none();
@@ -80,16 +87,22 @@ impl Missing {
         Self { debian, python, axe }
     }
 
-    /// Lists the missing software, and returns whether to install it. On a terminal, the user decides.
-    pub(crate) fn announce(&self, wants_install: bool) -> bool {
+    /// Lists the missing software, and decides whether to install it. On a terminal, the user decides.
+    pub(crate) fn announce(&self, wants_install: bool) -> Setup {
+        if !is_root() {
+            println!("many tests need root, so this run will fail");
+        }
         if self.debian.is_empty() && !self.python && !self.axe {
-            return false;
+            return Setup::Skip;
         }
         println!("the tests need this software, which is missing:");
         self.debian.iter().for_each(|(name, purpose)| println!("  {name} (Debian): {purpose}"));
         let target = tree::relative_path(&programs::target().0);
         if self.python {
-            println!("  {} (PyPI, into {target}/): the samples", PYTHON_PROGRAMS.join(", "));
+            println!(
+                "  {} (PyPI, into {target}/): octoDNS, and the schemas of the files in deploy/",
+                PYTHON_PROGRAMS.join(", ")
+            );
         }
         if self.axe {
             println!("  axe-core (npm, into {target}/): the accessibility of the console");
@@ -98,12 +111,15 @@ impl Missing {
             println!("only root can install the Debian packages:");
             println!("  apt-get install {}", self.debian_packages().join(" "));
         }
-        let installs = wants_install && (!stdin().is_terminal() || is_confirmed());
-        match installs {
-            true => println!("installing it"),
-            false => println!("nothing is installed, so this run will skip tests and fail"),
+        if !wants_install {
+            println!("--no-setup installs none of it, so this run will skip tests and fail");
+            return Setup::Skip;
         }
-        installs
+        if stdin().is_terminal() && !is_confirmed() {
+            return Setup::Declined;
+        }
+        println!("installing it");
+        Setup::Install
     }
 
     fn debian_packages(&self) -> Vec<&'static str> {
@@ -141,10 +157,12 @@ fn succeeds(command: &mut Command) -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
+fn is_root() -> bool {
+    Command::new("id").arg("-u").output().is_ok_and(|out| out.stdout.trim_ascii() == b"0")
+}
+
 fn may_install() -> bool {
-    let root = Command::new("id").arg("-u").output();
-    let root = root.is_ok_and(|out| out.stdout.trim_ascii() == b"0");
-    root && programs::find("apt-get").is_some()
+    is_root() && programs::find("apt-get").is_some()
 }
 
 /// Packages that start a system service on installation. These services are disabled, because they would occupy ports

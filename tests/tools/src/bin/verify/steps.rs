@@ -32,7 +32,7 @@ const MAIN_SCENARIOS: Step = step(
     "test --locked --workspace --test e2e -- --exact \
      released::released_clusters_reopen_with_all_data \
      cluster::backups::backup_is_saved_inspected_and_restored \
-     cluster::joining::nodes_join_with_single_use_tokens \
+     cluster::members::removed_node_is_replaced_by_new_node \
      cluster::observers::observers_answer_like_members_and_survive_outages \
      config::changes::all_nodes_serve_operator_changes \
      config::mistaken_apply::mistaken_apply_needs_confirmation_and_can_be_undone \
