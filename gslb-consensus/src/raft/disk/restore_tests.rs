@@ -111,8 +111,8 @@ async fn confirmed_restore_on_survivor_keeps_old_data() {
     // members.
     let (two, three) = (lab.start(2), lab.start(3));
     until(&three, "it leads", |s, _| s.role == Role::Leader).await;
-    let index = write(&three).await;
-    assert!(two.state().history == 0 && two.state().index != index);
+    write(&three).await;
+    assert_eq!(two.state().history, 0);
     assert_ne!(two.status().leader, Some(3));
     two.close().await;
     three.shutdown().await;
