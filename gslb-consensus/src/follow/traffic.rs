@@ -20,6 +20,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::broadcast::{FeedBroadcast, FeederStatusSource};
+use gslb_model::Config;
 use gslb_state::{Revision, State};
 
 /// How long the main feed may lag before the traffic feed is used. A small change arrives on both within this time, and
@@ -171,10 +172,10 @@ impl TrafficFeed {
     }
 }
 
-/// Publishes each state of the traffic feed that the main feed does not deliver in time. The published state has the
-/// configuration of `base`.
+/// Publishes each state of the traffic feed that the main feed does not deliver in time. `config` is the configuration
+/// of that feed.
 pub(crate) async fn publish_ahead(
-    base: Arc<State>,
+    config: Arc<Config>,
     mut traffic: watch::Receiver<Arc<State>>,
     mut main: watch::Receiver<Arc<State>>,
     ahead: &watch::Sender<Arc<State>>,
@@ -185,11 +186,13 @@ pub(crate) async fn publish_ahead(
         let caught_up = main.wait_for(|state| state.revision() >= revision);
         if is_lagging || timeout(LAG_MAX, caught_up).await.is_err() {
             let newest = State::clone(&traffic.borrow_and_update());
-            let hosts = Arc::clone(&newest.hosts);
-            let state = State { hosts, ..newest.with_structure(base.structure()) };
+            let state = State { config: Arc::clone(&config), ..newest };
             if state.revision() >= ahead.borrow().revision() {
                 ahead.send_replace(Arc::new(state));
             }
+        } else if ahead.borrow().index > 0 {
+            // Free the configuration of the outdated state.
+            ahead.send_replace(Arc::default());
         }
     }
 }

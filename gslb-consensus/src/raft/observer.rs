@@ -172,16 +172,17 @@ impl Core {
         let mut main = self.view.watch_state();
         let _ = main.wait_for(|state| state.has(Feature::BulkTransfers)).await;
         loop {
-            let base = self.view.state();
-            let config = config_revision(&base);
+            let state = self.view.state();
+            let (revision, config) = (config_revision(&state), Arc::clone(&state.config));
             // The upstream node need not send the traffic state that the main feed has already delivered.
-            let assembly = Assembly::from(Serving::from_state(&traffic_part(&base)));
-            let follower = Follower { assembly, ..self.follower(part, Feed::Traffic(config)) };
+            let assembly = Assembly::from(Serving::from_state(&traffic_part(&state)));
+            drop(state);
+            let follower = Follower { assembly, ..self.follower(part, Feed::Traffic(revision)) };
             let states = follower.states.subscribe();
             tokio::select! {
                 () = follower.run().instrument(tracing::info_span!("traffic feed")) => {}
-                () = publish_ahead(base, states, self.view.watch_state(), &part.ahead) => {}
-                _ = main.wait_for(|state| config_revision(state) != config).map(drop) => {}
+                () = publish_ahead(config, states, self.view.watch_state(), &part.ahead) => {}
+                _ = main.wait_for(|state| config_revision(state) != revision).map(drop) => {}
             }
         }
     }
