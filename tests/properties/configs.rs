@@ -289,7 +289,13 @@ fn policy(tape: &mut Tape, number: usize, regions: &[RegionId]) -> Policy {
     randomize_tiers(tape, &mut filters);
     let (max_answers, all_down) = (tape.count(1, 8) as u8, all_down(tape));
     let max_answers = if is_sticky { 1 } else { max_answers };
-    let mut policy = Policy { id: id("c", number), filters, max_answers, all_down };
+    let mut policy = Policy {
+        id: id("c", number),
+        filters,
+        max_answers,
+        all_down,
+        families: Default::default(),
+    };
     if policy.has_fence() && policy.all_down.pool().is_some() {
         policy.all_down = AllDown::All;
     }
@@ -438,7 +444,8 @@ fn names(tape: &mut Tape, config: &mut Config) {
             false => RegionRecords::new(),
         };
         let pool = pool.id.clone();
-        let steered = SteeredName { name: name.clone(), pool, policy, ttl, ttl_min, records };
+        let steered =
+            SteeredName { ttl_min, records, ..SteeredName::new(name.clone(), pool, policy, ttl) };
         config.names.insert(name, Arc::new(steered));
     }
 }

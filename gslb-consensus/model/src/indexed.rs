@@ -134,33 +134,65 @@ impl Index<PoolId, Pool> for EndpointIndex {
     }
 }
 
-/// Index from pool ID to the policies of the steered names that use the pool.
+/// Index from pool ID to the policies of the steered names that use the pool, and to the pools beside it.
 #[derive(Debug)]
-pub struct PoliciesInUse(BTreeMap<PoolId, Box<[PolicyId]>>);
+pub struct PoliciesInUse {
+    policies: BTreeMap<PoolId, Box<[PolicyId]>>,
+    /// All groups of each pool that shares some group with another pool.
+    groups: BTreeMap<PoolId, BTreeSet<Vec<PoolId>>>,
+}
 
 impl PoliciesInUse {
     /// Returns each pool with the policies that steered names use for it. Pools that are never used with a policy are
     /// omitted.
     pub fn iter(&self) -> impl Iterator<Item = (&PoolId, &[PolicyId])> {
-        self.0.iter().map(|(pool, policies)| (pool, &**policies))
+        self.policies.iter().map(|(pool, policies)| (pool, &**policies))
     }
 
     pub fn for_pool<'i>(&'i self, pool: &PoolId) -> impl Iterator<Item = &'i PolicyId> + use<'i> {
-        self.0.get(pool).into_iter().flatten()
+        self.policies.get(pool).into_iter().flatten()
+    }
+
+    /// Returns the groups in which names use a pool, or `None` if the pool never shares a group with another pool.
+    pub fn groups_of(&self, pool: &PoolId) -> Option<&BTreeSet<Vec<PoolId>>> {
+        self.groups.get(pool)
     }
 }
 
 impl<K> Index<K, SteeredName> for PoliciesInUse {
     fn build(names: &BTreeMap<K, Arc<SteeredName>>) -> Self {
         let mut used = BTreeSet::new();
-        used.extend(names.values().filter_map(|name| Some((&name.pool, name.policy.as_ref()?))));
+        for name in names.values() {
+            used.extend(name.pool_ids().filter_map(|pool| Some((pool, name.policy.as_ref()?))));
+        }
         let used = Vec::from_iter(used);
         let by_pool = used.chunk_by(|(a, _), (b, _)| a == b).filter_map(|pairs| {
             let policies = pairs.iter().map(|(_, policy)| PolicyId::clone(policy));
             Some((pairs.first()?.0.clone(), policies.collect()))
         });
-        Self(by_pool.collect())
+        Self { policies: by_pool.collect(), groups: shared_groups(names.values()) }
     }
+}
+
+fn shared_groups<'n>(
+    names: impl Iterator<Item = &'n Arc<SteeredName>> + Clone,
+) -> BTreeMap<PoolId, BTreeSet<Vec<PoolId>>> {
+    let mut found: BTreeMap<PoolId, BTreeSet<Vec<PoolId>>> = BTreeMap::new();
+    if names.clone().all(|name| name.pools.is_empty()) {
+        return found;
+    }
+    let mut groups = BTreeSet::new();
+    groups.extend(names.flat_map(|name| name.pools_by_group()));
+    for group in groups {
+        for pool in &group {
+            found
+                .entry((*pool).clone())
+                .or_default()
+                .insert(group.iter().copied().cloned().collect());
+        }
+    }
+    found.retain(|_, groups| groups.iter().any(|group| group.len() > 1));
+    found
 }
 
 #[cfg(test)]

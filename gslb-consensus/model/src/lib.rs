@@ -45,8 +45,8 @@ pub mod zone;
 
 pub use dns::{name, record, server_address, signing, wire_name};
 pub use traffic::{
-    all_down, endpoint, host_name, load_limits, policy, pool, region, region_records, share,
-    steered,
+    all_down, endpoint, host_name, load_limits, policy, pool, pool_entry, region, region_records,
+    share, steered,
 };
 
 pub use all_down::{AllDown, Fallback};
@@ -63,8 +63,9 @@ pub use id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
 pub use load_limits::LoadLimits;
 pub use monitor::{Check, Monitor};
 pub use name::DnsName;
-pub use policy::Policy;
+pub use policy::{FamilyTiers, Policy};
 pub use pool::Pool;
+pub use pool_entry::{PoolEntry, PoolGroup};
 pub use record::{Record, RecordRef};
 pub use region::{PerRegion, Region};
 pub use share::Share;

@@ -2,6 +2,10 @@
 
 /// Maximum weight of a region or an endpoint.
 pub const WEIGHT_MAX: u16 = 1000;
+/// Maximum number of entries in the `pools` of a steered name.
+pub const NAME_POOLS_MAX: usize = 16;
+/// Maximum number of prefixes in the `sources` of one entry.
+pub const SOURCES_MAX: usize = 1000;
 /// Maximum length of an identifier, in bytes.
 pub const ID_LEN_MAX: usize = 63;
 pub const REGIONS_MAX: usize = 250;

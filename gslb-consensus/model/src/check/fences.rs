@@ -3,37 +3,41 @@
 use crate::config::Config;
 use crate::error::Faults;
 use crate::filter::{Fence, Filter};
+use crate::traffic::pool::Families;
+use std::collections::BTreeSet;
 
-/// Checks that each `fence` rule leaves its clients an endpoint for every address family of the pool.
+/// Checks that each `fence` rule leaves its clients an endpoint for every address family of a group of pools.
 pub(super) fn check(config: &Config, errors: &mut Faults) {
-    for (id, policies) in config.names.index().iter() {
-        let Some(pool) = config.pools.get(id) else { continue };
-        let policies = policies.iter().filter_map(|policy| config.policies.get(policy));
-        for policy in policies {
-            let fences = policy.filters.iter().filter_map(|filter| match filter {
-                Filter::Fence(Fence { rules }) => Some(rules),
-                _ => None,
-            });
-            let all = pool.families(None);
-            for rule in fences.flatten() {
-                let path = format!("policies[{}]", policy.id);
-                let here = rule.regions.iter().map(|region| pool.families(Some(region)));
-                let has = here.fold((false, false, false), |has, families| {
-                    (has.0 || families.v4, has.1 || families.v6, has.2 || families.alias)
-                });
-                // In a pool that also has addresses, an alias is resolved and can provide both families.
-                if has.2 || (has.0 && has.1) {
-                    continue;
-                }
-                let missing =
-                    [(all.v4 && !has.0, "IPv4"), (all.v6 && !has.1, "IPv6"), (all.alias, "alias")];
-                for (_, kind) in missing.iter().filter(|(is_missing, _)| *is_missing) {
-                    let message = format!(
-                        "pool {id} has no {kind} endpoint in the regions that clients in {} may get",
-                        rule.places
-                    );
-                    errors.add(&path, message);
-                }
+    let mut used = BTreeSet::new();
+    for name in config.names.values() {
+        let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
+        if let Some(policy) = policy.filter(|policy| policy.has_fence()) {
+            used.extend(name.pools_by_group().into_iter().map(|pools| (pools, &policy.id)));
+        }
+    }
+    for (pools, id) in used {
+        let filters = config.policies.get(id).into_iter().flat_map(|policy| &policy.filters);
+        let fences = filters.filter_map(|filter| match filter {
+            Filter::Fence(Fence { rules }) => Some(rules),
+            _ => None,
+        });
+        let targets = |region| config.targets_in(pools.iter().copied(), region);
+        let all = targets(None);
+        for rule in fences.flatten() {
+            let has: Families = rule.regions.iter().map(|region| targets(Some(region))).sum();
+            // In a pool that also has addresses, an alias is resolved and can provide both families.
+            if has.alias || (has.v4 && has.v6) {
+                continue;
+            }
+            let missing =
+                [(all.v4 && !has.v4, "IPv4"), (all.v6 && !has.v6, "IPv6"), (all.alias, "alias")];
+            for (_, kind) in missing.iter().filter(|(is_missing, _)| *is_missing) {
+                let pools = Vec::from_iter(pools.iter().map(|id| id.as_str())).join(" or ");
+                let message = format!(
+                    "pool {pools} has no {kind} endpoint in the regions that clients in {} may get",
+                    rule.places
+                );
+                errors.add(format!("policies[{id}]"), message);
             }
         }
     }

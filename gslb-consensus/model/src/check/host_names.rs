@@ -14,10 +14,10 @@ const SEPARATORS: &[u8] = b" \t\r\n,;:/@\"";
 /// Reports aliases that are not host names, point back to their own pool, or have no address.
 pub(super) fn check_aliases(config: &Config, errors: &mut Faults) {
     let resolved: BTreeSet<_> =
-        config.resolved_names().into_iter().map(|name| &name.pool).collect();
+        config.resolved_names().into_iter().flat_map(|name| name.pool_ids()).collect();
     for (pool, endpoint) in config.endpoints() {
         let Target::Alias(alias) = &endpoint.target else { continue };
-        let is_self_alias = || config.names.get(alias).is_some_and(|name| name.pool == pool.id);
+        let is_self_alias = || config.names.get(alias).is_some_and(|name| name.uses_pool(&pool.id));
         let has_no_address =
             || resolved.contains(&pool.id) && config.host_name(alias) == HostName::Own(Vec::new());
         let message = if alias.depth() == 0 || has_separator(alias) {

@@ -4,10 +4,12 @@
 //! stricter. Rules that apply only to new traffic files belong in [`check_new`].
 
 mod equal_regions;
+mod families;
 mod fences;
 mod held_fallbacks;
 mod host_names;
 mod names;
+mod pool_groups;
 mod pool_weights;
 mod region_records;
 mod risks;

@@ -1,6 +1,6 @@
 //! Checks that each steered name can be answered as declared.
 
-use super::region_records;
+use super::{pool_groups, region_records};
 use crate::config::Config;
 use crate::dns::name::DnsName;
 use crate::dns::record::rtype;
@@ -10,11 +10,11 @@ use crate::traffic::policy::Policy;
 use crate::traffic::pool::{Families, Pool};
 use crate::traffic::steered::SteeredName;
 use crate::zone::Zone;
-use crate::{PolicyId, PoolId};
+use crate::{PolicyId, PoolEntry, PoolId};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-type PoolAndPolicy<'c> = (&'c PoolId, Option<&'c PolicyId>);
+type PoolAndPolicy<'c> = (&'c PoolId, &'c [PoolEntry], Option<&'c PolicyId>);
 
 /// Reports errors in steered names.
 ///
@@ -28,7 +28,7 @@ pub(super) fn check<'c>(
     let mut valid_pairs: HashMap<PoolAndPolicy<'_>, Families> = HashMap::new();
     let (mut tiered, mut cuts) = (BTreeSet::new(), CutsAbove::default());
     for name in names {
-        let pair = (&name.pool, name.policy.as_ref());
+        let pair = (&name.pool, name.pools.as_slice(), name.policy.as_ref());
         let (known, count) = (valid_pairs.get(&pair).copied(), errors.0.len());
         if known.is_none() {
             check_pool_and_policy(config, name, errors);
@@ -40,29 +40,29 @@ pub(super) fn check<'c>(
         if zone.is_catalog() {
             errors.add(path_of(name), "this name lies in a catalog zone, which is not answered");
         }
-        let families = match (known, config.pools.get(&name.pool)) {
-            (Some(families), _) => families,
-            (None, None) => continue,
-            (None, Some(pool)) => {
-                if let Some(policy) = pair.1.and_then(|id| config.policies.get(id)) {
-                    check_fallback(config, policy, name, pool, errors);
-                    if tiered.insert((&policy.id, &pool.id)) {
+        let families = match known {
+            Some(families) => families,
+            None if name.pool_ids().any(|id| !config.pools.contains_key(id)) => continue,
+            None => {
+                if let Some(policy) = name.policy.as_ref().and_then(|id| config.policies.get(id)) {
+                    check_fallback(config, policy, name, errors);
+                    let pools = config.pools_of(name);
+                    for pool in pools.filter(|pool| tiered.insert((&policy.id, &pool.id))) {
                         check_tiers(policy, pool, errors);
                     }
                 }
-                let families = config.families_of(&name.name, pool);
-                // Cache only valid combinations whose pool has no alias endpoints. With aliases, the record types
+                pool_groups::check(config, name, errors);
+                let families = config.families_of(name);
+                // Cache only valid combinations whose pools have no alias endpoints. With aliases, the record types
                 // depend on the steered name: some names get the resolved addresses, and others get a CNAME.
-                if errors.0.len() == count && !pool.families(None).alias {
+                if errors.0.len() == count && !config.targets_in(name.pool_ids(), None).alias {
                     valid_pairs.insert(pair, families);
                 }
                 families
             }
         };
         let static_types: Vec<u16> = zone.records_of(&name.name).map(|r| r.rtype).collect();
-        if let Some(pool) = config.pools.get(&name.pool) {
-            region_records::check(name, pool, &static_types, errors);
-        }
+        region_records::check(config, name, &static_types, errors);
         if !static_types.is_empty() {
             check_static_conflicts(name, families, &static_types, errors);
         }
@@ -100,9 +100,9 @@ fn path_of(name: &SteeredName) -> String {
 
 /// Checks that a name's pool and policy exist, and that the regions have locations if the policy needs them.
 fn check_pool_and_policy(config: &Config, name: &SteeredName, errors: &mut Faults) {
-    let pool = config.pools.get(&name.pool);
-    if pool.is_none() {
-        errors.add(format!("{}.pool", path_of(name)), format!("there is no pool {}", name.pool));
+    for id in name.pool_ids().filter(|id| !config.pools.contains_key(*id)) {
+        let field = if name.pools.is_empty() { "pool".to_owned() } else { format!("pools[{id}]") };
+        errors.add(format!("{}.{field}", path_of(name)), format!("there is no pool {id}"));
     }
     let policy = name.policy.as_ref();
     if let Some(policy) = policy.filter(|p| !config.policies.contains_key(*p)) {
@@ -111,7 +111,7 @@ fn check_pool_and_policy(config: &Config, name: &SteeredName, errors: &mut Fault
     }
     let filters = policy.and_then(|p| config.policies.get(p)).map_or(&[][..], |p| &p.filters);
     let Some(by_distance) = filters.iter().find(|filter| filter.needs_locations()) else { return };
-    for region in pool.iter().flat_map(|p| p.regions()) {
+    for region in BTreeSet::from_iter(config.pools_of(name).flat_map(|pool| pool.regions())) {
         if config.regions.get(region).is_some_and(|r| r.location.is_none()) {
             errors.add(
                 format!("regions[{region}]"),
@@ -140,13 +140,7 @@ fn check_tiers(policy: &Policy, pool: &Pool, errors: &mut Faults) {
 }
 
 /// Checks that a policy's fallback has the same record types as the steered name.
-fn check_fallback(
-    config: &Config,
-    policy: &Policy,
-    name: &SteeredName,
-    pool: &Pool,
-    errors: &mut Faults,
-) {
+fn check_fallback(config: &Config, policy: &Policy, name: &SteeredName, errors: &mut Faults) {
     let path = format!("policies[{}]", policy.id);
     let (path, families, fallback) = match &policy.all_down {
         AllDown::Fallback(Fallback::Addresses(addresses)) => {
@@ -154,7 +148,7 @@ fn check_fallback(
         }
         AllDown::Fallback(Fallback::Pool(id)) => {
             let path = format!("{path}.fallback_pool");
-            if *id == pool.id {
+            if name.uses_pool(id) {
                 errors.add(path, format!("{}: pool {id} cannot stand in for itself", name.name));
                 return;
             }
@@ -163,12 +157,12 @@ fn check_fallback(
         }
         AllDown::All | AllDown::LastGood | AllDown::Nodata | AllDown::Servfail => return,
     };
-    let own = pool.families(None);
-    if families != own && !config.resolves_aliases(&name.name, pool) {
+    let own = config.targets_in(name.pool_ids(), None);
+    if families != own && !config.resolves_aliases(name) {
         let message = format!(
             "{} has {own} by pool {}, but {fallback} would give it {families}: the types of a name do \
              not vary by place or health",
-            name.name, pool.id
+            name.name, name.pool
         );
         errors.add(path, message);
     }

@@ -3,11 +3,12 @@
 use crate::config::Config;
 use crate::dns::record::rtype;
 use crate::error::Faults;
-use crate::traffic::pool::Pool;
+
 use crate::traffic::region_records::RecordData;
 use crate::traffic::steered::SteeredName;
 use crate::zone::naptr::regexp_error;
 use crate::zone::type_number;
+use std::collections::BTreeSet;
 
 /// Reports the NAPTR records of steered names that have an invalid regexp.
 pub(super) fn check_regexps(config: &Config, errors: &mut Faults) {
@@ -23,7 +24,12 @@ pub(super) fn check_regexps(config: &Config, errors: &mut Faults) {
 
 /// Reports per-region records that do not match the pool's regions or that conflict with static records. `static_types`
 /// are the zone's record types at the name.
-pub(super) fn check(name: &SteeredName, pool: &Pool, static_types: &[u16], errors: &mut Faults) {
+pub(super) fn check(
+    config: &Config,
+    name: &SteeredName,
+    static_types: &[u16],
+    errors: &mut Faults,
+) {
     for (type_name, data) in &name.records {
         let path = || format!("names[{}].records", name.name);
         if type_number(type_name).is_some_and(|rtype| static_types.contains(&rtype)) {
@@ -32,12 +38,12 @@ pub(super) fn check(name: &SteeredName, pool: &Pool, static_types: &[u16], error
             errors.add(path(), message);
         }
         let RecordData::Own(regions) = data else { continue };
-        let served = pool.regions();
+        let served = BTreeSet::from_iter(config.pools_of(name).flat_map(|pool| pool.regions()));
         for region in served.iter().filter(|region| !regions.contains_key(**region)) {
             errors.add(path(), format!("{type_name} has nothing for region {region}"));
         }
         for region in regions.keys().filter(|region| !served.contains(region)) {
-            errors.add(path(), format!("pool {} has no region {region}", pool.id));
+            errors.add(path(), format!("pool {} has no region {region}", name.pool));
         }
     }
 }

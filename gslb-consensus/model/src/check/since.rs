@@ -9,13 +9,13 @@ use crate::filter::Filter;
 use crate::monitor::{Check, HttpMethod};
 use crate::traffic::policy::Policy;
 use crate::traffic::pool::Pool;
-use crate::{Feature, Generation, zone};
+use crate::{FamilyTiers, Feature, Generation, zone};
 use std::sync::Arc;
 
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 15] = [
+const FEATURES: [(Feature, Find); 17] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -119,6 +119,18 @@ const FEATURES: [(Feature, Find); 15] = [
         for region in config.regions.values().filter(|region| region.uplink.is_some()) {
             let message = "`uplink` is possible after gslbctl cluster finish-upgrade";
             errors.add(format!("regions[{}].uplink", region.id), message);
+        }
+    }),
+    (Feature::SeveralPools, |config, errors| {
+        for name in config.names.values().filter(|name| !name.pools.is_empty()) {
+            let message = "`pools` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("names[{}].pools", name.name), message);
+        }
+    }),
+    (Feature::FamilyFailover, |config, errors| {
+        for policy in config.policies.values().filter(|it| it.families == FamilyTiers::Together) {
+            let message = "`families` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("policies[{}].families", policy.id), message);
         }
     }),
 ];

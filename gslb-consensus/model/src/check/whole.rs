@@ -1,8 +1,8 @@
 //! Checks a whole configuration, except its steered names.
 
 use super::{
-    equal_regions, fences, held_fallbacks, host_names, names, pool_weights, same_endpoints,
-    unmonitored_limits,
+    equal_regions, families, fences, held_fallbacks, host_names, names, pool_weights,
+    same_endpoints, unmonitored_limits,
 };
 use crate::config::Config;
 use crate::error::{Fault, Faults};
@@ -82,7 +82,11 @@ pub fn warnings(config: &Config) -> Vec<Fault> {
         same_endpoints::warnings(config).into_iter().chain(held_fallbacks::warnings(config));
     let other_warnings =
         equal_regions::warnings(config).into_iter().chain(unmonitored_limits::warnings(config));
-    zone_warnings.chain(pool_warnings).chain(other_warnings).collect()
+    zone_warnings
+        .chain(pool_warnings)
+        .chain(other_warnings)
+        .chain(families::warnings(config))
+        .collect()
 }
 
 fn check_counts(config: &Config, errors: &mut Faults) {

@@ -2,12 +2,15 @@
 
 use super::input::Fields;
 use super::read::insert;
-use crate::DnsName;
+use crate::filter::subnet::Network;
 use crate::limits;
 use crate::traffic::region_records;
 use crate::traffic::steered::SteeredName;
-use std::collections::BTreeMap;
+use crate::{DnsName, PoolEntry};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+const POOL_WEIGHT_DEFAULT: u16 = 100;
 
 pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc<SteeredName>>) {
     // Names declared with `same_as`, each with its table and the name that it refers to.
@@ -18,7 +21,7 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
             insert(names, fields, "name", name.map(|name| (name.name.clone(), name)));
             continue;
         }
-        for key in ["pool", "policy"].into_iter().filter(|key| fields.has(key)) {
+        for key in ["pool", "pools", "policy"].into_iter().filter(|key| fields.has(key)) {
             fields.error(key, "a name has either this or `same_as`");
         }
         if let (Some(name), Some(other)) = (fields.required("name"), fields.required("same_as"))
@@ -36,9 +39,8 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
         }
         let has_own = fields.has("ttl") || fields.has("ttl_min");
         let found = names.get(end).map(|other| {
-            let SteeredName { pool, policy, ttl, ttl_min, records, .. } = (**other).clone();
-            let (ttl, ttl_min) = if has_own { ttls(fields) } else { (ttl, ttl_min) };
-            SteeredName { name: name.clone(), pool, policy, ttl, ttl_min, records }
+            let (ttl, ttl_min) = if has_own { ttls(fields) } else { (other.ttl, other.ttl_min) };
+            SteeredName { name: name.clone(), ttl, ttl_min, ..(**other).clone() }
         });
         if references.contains_key(end) {
             fields.error(
@@ -53,11 +55,54 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
 }
 
 fn read_name(fields: &Fields<'_, '_>) -> Option<SteeredName> {
-    let (name, pool) = (fields.required("name"), fields.required("pool"));
+    let (name, pools) = (fields.required("name"), pools(fields));
     let policy = fields.parsed("policy");
     let (ttl, ttl_min) = ttls(fields);
     let records = region_records::read(fields);
-    Some(SteeredName { name: name?, pool: pool?, policy, ttl, ttl_min, records })
+    let plain = SteeredName::new(name?, pools.first()?.pool.clone(), policy, ttl);
+    SteeredName { ttl_min, records, ..plain }.with_pools(pools)
+}
+
+/// Reads `pools`, or its short form `pool`.
+fn pools(fields: &Fields<'_, '_>) -> Vec<PoolEntry> {
+    if !fields.has("pools") {
+        let entry = |pool| PoolEntry { pool, weight: POOL_WEIGHT_DEFAULT, sources: Vec::new() };
+        return Vec::from_iter(fields.required("pool").map(entry));
+    }
+    if fields.has("pool") {
+        fields.error("pool", "a name has either `pool` or `pools`");
+    }
+    let tables = fields.tables("pools", "pool");
+    if !(1..=limits::NAME_POOLS_MAX).contains(&tables.len()) {
+        let max = limits::NAME_POOLS_MAX;
+        fields.error(
+            "pools",
+            format!("expected 1 to {max} entries, such as {{ pool = \"web\", weight = 95 }}"),
+        );
+        return Vec::new();
+    }
+    tables.iter().filter_map(pool_entry).collect()
+}
+
+fn pool_entry(fields: &Fields<'_, '_>) -> Option<PoolEntry> {
+    let pool = fields.required("pool");
+    let weight = fields.number("weight", 0, limits::WEIGHT_MAX.into(), POOL_WEIGHT_DEFAULT.into());
+    let sources: BTreeSet<_> = fields.list("sources").into_iter().map(|Network(it)| it).collect();
+    // An empty list, for example from a template, must not open a private pool to everybody.
+    if fields.has("sources") && sources.is_empty() && !fields.has_errors() {
+        fields.error(
+            "sources",
+            "list at least one prefix, or omit `sources` to serve all other clients",
+        );
+    }
+    if sources.len() > limits::SOURCES_MAX {
+        fields.error(
+            "sources",
+            format!("an entry can have at most {} prefixes", limits::SOURCES_MAX),
+        );
+    }
+    fields.finish();
+    Some(PoolEntry { pool: pool?, weight: weight as u16, sources: sources.into_iter().collect() })
 }
 
 /// Reads `ttl` and `ttl_min`. `ttl_min` is the shorter TTL that applies while the answer may change soon.

@@ -6,7 +6,7 @@ use crate::filter::Filter;
 use crate::id::PoolId;
 use crate::limits;
 use crate::traffic::all_down::{AllDown, Fallback};
-use crate::traffic::policy::Policy;
+use crate::traffic::policy::{FamilyTiers, Policy};
 use std::net::IpAddr;
 
 pub(super) fn policy(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Policy> {
@@ -35,7 +35,9 @@ pub(super) fn policy(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Po
         );
     }
     let all_down = all_down(fields);
-    Some(Policy { id: id?, filters, max_answers, all_down })
+    let known = [("separate", FamilyTiers::Separate), ("together", FamilyTiers::Together)];
+    let families = fields.choice("families", &known, FamilyTiers::Separate);
+    Some(Policy { id: id?, filters, max_answers, all_down, families })
 }
 
 /// Reads `all_down`, and the fallback that `all_down = "fallback"` requires.

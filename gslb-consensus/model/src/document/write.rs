@@ -76,12 +76,8 @@ fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
     config.pools.values().for_each(|p| pool(&mut out, p));
     config.policies.values().for_each(|p| policy(&mut out, p));
     for name in config.names.values() {
-        let _ = write!(
-            out,
-            "[[names]]\nname = {}\npool = {}\n",
-            quoted(&name.name),
-            quoted(&name.pool)
-        );
+        let _ = writeln!(out, "[[names]]\nname = {}", quoted(&name.name));
+        pools_of_name(&mut out, name);
         if let Some(policy) = &name.policy {
             let _ = writeln!(out, "policy = {}", quoted(policy));
         }
@@ -206,6 +202,9 @@ fn policy(out: &mut String, policy: &Policy) {
         quoted(&policy.id),
         policy.max_answers
     );
+    if policy.families == crate::FamilyTiers::Together {
+        out.push_str("families = \"together\"\n");
+    }
     if policy.all_down != AllDown::All {
         let _ = writeln!(out, "all_down = {:?}", policy.all_down.keyword());
     }
@@ -224,6 +223,23 @@ fn policy(out: &mut String, policy: &Policy) {
         filter.write(out);
     }
     out.push('\n');
+}
+
+fn pools_of_name(out: &mut String, name: &crate::SteeredName) {
+    if name.pools.is_empty() {
+        let _ = writeln!(out, "pool = {}", quoted(&name.pool));
+        return;
+    }
+    out.push_str("pools = [\n");
+    for entry in &name.pools {
+        let _ = write!(out, "  {{ pool = {}, weight = {}", quoted(&entry.pool), entry.weight);
+        if !entry.sources.is_empty() {
+            let sources: Vec<String> = entry.sources.iter().map(quoted).collect();
+            let _ = write!(out, ", sources = [{}]", sources.join(", "));
+        }
+        out.push_str(" },\n");
+    }
+    out.push_str("]\n");
 }
 
 fn write_place(out: &mut String, patch: &LocationOverride) {

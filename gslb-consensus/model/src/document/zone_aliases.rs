@@ -9,7 +9,6 @@ use crate::limits::{TTL_MAX, TTL_MIN};
 use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
 use crate::traffic::pool::Pool;
 use crate::traffic::region::Region;
-use crate::traffic::region_records::RegionRecords;
 use crate::traffic::steered::SteeredName;
 use crate::zone::read::AliasLine;
 use std::collections::VecDeque;
@@ -65,8 +64,7 @@ fn steered_name_for(line: &AliasLine, config: &mut Config) -> Option<SteeredName
     config.pools.insert(id.clone(), Arc::new(Pool::new(id.clone(), None, vec![endpoint])));
     let new = || Arc::new(Region::new(region.clone(), None));
     config.regions.entry(region.clone()).or_insert_with(new);
-    let records = RegionRecords::new();
-    Some(SteeredName { name, pool: id, policy: None, ttl, ttl_min: None, records })
+    Some(SteeredName::new(name, id, None, ttl))
 }
 
 /// Returns the pool ID for an alias, such as `alias-www.example.com`. Uses a hash if the name is too long or has

@@ -1,7 +1,7 @@
 //! Endpoint host names that must be resolved, either to answer with their addresses or to probe them.
 //!
 //! An alias endpoint is normally returned as a CNAME. A CNAME cannot coexist with other records, so the alias is
-//! resolved to addresses if the steered name has other records or its pool also has address endpoints.
+//! resolved to addresses if the steered name has other records or its pools also have address endpoints.
 //!
 //! ```text
 //! alias alone below the apex                        answered with a CNAME
@@ -32,9 +32,9 @@ pub enum HostName {
 }
 
 impl Config {
-    /// Returns whether the aliases in a name's pool are resolved to addresses instead of being returned as a CNAME.
-    pub fn resolves_aliases(&self, name: &DnsName, pool: &Pool) -> bool {
-        self.flattens(name, pool.families(None))
+    /// Returns whether the aliases in a name's pools are resolved to addresses instead of being returned as a CNAME.
+    pub fn resolves_aliases(&self, name: &SteeredName) -> bool {
+        self.flattens(&name.name, self.targets_in(name.pool_ids(), None))
     }
 
     fn flattens(&self, name: &DnsName, families: Families) -> bool {
@@ -46,10 +46,10 @@ impl Config {
     }
 
     /// Returns the record types of a steered name, as far as the configuration determines them.
-    pub fn families_of(&self, name: &DnsName, pool: &Pool) -> Families {
-        match self.resolves_aliases(name, pool) {
+    pub fn families_of(&self, name: &SteeredName) -> Families {
+        match self.resolves_aliases(name) {
             true => Families { v4: true, v6: true, alias: false },
-            false => pool.families(None),
+            false => self.targets_in(name.pool_ids(), None),
         }
     }
 
@@ -57,12 +57,15 @@ impl Config {
     pub fn resolved_names(&self) -> Vec<&SteeredName> {
         // Scan each pool once, because thousands of names may share one large pool.
         let pools = self.pools.iter().map(|(id, pool)| (id, pool.families(None)));
-        let aliased: BTreeMap<_, Families> = pools.filter(|(_, all)| all.alias).collect();
-        if aliased.is_empty() {
+        let targets: BTreeMap<_, Families> = pools.collect();
+        if !targets.values().any(|all| all.alias) {
             return Vec::new();
         }
         let is_resolved = |name: &&SteeredName| {
-            aliased.get(&name.pool).is_some_and(|families| self.flattens(&name.name, *families))
+            self.flattens(
+                &name.name,
+                name.pool_ids().filter_map(|id| targets.get(id).copied()).sum(),
+            )
         };
         self.names.values().map(AsRef::as_ref).filter(is_resolved).collect()
     }
@@ -72,7 +75,7 @@ impl Config {
         let mut pools = BTreeSet::new();
         for name in self.resolved_names() {
             let policy = name.policy.as_ref().and_then(|id| self.policies.get(id));
-            pools.insert(&name.pool);
+            pools.extend(name.pool_ids());
             pools.extend(policy.and_then(|policy| policy.all_down.pool()));
         }
         pools
@@ -81,7 +84,7 @@ impl Config {
     /// Returns each endpoint with a host name that must be resolved, together with its pool and that host name.
     pub fn hosts_to_resolve(&self) -> Vec<(&Pool, &Endpoint, DnsName)> {
         let answered: BTreeSet<_> =
-            self.resolved_names().into_iter().map(|name| &name.pool).collect();
+            self.resolved_names().into_iter().flat_map(SteeredName::pool_ids).collect();
         let mut found = Vec::new();
         for (pool, endpoint) in self.endpoints() {
             if let Target::Alias(host) = &endpoint.target

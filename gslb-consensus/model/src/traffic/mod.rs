@@ -10,6 +10,7 @@ pub mod host_name;
 pub mod load_limits;
 pub mod policy;
 pub mod pool;
+pub mod pool_entry;
 pub mod region;
 pub mod region_records;
 pub mod share;

@@ -20,6 +20,24 @@ pub struct Policy {
     pub max_answers: u8,
     #[serde(default, skip_serializing_if = "AllDown::is_usual")]
     pub all_down: AllDown,
+    #[serde(default, skip_serializing_if = "FamilyTiers::is_separate")]
+    pub families: FamilyTiers,
+}
+
+/// How A and AAAA queries choose their failover tier.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FamilyTiers {
+    /// Each family gets the best tier in which it has a healthy endpoint.
+    #[default]
+    Separate,
+    /// AAAA queries stay in the tier that IPv4 health selects, and get NODATA if that tier has no healthy IPv6 endpoint.
+    Together,
+}
+
+impl FamilyTiers {
+    fn is_separate(&self) -> bool {
+        *self == Self::Separate
+    }
 }
 
 impl Policy {
@@ -62,6 +80,11 @@ impl Policy {
     /// Returns whether each client always gets the same region and endpoint.
     pub fn is_sticky(&self) -> bool {
         self.filters.contains(&Filter::Sticky)
+    }
+
+    /// Returns whether AAAA queries stay in the tier of A queries, by the setting or because failback is manual.
+    pub fn keeps_families_together(&self) -> bool {
+        self.families == FamilyTiers::Together || self.failover().is_some_and(Failover::is_manual)
     }
 
     /// Returns the policy's first `failover` filter, if any.

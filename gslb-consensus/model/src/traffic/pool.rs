@@ -49,11 +49,19 @@ fn compact_endpoints<'de, D: Deserializer<'de>>(
 }
 
 /// The kinds of targets in a pool, which determine the record types of its steered names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Families {
     pub v4: bool,
     pub v6: bool,
     pub alias: bool,
+}
+
+impl std::iter::Sum for Families {
+    fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
+        let union =
+            |a: Self, b: Self| Self { v4: a.v4 | b.v4, v6: a.v6 | b.v6, alias: a.alias | b.alias };
+        all.fold(Self::default(), union)
+    }
 }
 
 impl fmt::Display for Families {

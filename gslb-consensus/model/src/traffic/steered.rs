@@ -1,5 +1,6 @@
 //! Steered names: owner names whose answer is chosen for each client.
 
+use super::pool_entry::PoolEntry;
 use super::region_records::RegionRecords;
 use crate::dns::name::DnsName;
 use crate::id::{PolicyId, PoolId};
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct SteeredName {
     /// The owner name. Its first label may be `*`.
     pub name: DnsName,
+    /// The only pool, or the main pool of `pools`. [`Self::pool_ids`] returns all pools.
     pub pool: PoolId,
     /// The policy that chooses a region. If `None`, regions are chosen by weight.
     pub policy: Option<PolicyId>,
@@ -23,9 +25,18 @@ pub struct SteeredName {
     /// Records other than addresses, which can depend on the region that a client is steered to.
     #[serde(default, skip_serializing_if = "RegionRecords::is_empty")]
     pub records: RegionRecords,
+    /// The pools among which the source of a query and the weights choose. Empty if all clients get `pool`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolEntry>,
 }
 
 impl SteeredName {
+    /// Creates a name that has one pool and no per-region records.
+    pub fn new(name: DnsName, pool: PoolId, policy: Option<PolicyId>, ttl: u32) -> Self {
+        let (records, pools) = (RegionRecords::new(), Vec::new());
+        Self { name, pool, policy, ttl, ttl_min: None, records, pools }
+    }
+
     /// Returns the TTL to use while the answer may change soon, in seconds.
     pub fn ttl_min(&self) -> u32 {
         self.ttl_min.unwrap_or(TTL_FLOOR_DEFAULT).min(self.ttl)

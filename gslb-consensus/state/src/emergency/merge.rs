@@ -232,7 +232,7 @@ impl State {
     fn loses_last_region(&self, after: &Self, pool: &Pool, change: &EmergencyChange) -> bool {
         if after.remaining(pool, None) == Remaining::Region
             || has_single_region(pool)
-            || !self.config.names.values().any(|name| name.pool == pool.id)
+            || !self.config.names.values().any(|name| name.uses_pool(&pool.id))
         {
             return false;
         }

@@ -71,14 +71,15 @@ impl RecentChange {
             }
         }
         for (name, after) in new.names.iter() {
-            let before = old.names.get(name).map(|before| &before.pool);
+            let before = old.names.get(name);
             let was_static = || {
                 let mut records =
                     old.zone_of(name).into_iter().flat_map(|zone| zone.records_of(name));
                 records.any(|record| [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record.rtype))
             };
-            if before.map_or_else(was_static, |before| *before != after.pool) {
-                moved.entry((before, &after.pool)).or_default().push(name.clone());
+            let is_new = |pool: &&PoolId| before.map_or_else(was_static, |it| !it.uses_pool(pool));
+            for pool in after.pool_ids().filter(is_new) {
+                moved.entry((before.map(|it| &it.pool), pool)).or_default().push(name.clone());
             }
         }
         let switches = moved.into_iter().map(|((before, after), names)| {

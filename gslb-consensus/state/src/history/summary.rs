@@ -131,8 +131,14 @@ fn pool(old: &Pool, new: &Pool) -> Vec<String> {
 }
 
 fn name(old: &SteeredName, new: &SteeredName) -> Vec<String> {
+    let pools = |name: &SteeredName| match name.pools.is_empty() {
+        true => name.pool.to_string(),
+        false => {
+            format!("({})", Vec::from_iter(name.pools.iter().map(ToString::to_string)).join(", "))
+        }
+    };
     let details = [
-        setting("pool", Some(&old.pool), Some(&new.pool)),
+        setting("pool", Some(pools(old)), Some(pools(new))),
         setting("policy", old.policy.as_ref(), new.policy.as_ref()),
         setting("ttl", Some(old.ttl), Some(new.ttl)),
         (old.records != new.records).then(|| "records".to_owned()),

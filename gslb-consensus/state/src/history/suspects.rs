@@ -133,7 +133,7 @@ fn is_candidate(state: &State, applied: &AppliedConfig) -> bool {
 /// Returns the pools that steered names use, directly or as a fallback.
 fn pools_in_use(state: &State) -> BTreeSet<&PoolId> {
     let fallbacks = state.config.policies.values().filter_map(|policy| policy.all_down.pool());
-    state.config.names.values().map(|name| &name.pool).chain(fallbacks).collect()
+    state.config.names.values().flat_map(|name| name.pool_ids()).chain(fallbacks).collect()
 }
 
 /// Returns the endpoints that fail their health checks, each with the start of its failure in ms of cluster time.
@@ -222,7 +222,7 @@ impl<'s> Evidence<'s> {
         let passes = |endpoint: &Endpoint| self.failed_at(&endpoint.id).is_none();
         let passing = now.pool.endpoints.iter().filter(|endpoint| passes(endpoint)).count();
         let uses_pool =
-            |name: &DnsName| config.names.get(name).is_some_and(|name| name.pool == *after);
+            |name: &DnsName| config.names.get(name).is_some_and(|name| name.uses_pool(after));
         if passing == now.pool.endpoints.len() || !(names.is_empty() || names.iter().any(uses_pool))
         {
             return None;

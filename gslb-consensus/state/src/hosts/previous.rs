@@ -87,15 +87,17 @@ impl NewHosts {
         let flattened: BTreeSet<&DnsName> =
             config.resolved_names().into_iter().map(|name| &name.name).collect();
         let mut uses: BTreeMap<&PoolId, PoolUse> = BTreeMap::new();
-        for name in config.names.values() {
-            let used = uses.entry(&name.pool).or_default();
+        let names = config.names.values();
+        for (name, pool) in names.flat_map(|name| name.pool_ids().map(move |pool| (name, pool))) {
+            let used = uses.entry(pool).or_default();
             match flattened.contains(&name.name) {
                 true => used.as_addresses = true,
                 false => used.as_cname = true,
             }
-            if !before.config.pools.contains_key(&name.pool) {
-                used.replaces
-                    .extend(before.config.names.get(&name.name).map(|old| old.pool.clone()));
+            if !before.config.pools.contains_key(pool) {
+                let old = before.config.names.get(&name.name).into_iter();
+                // A pool with `sources` must not lend its addresses to other clients.
+                used.replaces.extend(old.flat_map(|old| old.public_pools()).cloned());
             }
         }
         let (mut found, unused) = (PreviousTargets::new(), PoolUse::default());

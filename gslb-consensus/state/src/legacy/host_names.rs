@@ -15,7 +15,7 @@ pub fn pools_that_count_addresses(config: &Config) -> BTreeSet<PoolId> {
     let within = config.pools_answered_with_addresses().into_iter();
     let within =
         within.filter(|id| config.pools.get(*id).is_some_and(|pool| counts_within_region(pool)));
-    across.map(|name| &name.pool).chain(within).cloned().collect()
+    across.flat_map(|name| name.pool_ids()).chain(within).cloned().collect()
 }
 
 fn counts_across_regions(policy: &Policy) -> bool {

@@ -46,10 +46,7 @@ pub(super) fn clash(
                 "{name} is a steered name: the traffic file says what it answers"
             ));
         }
-        let pool = config.pools.get(&steered.pool);
-        if pool
-            .is_some_and(|pool| pool.families(None).alias && !config.resolves_aliases(name, pool))
-        {
+        if config.families_of(steered).alias {
             return Some(format!("{name} is answered with a CNAME, which stands alone"));
         }
     }
@@ -91,8 +88,7 @@ pub(super) fn check_removal(
 /// Returns the record types of a name whose answers depend on the client.
 pub(super) fn steered_types(config: &Config, name: &DnsName) -> Vec<u16> {
     let Some(steered) = config.names.get(name) else { return Vec::new() };
-    let Some(pool) = config.pools.get(&steered.pool) else { return Vec::new() };
-    let has = config.families_of(name, pool);
+    let has = config.families_of(steered);
     let all = [(has.v4, rtype::A), (has.v6, rtype::AAAA), (has.alias, rtype::CNAME)];
     let given = all.into_iter().filter_map(|(has, rtype)| has.then_some(rtype));
     given.chain(steered.records.keys().filter_map(|type_name| type_number(type_name))).collect()

@@ -217,7 +217,7 @@ impl State {
         let remaining =
             |state: &Self, pool: &Pool| state.remaining(pool, None).max(Remaining::Down);
         let used: LazyCell<BTreeSet<&PoolId>, _> =
-            LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
+            LazyCell::new(|| self.config.names.values().flat_map(|name| name.pool_ids()).collect());
         // Returns the pool's ID and the status of its best remaining region, if the command made that status worse.
         let worse = |pool: &Arc<Pool>| {
             let was = before.config.pools.get(&pool.id).filter(|was| !has_single_region(was))?;

@@ -124,7 +124,7 @@ impl State {
             return Ok(None);
         }
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
-        let here = |name: &&Arc<SteeredName>| ids.contains(&name.pool);
+        let here = |name: &&Arc<SteeredName>| name.pool_ids().any(|id| ids.contains(id));
         let mut names = self.config.names.values().filter(here).peekable();
         // Count a fallback only if the command is an override. A weight or a drill leaves the region up, so the
         // fallback would not be served.

@@ -82,8 +82,7 @@ impl State {
             config.names.insert(name.name.clone(), Arc::clone(name));
             let policy = name.policy.as_ref().and_then(|id| entry(&all.policies, id));
             let fallback = policy.as_ref().and_then(|(_, policy)| policy.all_down.pool());
-            for (id, pool) in
-                [Some(&name.pool), fallback].into_iter().filter_map(|id| entry(&all.pools, id?))
+            for (id, pool) in name.pool_ids().chain(fallback).filter_map(|id| entry(&all.pools, id))
             {
                 let monitors = pool.monitors().into_iter().chain(&pool.monitor);
                 config.monitors.extend(monitors.filter_map(|id| entry(&all.monitors, id)));
@@ -124,9 +123,7 @@ impl State {
     }
 
     pub(super) fn steered_name_replaces(&self, name: &SteeredName, record_type: u16) -> bool {
-        let pool = self.config.pools.get(&name.pool);
-        let is_alias = pool.is_some_and(|pool| self.config.families_of(&name.name, pool).alias);
-        is_alias
+        self.config.families_of(name).alias
             || [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record_type)
             || name.records.contains_key(&type_mnemonic(record_type))
     }

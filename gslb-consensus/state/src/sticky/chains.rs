@@ -45,8 +45,10 @@ impl<'s> Chains<'s> {
         let resolved: BTreeSet<&DnsName> =
             config.resolved_names().into_iter().map(|name| &name.name).collect();
         for name in config.names.values().filter(|name| !resolved.contains(&name.name)) {
-            if chains.below.contains_key(&Node::Pool(&name.pool)) {
-                chains.link(Node::Name(&name.name), Node::Pool(&name.pool));
+            for pool in name.pool_ids() {
+                if chains.below.contains_key(&Node::Pool(pool)) {
+                    chains.link(Node::Name(&name.name), Node::Pool(pool));
+                }
             }
         }
         chains

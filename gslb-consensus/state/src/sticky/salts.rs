@@ -22,11 +22,11 @@ pub(super) fn assign(state: &State, before: &Config) -> BTreeMap<DnsName, u8> {
     salts.retain(|name, _| sticky_name(config, name).is_some());
     let chains = Chains::new(state);
     let mut used = [Used::new(&chains.below), Used::new(&chains.above)];
-    let mut by_pool: BTreeMap<&PoolId, BTreeSet<&RegionId>> = BTreeMap::new();
+    let mut by_pool: BTreeMap<Vec<&PoolId>, BTreeSet<&RegionId>> = BTreeMap::new();
     for name in by_precedence(config, before, &chains) {
         let node = Node::Name(&name.name);
-        let regions = &*by_pool.entry(&name.pool).or_insert_with(|| {
-            let endpoints = config.pools.get(&name.pool).into_iter().flat_map(|p| &p.endpoints);
+        let regions = &*by_pool.entry(name.pool_ids().collect()).or_insert_with(|| {
+            let endpoints = config.pools_of(name).flat_map(|p| &p.endpoints);
             endpoints.map(|endpoint| &endpoint.region).collect()
         });
         if regions.len() < 2 {
@@ -64,7 +64,8 @@ fn by_precedence<'c>(
     for node in chains.outer_first() {
         let Node::Name(name) = node else { continue };
         let Some((name, policy)) = sticky_name(config, name) else { continue };
-        let is_new = sticky_name(before, &name.name).is_none_or(|(old, _)| old.pool != name.pool);
+        let is_new =
+            sticky_name(before, &name.name).is_none_or(|(old, _)| !name.uses_pool(&old.pool));
         let first = policy.filters.iter().find(|filter| !matches!(filter, Filter::Fence(_)));
         let orders_regions = !matches!(first, Some(Filter::Sticky));
         names.push(((is_new, orders_regions), name));

@@ -209,7 +209,7 @@ fn manual_failovers<'c>(
 /// Returns the pools used by a steered name that has no policy.
 pub(super) fn pools_without_policy(config: &Config) -> BTreeSet<PoolId> {
     let names = config.names.values().filter(|name| name.policy.is_none());
-    names.map(|name| name.pool.clone()).collect()
+    names.flat_map(|name| name.pool_ids()).cloned().collect()
 }
 
 /// Returns whether every policy used with a pool withholds traffic from the region while it awaits failback.

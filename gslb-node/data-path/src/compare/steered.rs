@@ -49,7 +49,7 @@ impl SteeredCache {
         let mut pools = self.has_aliases.borrow_mut();
         let has_aliases =
             *pools.entry(pool.id.clone()).or_insert_with(|| pool.families(None).alias);
-        let is_resolved = has_aliases && state.config.resolves_aliases(&name.name, pool);
+        let is_resolved = has_aliases && state.config.resolves_aliases(name);
         let key = (name.pool.clone(), name.policy.clone(), is_resolved);
         let mut known = self.answers.borrow_mut();
         if let Some(answers) = known.get(&key) {

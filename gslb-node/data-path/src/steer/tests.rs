@@ -20,7 +20,13 @@ pub(super) const SICK: RegionStatus = RegionStatus { up: false, ..UP };
 pub(super) const OUT: RegionStatus = RegionStatus { servable: false, ..SICK };
 
 pub(super) fn policy(filters: Vec<Filter>) -> Policy {
-    Policy { id: "p".parse().unwrap(), filters, max_answers: 8, all_down: AllDown::All }
+    Policy {
+        id: "p".parse().unwrap(),
+        filters,
+        max_answers: 8,
+        all_down: AllDown::All,
+        families: Default::default(),
+    }
 }
 
 /// Returns `count` regions named `a`, `b` and so on.

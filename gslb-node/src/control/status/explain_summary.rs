@@ -19,10 +19,11 @@ pub(super) fn has_type(state: &State, decision: &Explanation, rtype: &str) -> bo
 
 /// Returns the record types that the answers can have. For resolved aliases, the types depend on the current addresses.
 fn families(state: &State, decision: &Explanation, pool: &Pool) -> Families {
-    let declared = state.config.families_of(&decision.name, pool);
+    let Some(name) = state.config.names.get(&decision.steered) else { return pool.families(None) };
+    let declared = state.config.families_of(name);
     let is_replaced =
         decision.fallback.is_some() || decision.all_down == Some(AllDownAction::Servfail);
-    if is_replaced || !state.config.resolves_aliases(&decision.name, pool) {
+    if is_replaced || !state.config.resolves_aliases(name) {
         return declared;
     }
     let known = state.with_addresses(pool).families(None);
@@ -52,7 +53,7 @@ pub(super) fn summary(state: &State, decision: &Explanation, rtype: &str) -> Str
         None => combined(state, decision).unwrap_or_else(|| shares(&decision.regions)),
     };
     let by_fence = fence_reason(decision);
-    let host = pool.and_then(|pool| unresolved_host(state, &decision.name, pool));
+    let host = pool.and_then(|pool| unresolved_host(state, &decision.steered, pool));
     let reason = match (host, &by_fence) {
         (Some(host), _) => format!("no address of {host} is known"),
         (None, Some(reason)) => reason.clone(),
@@ -104,7 +105,7 @@ fn shares(regions: &[ExplainedRegion]) -> String {
 /// Returns the first host name of a pool whose endpoints are all unresolved host names. Returns `None` if any endpoint
 /// has an address, or if the answers for `name` do not use resolved addresses.
 fn unresolved_host(state: &State, name: &DnsName, pool: &Pool) -> Option<DnsName> {
-    if !state.config.resolves_aliases(name, pool) {
+    if !state.config.resolves_aliases(state.config.names.get(name)?) {
         return None;
     }
     let resolved = state.with_addresses(pool);

@@ -26,10 +26,11 @@ pub(super) fn risks(old: &Config, new: &Config, checks_all_ttls: bool) -> Vec<Fa
         let (Some(was), Some(name)) = (old.names.get(*name), new.names.get(*name)) else {
             continue;
         };
-        if was.pool != name.pool {
+        if !name.uses_pool(&was.pool) {
             moves.entry((&was.pool, &name.pool)).or_default().push(name);
         }
         risks.extend(lost_policy((old, was), (new, name)));
+        risks.extend(opened_pools(was, name));
     }
     let zones = differing(&old.zones, &new.zones);
     let owners = if zones.is_empty() { changed.clone() } else { new.names.keys().collect() };
@@ -101,6 +102,15 @@ fn hidden_address(old: &Config, new: &Config, name: &DnsName) -> Option<Fault> {
     })
 }
 
+/// Reports each pool that loses its `sources`.
+fn opened_pools(was: &SteeredName, name: &SteeredName) -> Vec<Fault> {
+    let was_private = |id: &&PoolId| was.uses_pool(id) && was.public_pools().all(|it| it != *id);
+    let opened = name.public_pools().filter(was_private);
+    let message =
+        |id| format!("pool {id} loses its `sources`, so every client can get its addresses");
+    opened.map(|id| risk(name, message(id))).collect()
+}
+
 /// Reports a name that loses a policy which prefers some regions to others.
 fn lost_policy(
     (old, was): (&Config, &SteeredName),
@@ -132,7 +142,8 @@ fn long_ttl(old: &Config, new: &Config, name: &SteeredName) -> Option<Fault> {
 /// Returns whether a name is set up to move its clients away from a failed endpoint.
 fn fails_over(config: &Config, name: &SteeredName) -> bool {
     let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
-    config.pools.get(&name.pool).is_some_and(|pool| has_failover(pool))
+    config.pools_of(name).any(|pool| has_failover(pool))
+        || name.groups().iter().any(|group| group.entries.len() > 1)
         || policy.is_some_and(|policy| {
             policy.failover().is_some() || matches!(policy.all_down, AllDown::Fallback(_))
         })

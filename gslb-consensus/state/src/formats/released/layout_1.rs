@@ -6,11 +6,11 @@
 
 use crate::command::PutConfig;
 use geo::{Point, Selector};
+use gslb_model::FamilyTiers;
 use gslb_model::endpoint::ProbeAddress;
 use gslb_model::monitor::{
     Check, HttpCheck, HttpMethod, HttpVersion, Monitor, StatusRange, TcpCheck, TlsOptions,
 };
-use gslb_model::region_records::RegionRecords;
 use gslb_model::{
     AllDown, Config, DnsName, Endpoint, EndpointId, EndpointMonitor, Failover, Filter, Geo,
     GeoRule, LocationOverride, MonitorId, Policy, PolicyId, Pool, PoolId, Region, RegionId,
@@ -138,16 +138,15 @@ impl From<ConfigV1> for Config {
         };
         let policy = |(id, filters, max_answers): PolicyV1| {
             let filters = filters.into_iter().map(Filter::from).collect();
-            Policy { id, filters, max_answers, all_down: AllDown::All }
+            Policy {
+                id,
+                filters,
+                max_answers,
+                all_down: AllDown::All,
+                families: FamilyTiers::Separate,
+            }
         };
-        let name = |(name, pool, policy, ttl)| SteeredName {
-            name,
-            pool,
-            policy,
-            ttl,
-            ttl_min: None,
-            records: RegionRecords::new(),
-        };
+        let name = |(name, pool, policy, ttl)| SteeredName::new(name, pool, policy, ttl);
         Self {
             zones: v1.zones,
             regions: upgrade_map(v1.regions, region),

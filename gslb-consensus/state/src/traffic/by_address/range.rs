@@ -143,7 +143,7 @@ impl State {
                 None => self.addresses_of(host)?.into_iter().map(Target::Address).collect(),
             });
         };
-        let (mut pools, mut targets) = (vec![&name.pool], Vec::new());
+        let (mut pools, mut targets) = (Vec::from_iter(name.pool_ids()), Vec::new());
         match name.policy.as_ref().and_then(|id| Some(&config.policies.get(id)?.all_down)) {
             Some(AllDown::Fallback(Fallback::Pool(pool))) => pools.push(pool),
             Some(AllDown::Fallback(Fallback::Addresses(all))) => {

@@ -87,8 +87,7 @@ impl AnswerSource {
     /// Returns the answer source of a steered name. Alias endpoints are replaced by their addresses if the name
     /// resolves aliases.
     pub fn for_name(state: &State, name: &SteeredName) -> Option<Self> {
-        let pool = state.config.pools.get(&name.pool)?;
-        Self::for_group(state, Group::new(name, state.config.resolves_aliases(&name.name, pool)))
+        Self::for_group(state, Group::new(name, state.config.resolves_aliases(name)))
     }
 
     /// Creates the answer source of a pool and policy. `view` returns the view of a pool.
