@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::{Client, Method, Response};
+use reqwest::{Client, Method, Response, StatusCode};
 use tokio::time::timeout;
 
 use super::error::FollowError;
@@ -130,7 +130,7 @@ impl Dialer {
     }
 
     /// Requests a feed. `pieces` names the pieces that this node already has.
-    pub(super) async fn follow(
+    pub(crate) async fn follow(
         &self,
         feed: Feed,
         upstream: &str,
@@ -143,7 +143,12 @@ impl Dialer {
                 (Purpose::Urgent, format!("/feed/v1/traffic/{config}?{query}"))
             }
         };
-        self.send(purpose, upstream, Method::GET, &path, pieces).await
+        match self.send(purpose, upstream, Method::GET, &path, pieces).await {
+            Err(FollowError::Refused { status, .. }) if status == StatusCode::GONE => {
+                Err(FollowError::OtherConfiguration)
+            }
+            result => result,
+        }
     }
 
     async fn send(

@@ -10,6 +10,9 @@ pub enum FollowError {
     /// The upstream node refused the request with an HTTP error.
     #[error("refused ({status}): {reason}")]
     Refused { status: u16, reason: String },
+    /// The upstream node has no traffic feed for the observer's configuration. This is normal during a change.
+    #[error("it has another configuration")]
+    OtherConfiguration,
     /// The upstream node belongs to another cluster, is fed by this node, or is too many hops from a member.
     #[error("{0}")]
     Unsuitable(String),

@@ -154,6 +154,10 @@ impl Follower {
                     current.resynced = Some(Instant::now());
                 }
             });
+            if reason == FollowError::OtherConfiguration {
+                tracing::debug!(upstream = at, %reason, "skipping this node");
+                return followed;
+            }
             let reason = reason.to_string();
             if followed {
                 tracing::warn!(upstream = at, reason, "feed disconnected");

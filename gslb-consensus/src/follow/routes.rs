@@ -135,7 +135,7 @@ async fn traffic_feed(
 ) -> Result<Response, Refusal> {
     let FeedServer { broadcast, traffic, .. } = &call.server;
     let feed = config.parse().ok().and_then(|config| traffic.get(config, broadcast.state()));
-    let gone = || (StatusCode::CONFLICT, "this node has another configuration".to_owned());
+    let gone = || (StatusCode::GONE, "this node has another configuration".to_owned());
     follow(feed.ok_or_else(gone)?, query, call).await
 }
 

@@ -162,7 +162,8 @@ impl TrafficFeed {
             let (mut state, is_deferred) = combine(latest, &self.state);
             let known = &self.state.config;
             Arc::make_mut(&mut state.health).agreed.retain(|id, _| known.endpoint(id).is_some());
-            // The revision tells the follower which changes are included, so it must not pass a deferred override.
+            // An observer reports this revision as served, so `--wait` would succeed for an override that was deferred.
+            // The revision therefore stops at the first index after this configuration was last current.
             if is_deferred {
                 state.index = self.state.index + u64::from(self.is_current);
             }

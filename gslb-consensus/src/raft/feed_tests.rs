@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
 use super::test_cluster::wait_until_founded;
 use super::*;
-use crate::follow::PlaceFileStore;
+use crate::follow::{Feed, FollowError, PlaceFileStore};
 use crate::raft::disk::tests::identity;
 use axum::Router;
 use gslb_identity::{Authority, Identity};
@@ -172,6 +173,19 @@ async fn feed_reaches_two_hops_but_not_three() {
     let payloads: Vec<Vec<u8>> =
         lab.one.observer_demands().iter().map(|observer| observer.payload.to_vec()).collect();
     assert_eq!(payloads, [b"near is asked".to_vec(), b"far is asked".to_vec()]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn traffic_feed_of_another_configuration_has_its_own_error() {
+    let lab = TestCluster::new().await;
+    let edge = lab.start_observer("edge", lab.observer("edge").await, &lab.one);
+    edge.wait_until_fed().await;
+    let (part, member) = (edge.core.observer.as_ref().unwrap(), lab.one.raft_address().to_string());
+    let open = |feed, query| part.dialer.follow(feed, &member, query, Bytes::new());
+    let unknown = Feed::Traffic("9.9".parse().unwrap());
+    assert_eq!(open(unknown, "versions=1-7").await.unwrap_err(), FollowError::OtherConfiguration);
+    let too_old = open(Feed::Main, "versions=1-1").await.unwrap_err();
+    assert!(matches!(too_old, FollowError::Refused { status: 409, .. }), "{too_old}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
