@@ -221,8 +221,13 @@ impl FeedBroadcast {
     }
 
     fn beat_at(&self, mark: Mark) -> Option<Bytes> {
+        Some(encode_frames(&[Frame::Beat(self.heartbeat(mark)?)]))
+    }
+
+    /// Returns `None` if this node cannot send the feed.
+    pub(super) fn heartbeat(&self, mark: Mark) -> Option<FeedHeartbeat> {
         let FeederStatus { quorum_age_ms, path } = self.status()?;
-        Some(encode_frames(&[Frame::Beat(FeedHeartbeat { mark, quorum_age_ms, path })]))
+        Some(FeedHeartbeat { mark, quorum_age_ms, path })
     }
 
     /// Computes the checksum of the whole state and wakes the followers that are waiting to join.

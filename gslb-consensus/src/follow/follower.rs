@@ -1,7 +1,8 @@
 //! Follows the feed of one upstream node at a time, failing over to the next, for as long as the observer runs.
 //!
 //! The observer tries its configured upstream nodes first and then the members. It pauses if it could follow none of
-//! them. After a checksum mismatch or a gap in the feed, it requests the full state once from the same node.
+//! them. After a checksum mismatch or a gap in the feed, it requests the full state once from the same node. It returns
+//! to an earlier configured node as soon as that node is usable; see `preferred`.
 //!
 //! ```text
 //!  order: configured nodes, then members --> dial --> Hello, Full or nothing --> beats, deltas --+
@@ -24,6 +25,7 @@ use super::broadcast::Probes;
 use super::deaths::{Attempt, Deaths};
 use super::dialer::Dialer;
 use super::error::FollowError;
+use super::preferred::{ReturnDelay, first_usable};
 use super::round::Round;
 use super::traffic::Feed;
 use crate::dial::with_causes;
@@ -110,16 +112,14 @@ pub(crate) struct Follower {
 
 impl Follower {
     pub(crate) async fn run(mut self) {
-        let mut round = Round::default();
+        let (mut round, mut delay) = (Round::default(), ReturnDelay::default());
         loop {
             let members = self.dialer.member_addresses(&self.identity, &self.states.borrow());
             let order = Round::order(&self.upstreams, &members);
             let mut followed = false;
             // Follow a node that is itself cut off from the quorum only if no other node is available.
             for is_last_resort in [false, true] {
-                for upstream in &order {
-                    followed |= self.try_one(upstream, is_last_resort).await;
-                }
+                followed |= self.try_all(&order, is_last_resort, &mut delay).await;
                 if followed {
                     break;
                 }
@@ -130,6 +130,40 @@ impl Follower {
                 tokio::time::sleep(round.pause()).await;
             }
         }
+    }
+
+    /// Follows each node of `order` until its feed fails, or until an earlier configured node is usable again. Returns
+    /// whether any node was followed.
+    async fn try_all(
+        &mut self,
+        order: &[String],
+        is_last_resort: bool,
+        delay: &mut ReturnDelay,
+    ) -> bool {
+        let (dialer, states) = (Arc::clone(&self.dialer), self.states.subscribe());
+        let (own_id, configured) = (self.identity.node_id, self.upstreams.clone());
+        let is_usable = |beat: &FeedHeartbeat| {
+            beat.mark.revision >= states.borrow().revision()
+                && check_upstream(beat, own_id, false).is_ok()
+        };
+        let (mut position, mut followed) = (0, false);
+        while let Some(upstream) = order.get(position) {
+            let earlier = order.iter().take(position).take_while(|node| configured.contains(node));
+            let preferred = Vec::from_iter(earlier.cloned());
+            tokio::select! {
+                biased;
+                was_followed = self.try_one(upstream, is_last_resort) => {
+                    followed |= was_followed;
+                    position += 1;
+                }
+                index = first_usable(&dialer, &preferred, delay.get(), is_usable) => {
+                    tracing::info!(upstream = preferred.get(index), "returning to a preferred node");
+                    delay.record_return();
+                    (position, followed) = (index, true);
+                }
+            }
+        }
+        followed
     }
 
     /// Follows one node until its feed fails. Returns whether the node was followed at all.
@@ -278,16 +312,7 @@ impl Follower {
         allow_cut_off: bool,
         followed: &mut bool,
     ) -> Result<(), FollowError> {
-        if beat.path.iter().any(|station| station.id == self.identity.node_id) {
-            return Err(FollowError::Unsuitable("it follows this node".to_owned()));
-        }
-        if beat.path.len() > HOPS_MAX {
-            let reason = format!("it is {} hops away from a member", beat.path.len() - 1);
-            return Err(FollowError::Unsuitable(reason));
-        }
-        if beat.quorum_age_ms.is_none_or(|age| age > MAX_QUORUM_AGE_MS) && !allow_cut_off {
-            return Err(FollowError::CutOff);
-        }
+        check_upstream(&beat, self.identity.node_id, allow_cut_off)?;
         if !*followed {
             let names: Vec<&str> = beat.path.iter().map(|s| s.name.as_str()).collect();
             tracing::info!(upstream = at, path = names.join(" > "), "following");
@@ -303,6 +328,25 @@ impl Follower {
         });
         Ok(())
     }
+}
+
+/// Fails if the sender of a heartbeat is not a suitable upstream node for the observer `own_id`.
+fn check_upstream(
+    beat: &FeedHeartbeat,
+    own_id: u64,
+    allow_cut_off: bool,
+) -> Result<(), FollowError> {
+    if beat.path.iter().any(|station| station.id == own_id) {
+        return Err(FollowError::Unsuitable("it follows this node".to_owned()));
+    }
+    if beat.path.len() > HOPS_MAX {
+        let reason = format!("it is {} hops away from a member", beat.path.len() - 1);
+        return Err(FollowError::Unsuitable(reason));
+    }
+    if beat.quorum_age_ms.is_none_or(|age| age > MAX_QUORUM_AGE_MS) && !allow_cut_off {
+        return Err(FollowError::CutOff);
+    }
+    Ok(())
 }
 
 struct Stream {

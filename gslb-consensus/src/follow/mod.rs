@@ -27,6 +27,7 @@ mod follower;
 mod geoip_downloads;
 mod geoip_files;
 mod observer_reports;
+mod preferred;
 mod round;
 mod routes;
 mod signature_store;

@@ -19,6 +19,7 @@ use super::blocks;
 use super::broadcast::FeedBroadcast;
 use super::geoip_files::PlaceFileStore;
 use super::observer_reports::{ObserverReport, ObserverReports, RefusedObserver};
+use super::preferred::HEARTBEAT_PATH;
 use super::signature_store::SignatureStore;
 use super::stream::stream;
 use super::traffic::TrafficFeeds;
@@ -55,6 +56,7 @@ pub(crate) fn router(server: FeedServer) -> Router {
     Router::new()
         .route("/feed/v1/follow", get(main_feed))
         .route("/feed/v1/traffic/{config}", get(traffic_feed))
+        .route(HEARTBEAT_PATH, get(heartbeat))
         .route("/feed/v1/report", post(report))
         .route("/feed/v1/demand", post(demand))
         .route("/feed/v1/place/{sha256}", get(place))
@@ -168,6 +170,14 @@ async fn follow(
         iter(blocks::encode(message, known))
     });
     Ok((ENCODED, headers, Body::from_stream(blocks.map(Ok::<_, Infallible>))).into_response())
+}
+
+/// Returns one heartbeat, without the checksum of the state. An observer decides by it whether to return to this node.
+async fn heartbeat(call: ObserverRequest) -> Result<Vec<u8>, StatusCode> {
+    let broadcast = &call.server.broadcast;
+    let mark = Mark { revision: broadcast.state().revision(), ..Mark::default() };
+    let beat = broadcast.heartbeat(mark).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    postcard::to_stdvec(&beat).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// Receives the status reports of an observer and of the observers that it feeds.

@@ -39,7 +39,17 @@ fn start(dir: &Path, name: &str, identity: Identity, from: Vec<String>) -> Clust
 }
 
 fn start_with(dir: &Path, name: &str, identity: Identity, feed: FeedConfig) -> Cluster {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    start_at("127.0.0.1:0", dir, name, identity, feed)
+}
+
+fn start_at(
+    address: &str,
+    dir: &Path,
+    name: &str,
+    identity: Identity,
+    feed: FeedConfig,
+) -> Cluster {
+    let listener = TcpListener::bind(address).unwrap();
     let advertise = listener.local_addr().unwrap().to_string();
     let config = ClusterConfig {
         data_dir: dir.join(name),
@@ -115,21 +125,49 @@ async fn wait_for_state(observer: &Cluster, state: &State) {
     assert_eq!((&current.config, &current.serials), (&state.config, &state.serials));
 }
 
-/// Waits until an observer's feed fails with an error that contains `reason`.
-async fn until_refused(observer: &Cluster, reason: &str) -> FeedStatus {
+async fn until_feed(observer: &Cluster, fits: impl Fn(&FeedStatus) -> bool) -> FeedStatus {
     let mut changes = observer.status_changes();
-    let refused = async {
+    let reached = async {
         loop {
             let status = observer.feed_status().unwrap();
-            if status.failed.as_ref().is_some_and(|why| why.contains(reason)) {
+            if fits(&status) {
                 return status;
             }
             let _ = timeout(Duration::from_millis(50), changes.changed()).await;
         }
     };
-    timeout(scaled(TIMEOUT), refused)
+    timeout(scaled(TIMEOUT), reached)
         .await
         .unwrap_or_else(|_| panic!("{:?}", observer.feed_status()))
+}
+
+/// Waits until an observer's feed fails with an error that contains `reason`.
+async fn until_refused(observer: &Cluster, reason: &str) -> FeedStatus {
+    until_feed(observer, |status| status.failed.as_ref().is_some_and(|why| why.contains(reason)))
+        .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn observer_returns_to_its_restarted_relay() {
+    let lab = TestCluster::new().await;
+    let (near, far) = (lab.observer("near").await, lab.observer("far").await);
+    let near = lab.start_observer("near", near, &lab.one);
+    near.wait_until_fed().await;
+    let far = lab.start_observer("far", far, &near);
+    let follows = |name: &'static str| {
+        move |status: &FeedStatus| status.path.last().is_some_and(|hop| hop.name == name)
+    };
+    until_feed(&far, follows("near")).await;
+    let address = near.raft_address().to_string();
+    near.shutdown().await;
+    until_feed(&far, follows("n1")).await;
+
+    let near = Identity::load(&lab.dir.path().join("id-near")).unwrap();
+    let upstreams = vec![lab.one.raft_address().to_string()];
+    let feed = FeedConfig { upstreams, ..FeedConfig::default() };
+    let _near = start_at(&address, lab.dir.path(), "near", near, feed);
+    assert_eq!(until_feed(&far, follows("near")).await.resyncs, 0);
+    wait_for_state(&far, &lab.put("eu").await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -80,8 +80,7 @@ fn observers_answer_like_members_and_survive_outages() {
     let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.geoip_files);
     // `audit verify` checks only the members and does not wait for observers.
     cluster.operator.run("audit verify", &[]);
-    // An observer follows the first member that it can reach, which is not always the first in its list.
-    let fed_by = wait_for_upstream(&cluster, &near, &["n1", "n2", "n3"]);
+    let fed_by = wait_for_upstream(&cluster, &near, &["n1"]);
     let path = wait_for_upstream(&cluster, &far, &["near"]);
     assert_eq!(path, [&fed_by[..], &["near".to_owned()]].concat());
     wait_for_upstream(&cluster, &edge, &["n2", "n3"]);
