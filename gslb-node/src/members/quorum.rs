@@ -83,7 +83,9 @@ impl Members<'_> {
                 .to_owned();
         }
         if !self.other_side.is_empty() {
-            return "The cluster is split, and this side has too few voters: gslbctl cluster choose".to_owned();
+            return "The cluster is split, and this side has too few voters: \
+                    gslbctl cluster choose NODE --plan"
+                .to_owned();
         }
         if let Some(leader) = self.leader_behind_broken_link() {
             let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
