@@ -46,7 +46,6 @@ mod message;
 mod monitor;
 pub mod node;
 pub mod print;
-mod race;
 mod read;
 mod record;
 mod replay;

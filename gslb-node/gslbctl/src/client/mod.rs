@@ -1,16 +1,16 @@
 //! The HTTP client for the cluster's API. Any node can handle a request; if a node does not respond, the client tries
-//! the next node.
+//! the next node. `race` selects the node to try first.
+
+mod race;
 
 use crate::busy::{RetryBudget, retry_after};
 use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
-use crate::race::{first_success, nearest};
 use crate::{ConnectError, CtlError, Result};
-use futures::future::join_all;
 use gslb_api::{
-    ACCEPT_HEADER, Accepted, ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole,
-    PERSON_HEADER, QUORUM_HEADER, REMOVED_HEADER, StatusReply,
+    ACCEPT_HEADER, Accepted, ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER,
+    StatusReply,
 };
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
@@ -23,10 +23,6 @@ use serde::de::DeserializeOwned;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::net::TcpStream;
-
-/// Time for the nearest server to respond, after which the client tries the servers in order.
-const NEAR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Connect timeout, after which the client tries the next node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,9 +43,6 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout of a status request to one node. It is short, so that a console page has time to try another node before
 /// it reports that no node responds.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(2_500);
-
-/// How long an emergency change waits for the reports from which it selects a node.
-const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The HTTP status which means that the outcome of a change is unknown.
 const STATUS_UNKNOWN_OUTCOME: u16 = 504;
@@ -353,64 +346,6 @@ impl Client {
         }
     }
 
-    /// Selects a nearby server for the first request, without waiting for the connect timeout of a dead server. Only a
-    /// liveness check goes to several servers at once; the request then reuses its connection.
-    async fn select_server(&self, timeout: Duration) -> Result<()> {
-        if self.servers.len() < 2 || self.has_selected.load(Ordering::Relaxed) {
-            return Ok(());
-        }
-        let near =
-            nearest(self.servers.iter().map(|server| accepts_connections(server)).collect()).await;
-        let liveness = |server| Ok(self.http.get(url(server, "/livez", &[])?).timeout(timeout));
-        // An observer or a node without a quorum would respond differently, so it keeps its place in the order.
-        let index = match self.servers.get(near).filter(|_| near > 0) {
-            Some(server) if has_quorum(liveness(server)?).await => near,
-            _ => {
-                let check =
-                    |server| liveness(server).map(|it| check_liveness(server.to_owned(), it));
-                let checks =
-                    self.servers.iter().map(|server| check(server)).collect::<Result<_>>()?;
-                first_success(checks).await.map_err(CtlError::Unreachable)?
-            }
-        };
-        self.preferred.store(index, Ordering::Relaxed);
-        self.has_selected.store(true, Ordering::Relaxed);
-        Ok(())
-    }
-
-    /// Selects the member with the most recent contact to a quorum, if `change` is an emergency change. A node that is
-    /// cut off would accept the change, although the majority could commit it.
-    async fn prefer_quorum(&self, change: &ChangeRequest) {
-        if !change.is_emergency() || self.servers.len() < 2 {
-            return;
-        }
-        let reports = join_all(self.servers.iter().map(|server| self.report_of(server))).await;
-        let members = reports.into_iter().enumerate().filter_map(|(index, report)| {
-            let report = report.filter(|report| report.role != NodeRole::Observer)?;
-            Some((report.leader.and(report.quorum_age_ms).unwrap_or(u64::MAX), index))
-        });
-        if let Some((_, index)) = members.min() {
-            self.preferred.store(index, Ordering::Relaxed);
-            self.has_selected.store(true, Ordering::Relaxed);
-        }
-    }
-
-    /// Returns the report of one server. Returns `None` if the server does not respond in time or was removed.
-    async fn report_of(&self, server: &str) -> Option<NodeReport> {
-        let request = self.http.get(url(server, "/v1/node", &[]).ok()?).timeout(SURVEY_TIMEOUT);
-        let response = self.add_headers_and_body(request, None, &None).send().await.ok()?;
-        if is_from_removed_node(&response) {
-            return None;
-        }
-        json(response).await.ok()
-    }
-
-    /// Returns the servers in the order to try, starting with the server that responded last.
-    fn servers_in_order(&self) -> Vec<&String> {
-        let (before, from) = self.servers.split_at(self.preferred.load(Ordering::Relaxed));
-        from.iter().chain(before).collect()
-    }
-
     fn add_headers_and_body(
         &self,
         mut request: RequestBuilder,
@@ -434,27 +369,6 @@ impl Client {
         }
         request
     }
-}
-
-async fn accepts_connections(server: &str) -> bool {
-    let Ok(url) = url(server, "/", &[]) else { return false };
-    let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default());
-    TcpStream::connect(format!("{host}:{}", port.unwrap_or_default())).await.is_ok()
-}
-
-/// Returns whether the server soon responds to a liveness check as a member with a quorum.
-async fn has_quorum(request: RequestBuilder) -> bool {
-    let Ok(response) = request.timeout(NEAR_TIMEOUT).send().await else { return false };
-    response.headers().contains_key(QUORUM_HEADER) && response.bytes().await.is_ok()
-}
-
-/// Succeeds if the server sends any HTTP response. Reads the body, so that the connection can be reused.
-async fn check_liveness(
-    server: String,
-    request: RequestBuilder,
-) -> Result<(), (String, ConnectError)> {
-    let body = async { request.send().await?.bytes().await };
-    body.await.map(drop).map_err(|error| (server, connect_error(&error)))
 }
 
 /// Generates a random ID for one change. Concurrent changes must not share an ID: nodes of earlier releases treat a
