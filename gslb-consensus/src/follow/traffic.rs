@@ -162,8 +162,8 @@ impl TrafficFeed {
             let (mut state, is_deferred) = combine(latest, &self.state);
             let known = &self.state.config;
             Arc::make_mut(&mut state.health).agreed.retain(|id, _| known.endpoint(id).is_some());
-            // An observer reports this revision as served, so `--wait` would succeed for an override that was deferred.
-            // The revision therefore stops at the first index after this configuration was last current.
+            // Observers report this revision as served. It must stay behind a deferred override, or `--wait` would
+            // succeed too early. It advances once, because observers ignore a state that is not ahead of the main feed.
             if is_deferred {
                 state.index = self.state.index + u64::from(self.is_current);
             }
