@@ -7,7 +7,7 @@ use super::judge::{FailingName, Observed, Service, failing_names};
 use super::names::{Dependent, dependents};
 use super::round::Round;
 use super::routes::count_missing_routes;
-use super::sample::{self, Group};
+use super::sample::{self, Group, PROBES_MAX};
 use crate::context::budget::run_low_priority;
 use crate::context::{Principal, Result};
 use crate::hosts::Lookups;
@@ -49,10 +49,12 @@ pub(super) struct Plan {
     pub(super) unsampled: Vec<Subject>,
     /// The endpoints whose new host names do not exist, each with the reason.
     pub(super) unresolved: BTreeMap<EndpointId, String>,
+    /// Whether the change adds the first pools of the cluster.
+    pub(super) is_first_apply: bool,
 }
 
 impl Plan {
-    /// Plans the probes of a change. Returns `None` if the change cannot make a name fail.
+    /// Plans the probes of a change. Returns `None` if there is nothing to probe or judge.
     pub(super) fn new(Proposed { before, put, grant, lookups, mode }: Proposed) -> Option<Self> {
         let touched = touched_pools(&before, &put.config);
         let fallbacks = new_fallbacks(&before.config, &put.config);
@@ -69,8 +71,10 @@ impl Plan {
         let mut dependents = dependents(&before.config, &put.config, &suspects);
         let checked = Observed::default().applied_to(&before);
         dependents.retain(|dependent| dependent.old.may_work(&checked));
-        let is_first_apply = before.config.pools.is_empty() && dependents.is_empty();
-        if is_first_apply && mode != Mode::ProbingPreview {
+        let is_first_apply =
+            before.config.pools.is_empty() && dependents.is_empty() && mode != Mode::ProbingPreview;
+        if is_first_apply && (mode == Mode::Preview || put.config.endpoints().count() > PROBES_MAX)
+        {
             return None;
         }
         let mut next =
@@ -90,7 +94,7 @@ impl Plan {
         }
         let (sample, unsampled) =
             if mode == Mode::Preview { (Vec::new(), subjects) } else { sample::split(subjects) };
-        Some(Self { before, next, dependents, sample, unsampled, unresolved })
+        Some(Self { before, next, dependents, sample, unsampled, unresolved, is_first_apply })
     }
 
     /// Combines the results of the probes and lookups. If the whole sample of a group fails, the other endpoints of

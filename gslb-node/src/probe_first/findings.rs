@@ -39,6 +39,14 @@ impl Findings {
             0 => FirstProbes::NotNeeded,
             _ => FirstProbes::Done(first_verdicts(plan, &round, observed)),
         };
+        if plan.is_first_apply {
+            // The results only keep `status` from warning until the first regular probes. Servers may still be
+            // starting, so anything but a complete success is left to those probes.
+            let passed = round.probed.iter().filter(|it| it.verdict(&plan.next) == Some(true));
+            let first_probes =
+                if passed.count() == changed { first_probes } else { FirstProbes::NotNeeded };
+            return Self { first_probes, ..Self::default() };
+        }
         let count =
             |up| round.probed.iter().filter(|it| it.verdict(&plan.next) == Some(up)).count();
         let (passed, failed) = (count(true), count(false));

@@ -150,7 +150,7 @@ fn only_new_or_stricter_probes_are_sent() {
 
 #[test]
 fn names_that_do_not_work_yet_are_not_delayed_or_refused() {
-    assert!(plan(&State::default(), &traffic_file(), Mode::Commit).is_none());
+    assert!(sample(&State::default(), &traffic_file(), Mode::Commit)[0].job.is_brief);
     assert_eq!(sample(&State::default(), &traffic_file(), Mode::ProbingPreview).len(), 3);
     let (before, text) = (serving(&traffic_file(), &[]), with_dead_pool());
     assert!(sample(&before, &text, Mode::Commit)[0].job.is_brief);
@@ -158,6 +158,19 @@ fn names_that_do_not_work_yet_are_not_delayed_or_refused() {
     assert_eq!((found.violation, found.first_probes), (None, FirstProbes::Done(Vec::new())));
     let down = serving(&traffic_file(), &["fra-4", "fra-6", "iad-4"]);
     assert_eq!(broken(&down, &traffic_file().replace("198.51.100.", "203.0.113.")), "");
+}
+
+#[test]
+fn first_apply_commits_its_results_only_if_all_endpoints_pass() {
+    let found = findings(&State::default(), &traffic_file());
+    assert!(matches!(&found.first_probes, FirstProbes::Done(all) if all.len() == 3), "{found:?}");
+    let found = findings(&State::default(), &with_dead_pool());
+    assert_eq!((found.first_probes, found.violation), (FirstProbes::NotNeeded, None));
+    assert!(found.report.is_none());
+    for (size, is_probed) in [(PROBES_MAX - 3, true), (PROBES_MAX - 2, false)] {
+        let text = with_pools(size, 1, |n| format!("10.0.{}.{}", n / 250, n % 250 + 1));
+        assert_eq!(plan(&State::default(), &text, Mode::Commit).is_some(), is_probed);
+    }
 }
 
 #[test]

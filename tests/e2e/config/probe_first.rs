@@ -1,6 +1,7 @@
 //! Tests that the nodes probe new endpoints before a configuration takes effect.
 
 use crate::traffic;
+use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::{loopback, wait};
@@ -49,6 +50,15 @@ fn dead_endpoints_are_refused_or_never_served() {
         (&6.into(), 1),
         "{probes}"
     );
+}
+
+#[test]
+fn first_apply_is_committed_with_its_results() {
+    let (cluster, servers) =
+        (Cluster::form(&Setup { nodes: 1, ..Setup::default() }), traffic::servers());
+    cluster.apply(&traffic::file(&servers));
+    let status = cluster.operator.json("status");
+    assert!(list(&status["regions"]).iter().all(|region| region["state"] == "up"), "{status}");
 }
 
 #[test]
