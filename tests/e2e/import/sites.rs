@@ -36,6 +36,10 @@ fn one_drain_empties_a_corrected_site() {
     assert_eq!(find(&report["sites"], "name", "fra")["drain"][0], "gslbctl drain fra --for 1h");
     assert_eq!(std::fs::read(&map).unwrap(), edited);
 
+    let empty = cluster.write("empty.map", "");
+    let warned = ctl.run(import, &[&path("other"), &table, "--sites", &empty]);
+    assert!(warned.err.contains("empty.map has no entries"), "{warned:?}");
+
     let invalid = cluster.write("invalid.map", "fra 192.0.2.1\nfra 192.0.2.1/24\n");
     let refused = ctl.attempt(import, &[&out, &table, "--sites", &invalid, "--force"]);
     assert!(refused.code == 2 && refused.err.contains("invalid.map:2"), "{refused:?}");

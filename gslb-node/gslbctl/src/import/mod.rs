@@ -72,6 +72,9 @@ impl Import {
         let mut input = Input { paths: &self.files, files: &Disk::default(), options };
         if let Some(path) = &self.sites {
             input.options.sites = sites::read(&input, path)?;
+            if let Some(warning) = input.options.sites.warning() {
+                session.output.diagnostic(&format!("warning: {warning}"));
+            }
         }
         let mut imported =
             format.import(&input).map_err(|errors| CtlError::InvalidConfig(errors.0))?;

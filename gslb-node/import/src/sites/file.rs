@@ -59,8 +59,7 @@ impl SiteFile {
     /// Parses a site file.
     ///
     /// # Errors
-    /// Returns an error for each invalid line, for each entry that contradicts an earlier one, and for a file
-    /// without entries.
+    /// Returns an error for each invalid line, and for each entry that contradicts an earlier one.
     pub fn parse(text: &Text) -> Result<Self, Faults> {
         let mut file = Self { path: text.path.clone(), ..Self::default() };
         let mut errors: Vec<Fault> = Vec::new();
@@ -81,11 +80,14 @@ impl SiteFile {
             });
             errors.extend(added.err().map(|reason| text.error(Some(index + 1), reason)));
         }
-        // An import without sites writes only the heading.
-        if errors.is_empty() && file.entries.is_empty() && text.text != HEADING {
-            errors.push(text.error(None, format!("the file has no entries: {EXPECTED}")));
-        }
         if errors.is_empty() { Ok(file) } else { Err(Faults(errors)) }
+    }
+
+    /// Returns a warning if the file has no entries.
+    pub fn warning(&self) -> Option<String> {
+        let text =
+            || format!("{} has no entries, so all sites are inferred: {EXPECTED}", self.path);
+        self.entries.is_empty().then(text)
     }
 
     fn add(&mut self, key: Key, value: Value, line: usize) -> Result<(), String> {

@@ -10,8 +10,7 @@ fn table(rows: &[&str], sites: &str) -> Imported {
     let rows: Vec<String> = rows.iter().map(|row| row.replacen(',', ".example.com,", 1)).collect();
     let text = format!("name,site,address\n{}\n", rows.join("\n"));
     let file = Text { path: SITE_FILE.to_owned(), text: sites.to_owned() };
-    let sites =
-        if sites.is_empty() { SiteFile::default() } else { SiteFile::parse(&file).unwrap() };
+    let sites = SiteFile::parse(&file).unwrap();
     try_import_with_sites("table", &["t.csv"], &[("t.csv", &text)], sites).unwrap()
 }
 

@@ -103,10 +103,11 @@ fn table_with_title_and_extra_columns_equals_a_plain_file() {
 }
 
 #[test]
-fn file_without_entries_is_an_error() {
+fn file_without_entries_gets_a_warning() {
     for text in ["", "# Nothing yet.\n", "Our servers\nsite,address,comment\n,,\n"] {
-        assert_has(&parse(text).unwrap_err(), &["the file has no entries"]);
+        assert_has(&parse(text).unwrap().warning().unwrap(), &["sites.map has no entries"]);
     }
+    assert_eq!(parse("fra 192.0.2.1").unwrap().warning(), None);
 }
 
 #[test]
