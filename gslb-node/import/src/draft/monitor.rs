@@ -3,6 +3,7 @@
 
 use crate::write::quoted;
 use gslb_model::document::units::format_ms;
+use gslb_model::limits::RISE_FALL_MAX;
 use std::collections::BTreeMap;
 use toml::Value;
 
@@ -52,11 +53,18 @@ impl Monitor {
         self.with(field, format_ms(ms))
     }
 
-    /// Sets the time between probes. It also applies after a failure, as in the sources, so that `fall` probes take as
-    /// long as they did there.
+    /// Sets the interval, `fall` and `rise`, so that a failure takes as long to detect as in the source. The interval
+    /// therefore also applies after a failed probe, and grows if `fall` exceeds its limit.
     #[must_use]
-    pub fn with_interval(self, ms: u64) -> Self {
-        self.with_ms("interval", ms).with_ms("recheck", ms)
+    pub fn with_timing(self, interval_ms: u64, fall: u64, rise: u64) -> Self {
+        let limit = u64::from(RISE_FALL_MAX);
+        let span = fall.max(limit);
+        let scaled = |probes: u64| (probes * limit).div_ceil(span).min(limit) as i64;
+        let interval_ms = interval_ms.saturating_mul(span) / limit;
+        self.with_ms("interval", interval_ms)
+            .with_ms("recheck", interval_ms)
+            .with("fall", scaled(fall))
+            .with("rise", scaled(rise))
     }
 
     pub fn is_https(&self) -> bool {
@@ -79,5 +87,23 @@ fn format_toml(value: &Value) -> String {
             format!("{{ {} }}", pairs.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interval_grows_if_fall_exceeds_its_limit() {
+        for (fall, rise, expected) in [
+            (20, 30, ["\"2s\"", "20", "20"]),
+            (21, 1, ["\"2100ms\"", "20", "1"]),
+            (60, 30, ["\"6s\"", "20", "10"]),
+        ] {
+            let fields = Monitor::new("icmp").with_timing(2_000, fall, rise).fields;
+            assert_eq!(["interval", "fall", "rise"].map(|key| &fields[key]), expected);
+            assert_eq!(fields["recheck"], fields["interval"]);
+        }
     }
 }

@@ -5,7 +5,7 @@ use super::gtm::{Destination, base_name, short_name};
 use super::tmsh::Block;
 use crate::draft::{Endpoint, Monitor};
 use gslb_model::endpoint::{ProbeAddress, ProbeHost};
-use gslb_model::limits::{RISE_FALL_MAX, TIMEOUT_MS_MAX};
+use gslb_model::limits::TIMEOUT_MS_MAX;
 use gslb_model::monitor::BodyMatch;
 use std::net::IpAddr;
 
@@ -181,9 +181,9 @@ impl<'r> Reader<'r> {
         // successful probe.
         let interval = settings.seconds("interval", 30);
         let timeout = settings.seconds("timeout", if settings.kind == "bigip" { 90 } else { 120 });
-        let fall = (timeout / interval).clamp(1, RISE_FALL_MAX.into()) as i64;
-        let monitor = (monitor.named(settings.name).with("fall", fall).with("rise", 1))
-            .with_interval(interval * 1000)
+        let monitor = monitor
+            .named(settings.name)
+            .with_timing(interval * 1000, (timeout / interval).max(1), 1)
             .with_ms("timeout", (settings.seconds("probe-timeout", 5) * 1000).min(TIMEOUT_MS_MAX));
         Some((monitor, alias.address))
     }

@@ -86,11 +86,8 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
         (number("interval", 10)?, number("down_thresh", 10)?, number("up_thresh", 20)?);
     let (max_threshold, origin) =
         (u32::from(RISE_FALL_MAX), node.at.origin(format!("service type {name}")));
-    if fall.max(rise) > max_threshold {
-        draft.guess(
-            &origin,
-            format!("its thresholds are capped at {max_threshold} probes in a row"),
-        );
+    if rise > fall.max(max_threshold) {
+        draft.guess(&origin, format!("its up_thresh is capped at {max_threshold} probes in a row"));
     }
     if node.get("ok_thresh").is_some() {
         draft.guess(
@@ -102,11 +99,9 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
     let timeout = node.get("timeout").map(Node::number::<u16>).transpose()?;
     let monitor = monitor
         .named(name)
-        .with_interval(interval_ms)
+        .with_timing(interval_ms, fall.into(), rise.into())
         .with_ms("timeout", timeout.map_or(interval_ms / 2, |seconds| u64::from(seconds) * 1000))
-        .with_ms("cooldown", 0)
-        .with("fall", fall.min(max_threshold))
-        .with("rise", rise.min(max_threshold));
+        .with_ms("cooldown", 0);
     Ok(Service {
         monitor: Some(monitor),
         seconds_to_fail: Some(interval * fall),

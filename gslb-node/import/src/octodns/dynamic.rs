@@ -198,9 +198,8 @@ fn with_timing(monitor: Monitor, record: &Record) -> Monitor {
         return monitor;
     }
     // The defaults are those of the Route 53 provider of octoDNS.
-    let (threshold, seconds) =
-        (i64::from(threshold.unwrap_or(6)), u64::from(seconds.unwrap_or(10)));
-    monitor.with("fall", threshold).with("rise", threshold).with_interval(seconds * 1000)
+    let threshold = u64::from(threshold.unwrap_or(6));
+    monitor.with_timing(u64::from(seconds.unwrap_or(10)) * 1000, threshold, threshold)
 }
 
 /// Builds the monitor of a record with the octoDNS defaults. Like Route 53, the monitor accepts redirect status codes

@@ -3,7 +3,6 @@
 use super::lua::{Backup, Check, Picked, Selector};
 use crate::draft::{AllDown, Monitor, Steered};
 use crate::{Draft, Origin};
-use gslb_model::limits::RISE_FALL_MAX;
 
 /// Health check options that are either imported or have no effect on the nodes.
 const KNOWN_OPTIONS: [&str; 8] = [
@@ -55,11 +54,9 @@ pub(super) fn monitor(
     let interval_ms = u64::from(number("interval", default_interval)?) * 1000;
     Ok(monitor
         .with_some("port", check.port.map(u32::from))
-        .with_interval(interval_ms)
+        .with_timing(interval_ms, number("minimumFailures", 1)?.into(), 1)
         .with_ms("timeout", interval_ms.min(u64::from(number("timeout", 2)?) * 1000))
-        .with_ms("cooldown", 0)
-        .with("fall", number("minimumFailures", 1)?.min(RISE_FALL_MAX.into()))
-        .with("rise", 1))
+        .with_ms("cooldown", 0))
 }
 
 /// Sets the answer for the case that all addresses are down. PowerDNS then applies `backupSelector` to the addresses of

@@ -66,12 +66,11 @@ impl HealthCheck {
                 config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
             );
         }
-        let threshold = config.parsed::<i64>("FailureThreshold")?.unwrap_or(3);
+        let threshold = u64::from(config.parsed::<u16>("FailureThreshold")?.unwrap_or(3));
+        let interval_s = config.parsed::<u16>("RequestInterval")?.unwrap_or(30);
         let monitor = monitor
             .with_some("port", config.parsed::<i64>("Port")?)
-            .with_interval(u64::from(config.parsed::<u16>("RequestInterval")?.unwrap_or(30)) * 1000)
-            .with("fall", threshold)
-            .with("rise", threshold)
+            .with_timing(u64::from(interval_s) * 1000, threshold, threshold)
             .with_some("invert", is_inverted.then_some(true));
         Ok(Self::Endpoint(Probe {
             monitor,
