@@ -84,6 +84,7 @@ impl Imported {
     }
 
     /// Returns the state of a cluster in which the addresses and host names in `down` fail their health checks.
+    /// Each host name has an IPv4 address, and those of CloudFront also have an IPv6 address.
     pub(crate) fn state(&self, down: &[&str]) -> State {
         let mut state = State { config: Arc::new(self.config.clone()), ..State::default() };
         for (pool, endpoint) in self.config.endpoints() {
@@ -92,12 +93,23 @@ impl Imported {
             let committed = &mut Arc::make_mut(&mut state.health).agreed;
             committed.insert(endpoint.id.clone(), Health::new(up, 1));
         }
+        for ((_, _, host), number) in self.config.hosts_to_resolve().into_iter().zip(0..) {
+            let v4 = IpAddr::from((0xc612_0000_u32 + number).to_be_bytes());
+            let is_cdn = host.labels().any(|label| label == b"cloudfront");
+            let v6 = is_cdn.then(|| "2001:db8:cd::1".parse().unwrap());
+            Arc::make_mut(&mut state.hosts).insert(host, [v4].into_iter().chain(v6).collect());
+        }
         state
     }
 
     fn answer_of(&self, kind: Kind, name: &str, client: &str, down: &[&str]) -> String {
         let state = self.state(down);
-        let shown = |target: &str| target.trim_end_matches('.').to_owned();
+        let shown = |target: &str| {
+            let mut hosts = state.hosts.iter();
+            let host = hosts.find(|(_, all)| all.iter().any(|it| it.to_string() == target));
+            let target = host.map_or(target.to_owned(), |(name, _)| name.to_string());
+            target.trim_end_matches('.').to_owned()
+        };
         let (address, geoip_table) = located(client);
         let asker = Asker::Source(address);
         let explained = explain(

@@ -116,11 +116,10 @@ impl Draft {
     /// Moves the static addresses of one family into the pool of a name that has only aliases and no filters. Those
     /// addresses are preferred, so the aliases answer only for the other family.
     pub(crate) fn merge_plain_addresses(&mut self, name: &DnsName) {
-        let is_alias = |endpoint: &Endpoint| matches!(endpoint.target, Target::Alias(_));
         let can_merge = self.names.get(name).is_some_and(|steered| {
             steered.filters.is_empty()
                 && steered.fallback().is_empty()
-                && steered.endpoints.iter().all(is_alias)
+                && steered.endpoints.iter().all(Endpoint::is_alias)
         });
         let records = self.zone_of(name).and_then(|apex| self.zones.get(&apex)?.get(name));
         let has =

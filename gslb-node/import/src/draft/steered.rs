@@ -63,6 +63,10 @@ impl Endpoint {
         is_distorted.then_some("shares within a region are rounded to 1/64")
     }
 
+    pub(crate) fn is_alias(&self) -> bool {
+        matches!(self.target, Target::Alias(_))
+    }
+
     pub fn rtype(&self) -> u16 {
         match self.target {
             Target::Address(IpAddr::V4(_)) => rtype::A,
@@ -106,6 +110,8 @@ pub struct Steered {
     pub filters: Vec<Filter>,
     pub max_answers: Option<u32>,
     pub all_down: AllDown,
+    /// Whether A and AAAA answers must come from the same failover tier.
+    pub families_together: bool,
     /// Data of the non-address records, by type mnemonic and then by region.
     pub records: BTreeMap<String, BTreeMap<String, Vec<String>>>,
 }
@@ -128,6 +134,7 @@ impl Steered {
             filters: Vec::new(),
             max_answers: None,
             all_down: AllDown::All,
+            families_together: false,
             records: BTreeMap::new(),
         }
     }

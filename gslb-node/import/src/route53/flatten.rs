@@ -4,9 +4,9 @@
 //! a filter only orders the regions that earlier filters left tied. Weights are multiplied down the tree and applied
 //! last.
 
-use super::record_set::{RecordSet, Routing};
+use super::record_set::Routing;
 use super::tree::{Branch, Tree};
-use crate::draft::{Endpoint, Filter, GeoRule, Label, Rule, Site, Steered};
+use crate::draft::{Endpoint, Filter, GeoRule, Label, Rule, Site, Steered, Tier};
 use crate::{Draft, cloud};
 use geo::{Point, Selector};
 use gslb_model::Target;
@@ -46,9 +46,8 @@ struct Flattener<'a> {
     is_by_distance: bool,
 }
 
-pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
-    let steered =
-        Steered { ttl: u32::MAX, ..Steered::new(first.name.clone(), first.origin.clone()) };
+pub(super) fn add(tree: &Tree, steered: Steered, draft: &mut Draft) {
+    let steered = Steered { ttl: u32::MAX, ..steered };
     let mut flattener = Flattener {
         draft,
         steered,
@@ -192,20 +191,11 @@ impl Flattener<'_> {
     /// while the policy applies them once across all remaining regions. The results differ only when a region fails.
     fn note_weights(&mut self, branches: &[Branch], path: &TreePath) {
         self.weighted_choices += 1;
-        let zeros =
-            branches.iter().filter(|branch| branch.routings == [Routing::Weighted(0)]).count();
-        let reason = match path.share {
-            _ if !branches.iter().any(|branch| branch.tree.is_checked()) => return,
-            Some(_) => {
-                "nested weights are multiplied: when a region fails, all others share its clients, not only those below the same alias"
-            }
-            None if path.depth > 0 && (1..branches.len()).contains(&zeros) => {
-                "a record of weight 0 below other routing answers only when all other regions of the name are \
-                 down, not just its sibling records"
-            }
-            None => return,
-        };
-        self.draft.guess(&self.steered.origin, reason);
+        if path.share.is_some() && branches.iter().any(|branch| branch.tree.is_checked()) {
+            let reason = "nested weights are multiplied: when a region fails, all others share its clients, not only \
+                 those below the same alias";
+            self.draft.guess(&self.steered.origin, reason);
+        }
     }
 
     fn region(&mut self, endpoints: &[Endpoint], path: &TreePath) -> String {
@@ -339,7 +329,19 @@ impl Level {
 
     fn write(self, filters: &mut Vec<Filter>) {
         let rule = |(location, regions)| GeoRule { location, regions, is_order: false };
-        if filters.iter().any(|filter| matches!(filter, Filter::Failover(_)))
+        if let Some(Filter::Failover(tiers)) = filters.last()
+            && !self.primaries.is_empty()
+        {
+            let split = |tier: &Tier| {
+                let regions = tier.regions.iter().cloned();
+                let (first, second) = regions.partition(|it| !self.secondaries.contains(it));
+                [first, second]
+            };
+            let refined =
+                Filter::tiers(tiers.iter().flat_map(split).filter(|it: &Vec<_>| !it.is_empty()));
+            filters.pop();
+            filters.push(refined);
+        } else if filters.iter().any(|filter| matches!(filter, Filter::Failover(_)))
             && !self.primaries.is_empty()
         {
             // The policy already has a failover filter, and can have only one. Therefore express the preference for the

@@ -4,13 +4,36 @@
 use super::json::Object;
 use crate::draft::Monitor;
 use crate::{Draft, Origin};
-use gslb_model::endpoint::ProbeAddress;
+use gslb_model::DnsName;
+use gslb_model::endpoint::{ProbeAddress, ProbeHost};
 use std::collections::HashMap;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Probe {
     pub(super) monitor: Monitor,
     pub(super) host: Option<ProbeAddress>,
+}
+
+impl Probe {
+    /// Returns the host name that the probe resolves, if it has one.
+    pub(super) fn host_name(&self) -> Option<&DnsName> {
+        match &self.host.as_ref()?.address {
+            ProbeHost::Name(name) => Some(name),
+            ProbeHost::Address(_) => None,
+        }
+    }
+
+    /// Returns a probe that goes to the endpoint itself, and requests the web site `name` there.
+    pub(super) fn for_site(self, name: &DnsName) -> Self {
+        let host = name.to_string().replace('*', "any");
+        let with_host = |monitor: Monitor| match monitor.kind {
+            "http" | "https" => monitor.with("host", host.trim_end_matches('.')),
+            _ => monitor,
+        };
+        let mut monitor = with_host(self.monitor);
+        monitor.children = monitor.children.into_iter().map(with_host).collect();
+        Self { monitor, host: None }
+    }
 }
 
 pub(super) enum HealthCheck {

@@ -1,11 +1,14 @@
 //! Imports Amazon Route 53 from the output of the AWS CLI, from cli53 exports and from Terraform. The record sets of a
-//! name become a routing tree, in which aliases are resolved. The tree is then flattened into a steered name.
+//! name become a routing tree, in which aliases are resolved. The trees of A and AAAA are joined if they have aliases.
+//! The tree is then flattened into a steered name.
 //!
 //! ```text
 //! json, cli53, terraform --> record sets, health checks --[tree]--> routing tree --[flatten]--> steered name
 //! ```
 
+mod aws;
 mod cli53;
+mod families;
 mod flatten;
 mod health;
 mod json;
@@ -16,15 +19,23 @@ mod tree;
 pub(crate) use record_set::{ALIAS_TTL, CNAME_NOTE, COPY_NOTE, ONE_FAMILY_NOTE};
 pub(crate) use tree::DEPTH_MAX;
 
-use crate::draft::ClientList;
+use crate::draft::{ClientList, Endpoint, Steered};
 use crate::input::error_in;
 use crate::{Draft, Input, Origin, Text};
+use families::Joined;
 use geo::Prefix;
-use gslb_model::{DnsName, Fault, Target};
+use gslb_model::record::rtype;
+use gslb_model::{DnsName, Fault};
 use health::HealthCheck;
 use record_set::{Data, RecordSet, Routing};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use tree::Tree;
+
+const JOINED_NOTE: &str = "A and AAAA are steered differently: an alias answers for both families, so both now \
+     follow the same choices";
+const SKEWED_NOTE: &str = "if its CloudFront distribution has IPv6 and its other targets do not, all clients that \
+     prefer IPv6 now get the distribution";
 
 /// The combined contents of all input files.
 #[derive(Default)]
@@ -188,6 +199,15 @@ impl Account {
     /// Imports the record sets of one name and type.
     fn import_sets(&self, sets: &[RecordSet], draft: &mut Draft) {
         let Some(first) = sets.first() else { return };
+        if let Some(Joined { tree, is_exact }) = self.joined_families(first, draft) {
+            if first.rtype == "A" {
+                if !is_exact {
+                    draft.guess(&first.origin, JOINED_NOTE);
+                }
+                self.add_steered(first, tree, draft);
+            }
+            return;
+        }
         if let Some(plain) = self.plain(first) {
             for set in sets.iter().skip(1) {
                 draft.left_out(
@@ -198,11 +218,8 @@ impl Account {
             return add_records(first, plain, draft);
         }
         if ["A", "AAAA", "CNAME"].contains(&first.rtype.as_str()) {
-            return match tree::Tree::build(self, sets, draft) {
-                Ok(tree) => {
-                    self.note_outside_aliases(first, &tree, draft);
-                    flatten::add(&tree, first, draft);
-                }
+            return match Tree::build(self, sets, draft) {
+                Ok(tree) => self.add_steered(first, tree, draft),
                 Err(reason) => draft.left_out(&first.origin, reason),
             };
         }
@@ -229,25 +246,58 @@ impl Account {
         }
     }
 
-    fn note_outside_aliases(&self, set: &RecordSet, tree: &tree::Tree, draft: &mut Draft) {
-        let other = match set.rtype.as_str() {
-            "A" => "AAAA",
-            "AAAA" => "A",
-            _ => return,
+    /// Returns one tree for the A and AAAA record sets at the name of `set`, if they have both routing and aliases.
+    fn joined_families(&self, set: &RecordSet, draft: &mut Draft) -> Option<Joined> {
+        let other_type = set.other_family()?;
+        let other = self.simple(&set.name, other_type)?;
+        if self.plain(set).is_some() && self.plain(other).is_some() {
+            return None;
+        }
+        let mut build = |rtype: &str| {
+            Tree::build(self, self.sets.get(&(set.name.clone(), rtype.to_owned()))?, draft).ok()
         };
-        let has_alias = tree.endpoints().iter().any(|it| matches!(it.target, Target::Alias(_)));
-        if has_alias && self.simple(&set.name, other).is_none() {
-            draft.harmless_guess(&set.origin, ONE_FAMILY_NOTE);
+        let trees = [build("A")?, build("AAAA")?];
+        let has_routing = trees.iter().any(|tree| matches!(tree, Tree::Choice(_)));
+        let has_alias = trees.iter().flat_map(Tree::endpoints).any(Endpoint::is_alias);
+        let [v4, v6] = &trees;
+        families::join(v4, v6).filter(|_| has_routing && has_alias)
+    }
+
+    fn add_steered(&self, set: &RecordSet, tree: Tree, draft: &mut Draft) {
+        let mut steered = Steered::new(set.name.clone(), set.origin.clone());
+        let endpoints = tree.endpoints();
+        if let Some(other) = set.other_family()
+            && endpoints.iter().any(|it| it.is_alias())
+        {
+            let is_one_family = self.simple(&set.name, other).is_none();
+            let is_cname =
+                endpoints.iter().all(|it| it.is_alias()) && self.may_be_cname(&set.name, draft);
+            // With its own IPv6 addresses beside IPv4 addresses, each family fails over alone, as in Route 53.
+            let has_ipv6 = !is_one_family && endpoints.iter().any(|it| it.rtype() == rtype::AAAA);
+            steered.families_together = tree.has_standby() && !is_cname && !has_ipv6;
+            let has_cdn = endpoints.iter().any(|it| aws::is_cloudfront(&it.target));
+            let is_skewed = has_cdn && endpoints.len() > 1 && !is_cname && !tree.has_standby();
+            match (is_one_family, is_skewed) {
+                (true, true) => draft.guess(&set.origin, SKEWED_NOTE),
+                (true, false) => draft.harmless_guess(&set.origin, ONE_FAMILY_NOTE),
+                (false, _) => {}
+            }
+            if is_cname {
+                draft.harmless_guess(&set.origin, CNAME_NOTE);
+            }
         }
-        let from_name = self.sets.range((set.name.clone(), String::new())..);
-        let mut at_name = from_name.take_while(|((name, _), _)| *name == set.name);
-        let is_alone = at_name.all(|((_, rtype), sets)| {
-            let are_aliases = sets.iter().all(|it| matches!(it.data, Data::Alias { .. }));
-            *rtype == set.rtype || (rtype == other && are_aliases)
-        }) && draft.zone_of(&set.name).as_ref() != Some(&set.name);
-        if is_alone && tree.endpoints().iter().all(|it| matches!(it.target, Target::Alias(_))) {
-            draft.harmless_guess(&set.origin, CNAME_NOTE);
-        }
+        flatten::add(&tree.with_standby_tiers(false), steered, draft);
+    }
+
+    /// Returns whether a name is below the apex, and has only A and AAAA aliases.
+    fn may_be_cname(&self, name: &DnsName, draft: &Draft) -> bool {
+        let from_name = self.sets.range((name.clone(), String::new())..);
+        let at_name = from_name.take_while(|((owner, _), _)| owner == name);
+        let is_alias = |set: &RecordSet| {
+            set.other_family().is_some() && matches!(set.data, Data::Alias { .. })
+        };
+        at_name.flat_map(|(_, sets)| sets).all(is_alias)
+            && draft.zone_of(name).as_ref() != Some(name)
     }
 
     fn simple(&self, name: &DnsName, rtype: &str) -> Option<&RecordSet> {
@@ -287,5 +337,7 @@ fn add_values(set: &RecordSet, source: &RecordSet, apex: &DnsName, draft: &mut D
     }
 }
 
+#[cfg(test)]
+mod failover_tests;
 #[cfg(test)]
 mod tests;

@@ -36,6 +36,17 @@ pub(super) struct RecordSet {
     pub(super) data: Data,
 }
 
+impl RecordSet {
+    /// Returns AAAA for an A record set, and the reverse.
+    pub(super) fn other_family(&self) -> Option<&'static str> {
+        match self.rtype.as_str() {
+            "A" => Some("AAAA"),
+            "AAAA" => Some("A"),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Data {
     /// Record values in zone file syntax.

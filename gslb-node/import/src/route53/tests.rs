@@ -218,14 +218,8 @@ two 60 AWS ALIAS A lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=1 id
 two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2 identifier="a"
 "#;
     let result = imported(&cli53("example.com", "a.example.org", records));
-    // While 192.0.2.1 is down, the imported name returns the secondary record, 192.0.2.3. This is a known difference:
-    // Route 53 would return the record of weight 0, 192.0.2.2.
-    assert_eq!(result.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
-    result.assert_guessed(&[
-        "zero (records:7): a record of weight 0",
-        "nest (records:9): nested weights",
-        "two (records:13): A and AAAA",
-    ]);
+    assert_eq!(result.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.2");
+    result.assert_guessed(&["nest (records:9): nested weights", "two (records:13): A and AAAA"]);
     assert!(!result.noted(NoteKind::Guess).contains("w (records:5)"));
     result.assert_left_out(&[
         "zero (records:7): the health check of an alias",

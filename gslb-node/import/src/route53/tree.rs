@@ -1,9 +1,9 @@
 //! Builds the routing tree of a name from its record sets. Aliases that point into the exported zones are resolved.
 
-use super::Account;
 use super::health::{Probe, probe};
 use super::record_set::{ALIAS_TTL, Data, RecordSet, Routing};
-use crate::draft::{ClientList, Endpoint, Monitor};
+use super::{Account, aws};
+use crate::draft::{ClientList, Endpoint};
 use crate::{Draft, Origin};
 use geo::Prefix;
 use gslb_model::limits::REGIONS_MAX;
@@ -36,7 +36,9 @@ pub(super) struct Branch {
 struct Builder<'a> {
     account: &'a Account,
     draft: &'a mut Draft,
-    /// Where the input files define the name for which the tree is being built.
+    /// The name for which the tree is being built.
+    name: &'a DnsName,
+    /// Where the input files define that name.
     origin: &'a Origin,
     sets_left: usize,
 }
@@ -47,8 +49,8 @@ impl Tree {
         sets: &[RecordSet],
         draft: &mut Draft,
     ) -> Result<Self, String> {
-        let origin = &sets.first().ok_or("it has no record set")?.origin;
-        Builder { account, draft, origin, sets_left: 8 * REGIONS_MAX }.choice(sets, None, 0)
+        let RecordSet { name, origin, .. } = sets.first().ok_or("it has no record set")?;
+        Builder { account, draft, name, origin, sets_left: 8 * REGIONS_MAX }.choice(sets, None, 0)
     }
 
     pub(super) fn endpoints(&self) -> Vec<&Endpoint> {
@@ -63,12 +65,54 @@ impl Tree {
     pub(super) fn is_checked(&self) -> bool {
         self.endpoints().iter().any(|endpoint| endpoint.monitor.is_some())
     }
+
+    /// Returns whether some answers get clients only after others have failed.
+    pub(super) fn has_standby(&self) -> bool {
+        let Self::Choice(branches) = self else { return false };
+        let is_secondary = |it: &Branch| it.routings == [Routing::Failover { is_primary: false }];
+        has_idle_weights(branches)
+            || branches.iter().any(|it| is_secondary(it) || it.tree.has_standby())
+    }
+
+    /// Replaces weight 0 with failover routing where the weighted records are combined with other routing. In a pool,
+    /// weight 0 would rank a record after all others, and not only after its siblings.
+    pub(super) fn with_standby_tiers(self, is_nested: bool) -> Self {
+        let Self::Choice(branches) = self else { return self };
+        let is_weighted = |it: &Branch| matches!(it.routings[..], [Routing::Weighted(_)]);
+        let has_nested = branches.iter().any(|it| matches!(it.tree, Self::Choice(_)));
+        if has_idle_weights(&branches) && (is_nested || has_nested) {
+            let tier = |mut group: Vec<Branch>, is_primary| {
+                let (id, tree) = match group.pop() {
+                    Some(only) if group.is_empty() => (only.id, only.tree),
+                    last => {
+                        let role = if is_primary { "active" } else { "standby" };
+                        (role.to_owned(), Self::Choice(group.into_iter().chain(last).collect()))
+                    }
+                };
+                let (routings, blocks) = (vec![Routing::Failover { is_primary }], Vec::new());
+                Branch { id, routings, blocks, tree: tree.with_standby_tiers(true) }
+            };
+            let (idle, active) = branches.into_iter().partition(Branch::is_idle);
+            return Self::Choice(vec![tier(active, true), tier(idle, false)]);
+        }
+        // Filters apply before the weights, so a tier below a weighted record would outrank that record's siblings.
+        if branches.iter().any(is_weighted) {
+            return Self::Choice(branches);
+        }
+        let nested = |it: Branch| Branch { tree: it.tree.with_standby_tiers(true), ..it };
+        Self::Choice(branches.into_iter().map(nested).collect())
+    }
 }
 
-/// Returns whether an alias target is an S3 website or a CloudFront distribution. Route 53 does not evaluate the health
-/// of their content, and an S3 website has no port 443 to check.
-fn is_always_healthy(target: &DnsName) -> bool {
-    target.labels().any(|label| label.starts_with(b"s3-website") || label == b"cloudfront")
+impl Branch {
+    fn is_idle(&self) -> bool {
+        self.routings == [Routing::Weighted(0)]
+    }
+}
+
+/// Returns whether some, but not all, of the branches have weight 0.
+fn has_idle_weights(branches: &[Branch]) -> bool {
+    branches.iter().any(Branch::is_idle) && !branches.iter().all(Branch::is_idle)
 }
 
 impl Builder<'_> {
@@ -146,16 +190,33 @@ impl Builder<'_> {
         Some(known.shared.get_or_init(|| known.blocks.clone().into()).clone())
     }
 
+    /// Returns the probe for the health check of a record set. A check of a steered name on the path would reach
+    /// whichever endpoint that name returns, so it goes to each endpoint instead.
+    fn own_check(&mut self, set: &RecordSet) -> Option<Probe> {
+        let check = probe(&self.account.checks, set.check.as_ref()?, self.origin, self.draft)?;
+        let is_steered_target = |host: &DnsName| {
+            matches!(&set.data, Data::Alias { target, .. } if target == host)
+                && self
+                    .account
+                    .simple(host, &set.rtype)
+                    .is_some_and(|it| self.account.plain(it).is_none())
+        };
+        let is_on_path =
+            |host: &&DnsName| [self.name, &set.name].contains(host) || is_steered_target(host);
+        let Some(host) = check.host_name().filter(is_on_path).cloned() else { return Some(check) };
+        let reason =
+            format!("its health check of {host} now goes to each endpoint behind that name");
+        self.draft.guess(self.origin, reason);
+        Some(check.for_site(&host))
+    }
+
     fn tree(
         &mut self,
         set: &RecordSet,
         parent_check: Option<&Probe>,
         depth: usize,
     ) -> Result<Tree, String> {
-        let own_check = set
-            .check
-            .as_ref()
-            .and_then(|id| probe(&self.account.checks, id, self.origin, self.draft));
+        let own_check = self.own_check(set);
         if own_check
             .as_ref()
             .zip(parent_check)
@@ -181,13 +242,21 @@ impl Builder<'_> {
                     }
                     return Ok(tree);
                 }
-                let is_evaluated = *evaluates_health && !is_always_healthy(target);
-                if is_evaluated && check.is_none() && (is_routed || depth > 0) {
-                    let reason = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used \
-                         instead";
-                    self.draft.guess(self.origin, reason);
-                    check =
-                        Some(Probe { monitor: Monitor::new("tcp").with("port", 443), host: None });
+                let evaluated = aws::target_health(self.name, target);
+                match evaluated.filter(|_| *evaluates_health && (is_routed || depth > 0)) {
+                    Some((replacement, reason)) if check.is_none() => {
+                        self.draft.guess(self.origin, reason);
+                        check = Some(replacement);
+                    }
+                    Some(_)
+                        if is_routed
+                            && set.check.is_none()
+                            && parent_check.is_some_and(|it| it.host.is_some()) =>
+                    {
+                        let reason = "the health of each alias target: the check of the alias above them applies to all";
+                        self.draft.left_out(self.origin, reason);
+                    }
+                    _ => {}
                 }
                 vec![Target::Alias(target.clone())]
             }

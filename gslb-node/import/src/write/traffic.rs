@@ -146,6 +146,9 @@ impl<'d> Writer<'d> {
         if let Some(max_answers) = steered.max_answers {
             let _ = writeln!(settings, "max_answers = {max_answers}");
         }
+        if steered.families_together {
+            settings.push_str("families = \"together\"\n");
+        }
         let _ = match &steered.all_down {
             AllDown::All => Ok(()),
             AllDown::LastGood => writeln!(settings, "all_down = \"last_good\""),
