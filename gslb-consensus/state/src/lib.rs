@@ -100,8 +100,8 @@ pub use safety::SafetyRule;
 pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
     AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, Override, OverrideKind,
-    OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, SlowStart, StateSource,
-    WeightKey, Weights,
+    OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, Shift, Shifts, SlowStart,
+    StateSource, WeightKey, Weights, shifted_groups,
 };
 
 #[cfg(test)]

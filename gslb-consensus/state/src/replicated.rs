@@ -24,7 +24,7 @@ use crate::tsig::TsigKeys;
 use crate::{
     Access, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation, HealthTable,
     HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
-    OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Staged, Weights,
+    OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
 use gslb_model::{Config, DnsName, EndpointId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +57,7 @@ state! {
     }
     traffic {
         12 weights: Arc<Weights>, keep;
+        80 shifts: Arc<Shifts>, keep;
         13 overrides: Arc<BTreeMap<OverrideTarget, Override>>, keep;
         14 health: Arc<HealthTable>, keep, |a, b| a.agreed == b.agreed;
         15 drills: Arc<Drills>, keep, |a, b| a.running == b.running;

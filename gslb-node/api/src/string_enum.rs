@@ -113,6 +113,10 @@ mod tests {
             "pending, stale, not_member, no_quorum, no_regions, no_capacity, few_queries, missing_nodes, no_history",
         );
         assert_released(crate::XdpState::KNOWN, "zero_copy, copy, starting, off, failed");
+        assert_released(
+            crate::PoolStanding::KNOWN,
+            "healthy, degraded, turned-off, failing, out, absent",
+        );
         assert_released(StepFilter::KNOWN, "failover, weighted");
         assert_released(TimerProfile::KNOWN, "region, continent, global, patient");
     }
@@ -130,7 +134,7 @@ mod tests {
             "emergency, emergency_dropped, node, unconfirmed_loss, all_down, fence_down, servfail, \
              build_failed, secondary_zone, transfer_held, transfer_loss, steered_hidden, records_hidden, \
              host_names, parent_ds, \
-             verdicts_frozen, suspect_change, region_out, degraded, degraded_served, names_stay, family_out, \
+             verdicts_frozen, suspect_change, pool_out, region_out, degraded, degraded_served, names_stay, family_out, \
              address_down, partial_weight, probe, region_left, tier_short, \
              capacity, balancer_errors, region_unreachable, \
              rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \

@@ -67,8 +67,10 @@ fn no_query_of_any_kind_allocates() {
 #[test]
 fn ranking_maximum_regions_does_not_allocate() {
     let mut queries = Vec::new();
-    for (name, _) in ranked_world::RANKED {
-        let query = ask::ask(&format!("{name}.z.example"), rtype::A).opt(1232, 0, 0x80);
+    let names =
+        ranked_world::RANKED.into_iter().flat_map(|(name, _)| [("", name), ("pools.", name)]);
+    for (prefix, name) in names {
+        let query = ask::ask(&format!("{prefix}{name}.z.example"), rtype::A).opt(1232, 0, 0x80);
         let subnets = ["10.1.2.0/24", "10.2.0.0/24", "10.9.0.0/24", "2001:db8::/56"];
         queries.extend(subnets.map(|subnet| (name, query.clone().subnet(subnet))));
         queries.push((name, query));

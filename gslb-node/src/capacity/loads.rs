@@ -83,6 +83,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
         command,
         Command::StartDrill(_)
             | Command::SetWeight(_)
+            | Command::ShiftPool(_)
             | Command::SetOverride(_)
             | Command::ClearOverride(_)
             | Command::OverrideAddresses(_)

@@ -53,14 +53,13 @@ pub(crate) fn signatures_needed(state: &State, keys: &ZoneKeys) -> usize {
     let records =
         records + 2 * (records / 4).clamp(Names::LARGEST_OVERLAY / 4, Names::LARGEST_OVERLAY);
     let regions = |name: &SteeredName| {
-        let pool = state.config.pools.get(&name.pool);
-        pool.map_or(0, |pool| pool.endpoints.len().min(REGIONS_MAX))
+        state.config.pools_of(name).map(|pool| pool.endpoints.len().min(REGIONS_MAX)).sum::<usize>()
     };
     let names = state.config.names.values();
     let names = names
         .filter(|name| state.config.zone_of(&name.name).is_some_and(|zone| signed(&zone.name)));
     let is_double_signed = keys.values().flatten().any(|key| key.second_full_signer().is_some());
-    let all = records + names.map(|name| 3 * (2 + regions(name))).sum::<usize>();
+    let all = records + names.map(|name| 3 * (3 + regions(name))).sum::<usize>();
     if is_double_signed { 2 * all } else { all }
 }
 

@@ -77,7 +77,7 @@ impl<'s> UsualAnswers<'s> {
         let (mut state, mut groups) = (actual.clone(), BTreeMap::<_, Vec<_>>::new());
         Arc::make_mut(&mut state.health).agreed.values_mut().for_each(|it| it.degraded = None);
         for group in names_by_group(&actual.config).into_keys() {
-            groups.entry(group.pool).or_default().push(group);
+            group.pools(actual).for_each(|pool| groups.entry(pool).or_default().push(group));
         }
         Self { state, groups }
     }

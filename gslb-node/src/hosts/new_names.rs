@@ -110,7 +110,9 @@ impl NewNames {
         let mut replaced: BTreeMap<&PoolId, BTreeMap<&PoolId, &Pool>> = BTreeMap::new();
         for name in next.names.values() {
             if let Some(old) = old_pool(&name.name) {
-                replaced.entry(&name.pool).or_default().insert(&old.id, old);
+                for pool in name.pool_ids() {
+                    replaced.entry(pool).or_default().insert(&old.id, old);
+                }
             }
         }
         // A name that is already in use but does not resolve must not slow down unrelated changes.

@@ -79,7 +79,8 @@ fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstV
     let mut down: BTreeSet<&PoolId> = round.probed.iter().map(|it| &it.subject.pool).collect();
     let next = observed.applied_to(&plan.next);
     down.retain(|&id| {
-        !Source::Steered { pool: id.clone(), policy: None, is_resolved: false }.may_work(&next)
+        !Source::Steered { pool: id.clone(), policy: None, is_resolved: false, split: None }
+            .may_work(&next)
     });
     let is_served = |new: &Endpoint| {
         plan.before.config.endpoint(&new.id).is_some_and(|(_, old)| old.target == new.target)

@@ -98,8 +98,10 @@ impl Observed {
         };
         let (ranks, view) = (outlook.ranks(client), &outlook.source.view);
         let allowed = BTreeMap::from_iter(outlook.allowed(&ranks));
-        let mut own = view.pool.endpoints.iter().filter(|it| allowed.contains_key(&it.region));
-        let has_failures = own.any(|endpoint| of(&view.pool, endpoint) == Service::Failing);
+        let has_failures = outlook.sources().map(|source| &source.view.pool).any(|pool| {
+            let mut own = pool.endpoints.iter().filter(|it| allowed.contains_key(&it.region));
+            own.any(|endpoint| of(pool, endpoint) == Service::Failing)
+        });
         let mut services = [Service::Absent; 2];
         for answer in outlook.answers(&ranks) {
             let fixed = answer.addresses.iter().map(|at| {
@@ -109,7 +111,7 @@ impl Observed {
                 }
             });
             let best =
-                answer.endpoints.iter().map(|(it, _)| of(answer.pool, it)).chain(fixed).max();
+                answer.endpoints_in_pools().map(|(pool, it, _)| of(pool, it)).chain(fixed).max();
             let service = match (best, answer.all_down) {
                 (None, _) if view.lacks_addresses() && has_failures => Service::Unresolved,
                 (None, _) if view.lacks_addresses() => Service::Unknown,

@@ -18,6 +18,8 @@ pub(super) enum Source {
         pool: PoolId,
         policy: Option<PolicyId>,
         is_resolved: bool,
+        /// See [`Group::split`].
+        split: Option<(DnsName, usize)>,
     },
     /// IPv4 and IPv6 records of a zone, or a CNAME to another operator's name. No monitor checks them, so they count as
     /// working.
@@ -26,19 +28,20 @@ pub(super) enum Source {
 
 impl Source {
     fn group(&self) -> Option<Group<'_>> {
-        let Self::Steered { pool, policy, is_resolved } = self else { return None };
-        Some(Group { pool, policy: policy.as_ref(), is_resolved: *is_resolved })
+        let Self::Steered { pool, policy, is_resolved, split } = self else { return None };
+        let split = split.as_ref().map(|(name, at)| (name, *at));
+        Some(Group { pool, policy: policy.as_ref(), is_resolved: *is_resolved, split })
     }
 
     pub(super) fn outlook(&self, state: &State) -> Option<Outlook> {
         Outlook::eligible(state, self.group()?)
     }
 
-    /// Returns the pool, followed by the fallback pool.
+    /// Returns the pools, followed by the fallback pool.
     pub(super) fn pools<'c>(&'c self, config: &'c Config) -> impl Iterator<Item = &'c PoolId> {
         let fallback =
             self.group().and_then(|group| config.policies.get(group.policy?)?.all_down.pool());
-        self.group().map(|group| group.pool).into_iter().chain(fallback)
+        self.group().into_iter().flat_map(|group| group.pools_in(config)).chain(fallback)
     }
 }
 
@@ -63,26 +66,33 @@ pub(super) fn dependents(old: &Config, next: &Config, pools: &BTreeSet<PoolId>) 
         [old, next].map(|it| it.resolved_names().into_iter().map(|it| &it.name).collect());
     let mut found: BTreeMap<_, Vec<DnsName>> = BTreeMap::new();
     for name in names {
-        if let Some(new) = source(next, &are_resolved, &name)
-            && new.pools(next).any(|pool| pools.contains(pool))
-            && let Some(old) = source(old, &were_resolved, &name)
-        {
-            found.entry((old, new)).or_default().push(name);
+        for (at, new) in sources(next, &are_resolved, &name).into_iter().flatten().enumerate() {
+            if new.pools(next).any(|pool| pools.contains(pool))
+                && let Some(old) = sources(old, &were_resolved, &name)
+                && let Some(old) = old.get(at).or(old.first())
+            {
+                found.entry((old.clone(), new)).or_default().push(name.clone());
+            }
         }
     }
     found.into_iter().map(|((old, new), names)| Dependent { names, old, new }).collect()
 }
 
-/// Returns the source of a name's addresses, or `None` if the name has none.
-fn source(config: &Config, resolved: &BTreeSet<&DnsName>, name: &DnsName) -> Option<Source> {
+/// Returns the source of a name's addresses for each of its groups, or `None` if the name has none.
+fn sources(config: &Config, resolved: &BTreeSet<&DnsName>, name: &DnsName) -> Option<Vec<Source>> {
     let mut name = name.clone();
     for followed in 0..CHAIN_MAX {
         if let Some(steered) = config.names.get(&name) {
-            let (pool, policy) = (steered.pool.clone(), steered.policy.clone());
-            return Some(Source::Steered { pool, policy, is_resolved: resolved.contains(&name) });
+            let source = |Group { pool, policy, is_resolved, split }: Group<'_>| Source::Steered {
+                pool: pool.clone(),
+                policy: policy.cloned(),
+                is_resolved,
+                split: split.map(|(name, at)| (name.clone(), at)),
+            };
+            return Some(Group::all_of(steered, resolved.contains(&name)).map(source).collect());
         }
         let Some(zone) = config.zone_of(&name) else {
-            return (followed > 0).then_some(Source::Fixed([true; 2]));
+            return (followed > 0).then(|| vec![Source::Fixed([true; 2])]);
         };
         let alias = zone.rrset(&name, rtype::CNAME).next();
         name = match alias.and_then(|record| DnsName::from_wire(record.rdata).ok()) {
@@ -92,7 +102,7 @@ fn source(config: &Config, resolved: &BTreeSet<&DnsName>, name: &DnsName) -> Opt
             }
             None => {
                 let has = families_of(&zone.addresses_of(&name));
-                return (has.v4 || has.v6).then_some(Source::Fixed([has.v4, has.v6]));
+                return (has.v4 || has.v6).then(|| vec![Source::Fixed([has.v4, has.v6])]);
             }
         };
     }

@@ -33,10 +33,8 @@ fn count<'s>(state: &'s State, apex: &'s DnsName, answers: &mut HashMap<&'s Pool
     let Some(signed) = state.dnssec.get(apex) else { return 0 };
     let changes_algorithm =
         signed.rollover.as_ref().is_some_and(|roll| roll.changes_algorithm(signed));
-    let per_name = state.config.steered_names_in(apex).map(|name| {
-        let pool = || state.config.pools.get(&name.pool).map_or(0, |pool| answers_of(pool));
-        *answers.entry(&name.pool).or_insert_with(pool)
-    });
+    let pools = state.config.steered_names_in(apex).flat_map(|name| state.config.pools_of(name));
+    let per_name = pools.map(|pool| *answers.entry(&pool.id).or_insert_with(|| answers_of(pool)));
     per_name.sum::<u64>() * (1 + u64::from(changes_algorithm))
 }
 

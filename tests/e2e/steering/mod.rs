@@ -11,6 +11,7 @@ pub(crate) mod geoip_updates;
 mod latency;
 mod latency_reporter;
 mod next_choice;
+mod pools;
 mod region_loss;
 mod same_answer;
 mod sticky;

@@ -108,8 +108,8 @@ impl Stage<'_> {
 
     /// Checks that the prediction for guards and previews has the addresses and shares of the real answers.
     fn check_prediction(&self, query: Query<'_>, response: &Response, expected: &Expected) {
-        let (_, group) =
-            names_with_groups(&self.state.config).find(|(it, _)| it.name == *self.name).unwrap();
+        let (.., group) =
+            names_with_groups(&self.state.config).find(|(it, ..)| it.name == *self.name).unwrap();
         let kind = if query.family == Family::V4 { Kind::V4 } else { Kind::V6 };
         let place = self.places.place_of(query.client).0;
         let outlooks =

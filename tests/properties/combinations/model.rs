@@ -82,6 +82,12 @@ fn last_resort(scenario: &Scenario, location: Location, family: Family) -> Expec
         let addresses = endpoints.filter(|endpoint| wanted(endpoint)).flat_map(|e| &e.addresses);
         addresses.copied().filter(of_family).collect()
     };
+    let has_ipv4 = |region: &usize| {
+        is_up(scenario, *region) && !live_addresses(scenario, *region, Family::V4).is_empty()
+    };
+    if family == Family::V6 && allowed.iter().any(has_ipv4) {
+        return Expected::Nodata;
+    }
     if !is_all_down(scenario, location) {
         return Expected::AnyOf(addresses(&|_| true));
     }

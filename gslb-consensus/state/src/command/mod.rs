@@ -34,5 +34,5 @@ pub use super::nodes::{
 };
 pub use super::traffic::{
     AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, Resume, SavedOverride,
-    SetLoadShedding, SetOverride, SetWeight, TimeLimit,
+    SetLoadShedding, SetOverride, SetWeight, ShiftPool, ShiftTo, TimeLimit,
 };

@@ -138,6 +138,7 @@ commands! {
     // A configuration has no inverse command. It is undone by rolling back to a stored earlier configuration.
     1 | 70 = PutConfig(config::PutConfig) custom: STEERING own final reason;
     2 | 110 | 241 = SetWeight(traffic::SetWeight) custom: STEERING own undo reason;
+    272 = ShiftPool(traffic::ShiftPool): STEERING own undo reason;
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
     4 | 81 = ClearOverride(traffic::ClearOverride) custom: STEERING own undo reason;
     249 = OverrideAddresses(traffic::OverrideAddresses): STEERING own undo reason;

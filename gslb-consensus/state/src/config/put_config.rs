@@ -164,6 +164,7 @@ impl State {
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
         self.reconcile_secondary_zones(&old);
+        self.reconcile_shifts(&old);
         let touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));
         self.recompute_health(&touched);
         self.reconcile_brakes();

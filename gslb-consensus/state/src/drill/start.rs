@@ -194,13 +194,14 @@ impl State {
         region: &RegionId,
         pool: Option<&PoolId>,
     ) -> Option<String> {
-        let has_no_alternative = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region)) {
-            Remaining::Region => false,
-            // An operator has set the weights of all other regions to zero. That leaves the pool without an
-            // alternative, unless the drilled region's weight is zero too.
-            Remaining::WithoutWeight => self.share(pool, region) > 0,
-            Remaining::Down | Remaining::Nothing => true,
-        };
+        let has_no_alternative =
+            |pool: &&Arc<Pool>| match self.remaining_with_peers(pool, Some(region)) {
+                Remaining::Region => false,
+                // An operator has set the weights of all other regions to zero. That leaves the pool without an
+                // alternative, unless the drilled region's weight is zero too.
+                Remaining::WithoutWeight => self.share(pool, region) > 0,
+                Remaining::Down | Remaining::Nothing => true,
+            };
         let lacking = self.drilled_pools(region, pool).into_iter().find(has_no_alternative)?;
         let lacking = &lacking.id;
         Some(worded!(

@@ -230,7 +230,7 @@ impl State {
     /// Failed probes alone never drop a change. After a partition, each side has marked the other side's endpoints as
     /// down, although they are about to recover.
     fn loses_last_region(&self, after: &Self, pool: &Pool, change: &EmergencyChange) -> bool {
-        if after.remaining(pool, None) == Remaining::Region
+        if after.remaining_with_peers(pool, None) == Remaining::Region
             || has_single_region(pool)
             || !self.config.names.values().any(|name| name.uses_pool(&pool.id))
         {

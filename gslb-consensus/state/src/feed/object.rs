@@ -4,6 +4,7 @@ use super::difference::{
     Emit, diff_arc_maps, diff_maps, diff_sets, diff_shared_maps, diff_weights,
 };
 use super::effects::{DrillEffect, OverrideEffect, Weight};
+use crate::Shift;
 use crate::addresses::Exclusions;
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
@@ -103,6 +104,8 @@ pub enum Object {
     Settling(EndpointId, u64),
     /// The share that a region keeps in pools with manual failback while it sheds load. Requires feed version 7.
     ManualShare(RegionId, u16),
+    /// The shifted pools of a name with their shares in per mille, oldest first. Requires feed version 7.
+    Shifts(DnsName, Vec<(PoolId, u16)>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -142,6 +145,7 @@ pub enum Key {
     Offline(RegionId),
     Settling(EndpointId),
     ManualShare(RegionId),
+    Shifts(DnsName),
 }
 
 impl Object {
@@ -162,6 +166,7 @@ impl Object {
             Self::Drill(id, _) => Key::Drill(*id),
             Self::LoadShedding(region, _) => Key::LoadShedding(region.clone()),
             Self::ManualShare(region, _) => Key::ManualShare(region.clone()),
+            Self::Shifts(name, _) => Key::Shifts(name.clone()),
             Self::AwaitingFailback(pool, region, _) => {
                 Key::AwaitingFailback(pool.clone(), region.clone())
             }
@@ -204,6 +209,10 @@ impl Object {
         )
     }
 
+    fn shifts(name: &DnsName, all: &[Shift]) -> Self {
+        Self::Shifts(name.clone(), all.iter().map(|it| (it.pool.clone(), it.per_mille)).collect())
+    }
+
     /// Encodes the object. Equal objects produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
         oldest(self, write)
@@ -233,6 +242,7 @@ impl Object {
             Key::LoadShedding(id) => {
                 state.load_shedding.get(id).map(|kept| Self::LoadShedding(id.clone(), *kept))
             }
+            Key::Shifts(name) => Some(Self::shifts(name, state.shifts.get(name)?)),
             Key::ManualShare(id) => {
                 Some(Self::ManualShare(id.clone(), *state.manual_shares.get(id)?))
             }
@@ -313,6 +323,9 @@ impl Object {
                 Arc::make_mut(&mut state.drills).running.insert(id, drill);
             }
             Self::LoadShedding(region, kept) => put(&mut state.load_shedding, region, kept),
+            Self::Shifts(name, all) => {
+                put(&mut state.shifts, name, all.into_iter().map(Shift::minimal).collect());
+            }
             Self::ManualShare(region, kept) => put(&mut state.manual_shares, region, kept),
             Self::AwaitingFailback(pool, region, since_ms) => {
                 put(&mut state.awaiting_failback, (pool, region), since_ms);
@@ -377,6 +390,7 @@ impl Object {
             Key::Observer(id) => remove(&mut state.observers, id),
             Key::Drill(id) => drop(Arc::make_mut(&mut state.drills).running.remove(id)),
             Key::LoadShedding(region) => remove(&mut state.load_shedding, region),
+            Key::Shifts(name) => remove(&mut state.shifts, name),
             Key::ManualShare(region) => remove(&mut state.manual_shares, region),
             Key::AwaitingFailback(pool, region) => {
                 remove(&mut state.awaiting_failback, &(pool.clone(), region.clone()));
@@ -446,6 +460,7 @@ pub(super) fn diff_structure(old: &State, new: &State, emit: &mut Emit<'_>) {
 pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
     let Traffic {
         weights,
+        shifts,
         overrides,
         health,
         drills,
@@ -465,6 +480,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
     } = new.traffic();
     diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
     diff_arc_maps(&old.settling, settling, |id, ms| Object::Settling(id.clone(), *ms), emit);
+    diff_arc_maps(&old.shifts, shifts, |name, all| Object::shifts(name, all), emit);
     if !Arc::ptr_eq(&old.weights, weights) {
         diff_weights(&old.weights, weights, emit);
     }

@@ -116,7 +116,8 @@ impl State {
 
     /// Returns whether clients can be sent elsewhere if all monitored endpoints of a pool fail.
     fn has_last_resort(&self, pool: &Pool) -> bool {
-        self.config.has_fallback(&pool.id)
+        (self.config.has_fallback(&pool.id)
+            || self.config.names.index().groups_of(&pool.id).is_some())
             || pool.endpoints.iter().any(|endpoint| !pool.is_monitored(endpoint))
     }
 

@@ -110,6 +110,7 @@ impl State {
             undo,
             Some(
                 Command::SetWeight(_)
+                    | Command::ShiftPool(_)
                     | Command::SetOverride(_)
                     | Command::ClearOverride(_)
                     | Command::OverrideAddresses(_)

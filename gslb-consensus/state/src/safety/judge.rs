@@ -5,7 +5,7 @@ use super::rule::Rule;
 use super::{Risk, Violation};
 use crate::command::change::Scope;
 use crate::{Command, Feature, Proposal, SafetyRule, State, WeightKey};
-use gslb_model::{Pool, PoolId, RegionId};
+use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,7 +67,10 @@ impl State {
                     let too_far = watched(&key.1) && was.abs_diff(*is) > *max_step;
                     too_far.then(|| format!("the weight of {} would go from {was} to {is}", key.1))
                 };
-                is.iter().find_map(step).or_else(|| self.expiry_step(before, *max_step, watched))
+                is.iter()
+                    .find_map(step)
+                    .or_else(|| self.expiry_step(before, *max_step, watched))
+                    .or_else(|| self.shift_step(before, *max_step).filter(|_| regions.is_empty()))
             }
             Rule::SitesAtLeast(count, sites) => {
                 self.too_few_sites(before, sites, usize::from(*count))
@@ -196,7 +199,8 @@ impl State {
             // Do not check a command that clears an override. It only lets probe results apply again, and probe results
             // are never refused.
             generation if generation.has(Feature::StrictLastRegionCheck) => match command {
-                Command::ClearOverride(_) => false,
+                // A shift never sends clients to a pool that is down.
+                Command::ClearOverride(_) | Command::ShiftPool(_) => false,
                 Command::OverrideAddresses(change) => !change.only_clears(),
                 other => other.moves_traffic(),
             },
@@ -216,8 +220,10 @@ impl State {
         // Regions that are down and regions that were taken out are treated alike here.
         let remaining =
             |state: &Self, pool: &Pool| state.remaining(pool, None).max(Remaining::Down);
-        let used: LazyCell<BTreeSet<&PoolId>, _> =
-            LazyCell::new(|| self.config.names.values().flat_map(|name| name.pool_ids()).collect());
+        let used: LazyCell<BTreeSet<&PoolId>, _> = LazyCell::new(|| {
+            let groups = self.config.names.values().flat_map(|name| name.pools_by_group());
+            groups.filter(|group| group.len() == 1).flatten().collect()
+        });
         // Returns the pool's ID and the status of its best remaining region, if the command made that status worse.
         let worse = |pool: &Arc<Pool>| {
             let was = before.config.pools.get(&pool.id).filter(|was| !has_single_region(was))?;
@@ -228,8 +234,24 @@ impl State {
             (now < remaining(before, was) && used.contains(&pool.id))
                 .then(|| (pool.id.clone(), now))
         };
-        let pools = scope.pools(&self.config).into_iter().filter_map(worse);
-        pools.map(|(pool, left)| self.lost_region(&pool, left, command)).collect()
+        let pools = scope.pools(&self.config);
+        let groups = self.lost_groups(before, &pools.iter().map(|pool| &pool.id).collect());
+        let groups = groups.into_iter().map(|(name, left)| self.lost_group(name, left, command));
+        let pools = pools.into_iter().filter_map(worse);
+        pools.map(|(pool, left)| self.lost_region(&pool, left, command)).chain(groups).collect()
+    }
+
+    fn lost_group(&self, name: &DnsName, left: Remaining, command: &Command) -> Violation {
+        let problem = match left {
+            Remaining::Down => format!(
+                "no pool of {name} would have a region left that is up, and its clients would be sent to endpoints \
+                 that are down"
+            ),
+            _ => format!(
+                "{name} would have only pools or regions of weight 0 left, and they would get all of its clients"
+            ),
+        };
+        self.loss(problem, left, command)
     }
 
     fn lost_region(&self, pool: &PoolId, left: Remaining, command: &Command) -> Violation {
@@ -246,6 +268,10 @@ impl State {
                 "of pool {pool} only regions of weight 0 would be left up, and they would get all clients"
             ),
         };
+        self.loss(problem, left, command)
+    }
+
+    fn loss(&self, problem: String, left: Remaining, command: &Command) -> Violation {
         let released_advice = worded!(
             self.generation,
             ". If that is intended, an admin can use --override-safety --reason",

@@ -17,6 +17,7 @@ pub mod week;
 mod default_rules;
 mod judge;
 mod lost_answers;
+mod pool_groups;
 mod remaining;
 mod risk;
 mod set_rule;

@@ -90,9 +90,9 @@ impl State {
     ) -> Vec<&Arc<Pool>> {
         let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
         if self.has(Feature::DrillsSpareLocalPools)
-            && pools.iter().any(|pool| !is_confined_to(pool, region))
+            && pools.iter().any(|pool| !self.is_confined_to(pool, region))
         {
-            pools.retain(|pool| !is_confined_to(pool, region));
+            pools.retain(|pool| !self.is_confined_to(pool, region));
         }
         pools
     }
@@ -103,7 +103,8 @@ impl State {
         // observer's state always has that generation, and an observer receives such drills only from members that skip
         // these pools. A real cluster of generation 1 is unaffected, because it has no drills.
         let is_known = self.has(Feature::DrillsSpareLocalPools) || !self.has(Feature::Drills);
-        is_known && self.config.pools.get(pool).is_some_and(|pool| is_confined_to(pool, region))
+        is_known
+            && self.config.pools.get(pool).is_some_and(|pool| self.is_confined_to(pool, region))
     }
 
     /// Refuses to take out a region that is the only region of all its pools, because no traffic would move.
@@ -120,7 +121,7 @@ impl State {
     pub(crate) fn nothing_moves(&self, command: &Command) -> Result<Option<Violation>, Reply> {
         let Some((region, pool)) = taken_out(command) else { return Ok(None) };
         let pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if pools.iter().any(|pool| !is_confined_to(pool, region)) {
+        if pools.iter().any(|pool| !self.is_confined_to(pool, region)) {
             return Ok(None);
         }
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
@@ -174,11 +175,6 @@ fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
         }
         _ => None,
     }
-}
-
-/// Returns whether `region` is the region or the site of every endpoint of a pool.
-fn is_confined_to(pool: &Pool, region: &RegionId) -> bool {
-    pool.endpoints.iter().all(|endpoint| endpoint.is_in(region))
 }
 
 /// Returns whether all endpoints of a pool are physically in one region.

@@ -1,10 +1,11 @@
-//! Traffic controls for regions (weights, overrides, manual failback, slow start and load shedding), and the effective
+//! Traffic controls for regions (weights, shifts, overrides, manual failback, slow start and load shedding), and the effective
 //! endpoint state that results from them.
 
 pub(crate) mod endpoint_state;
 pub(crate) mod load_shedding;
 pub(crate) mod manual_failback;
 pub(crate) mod overrides;
+pub(crate) mod shifts;
 pub(crate) mod slow_start;
 pub(crate) mod weights;
 
@@ -17,10 +18,13 @@ mod resume;
 mod set_load_shedding;
 mod set_override;
 mod set_weight;
+mod shift_pool;
 mod weight_expiry;
 
 #[cfg(test)]
 mod manual_failback_tests;
+#[cfg(test)]
+mod shift_tests;
 #[cfg(test)]
 mod site_tests;
 #[cfg(test)]
@@ -39,6 +43,8 @@ pub use resume::Resume;
 pub use set_load_shedding::SetLoadShedding;
 pub use set_override::SetOverride;
 pub use set_weight::{AfterExpiry, SetWeight, TimeLimit};
+pub use shift_pool::{ShiftPool, ShiftTo};
+pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

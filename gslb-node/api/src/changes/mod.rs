@@ -36,6 +36,7 @@ pub use traffic::hold_latency::HoldLatencyRequest;
 pub use traffic::override_request::{OverrideRequest, OverrideWord};
 pub use traffic::pause_probes::PauseProbesRequest;
 pub use traffic::resume::ResumeRequest;
+pub use traffic::shift::ShiftRequest;
 pub use traffic::weight::WeightRequest;
 pub use zones::accept_transfer::AcceptTransferRequest;
 pub use zones::record::{RecordRequest, RemoveRecordRequest};
@@ -94,6 +95,9 @@ changes! {
         /// Sets the weight of a region.
         #[at(POST, "/v1/weights")]
         Weight(WeightRequest),
+        /// Sets the share of one of a name's pools.
+        #[at(POST, "/v1/shifts")]
+        Shift(ShiftRequest),
         /// Drains a region, endpoint or address, or forces its state.
         #[at(POST, "/v1/overrides")]
         Override(OverrideRequest),

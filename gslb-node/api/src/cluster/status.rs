@@ -300,6 +300,7 @@ string_enum! {
         ParentDs = "parent_ds",
         VerdictsFrozen = "verdicts_frozen",
         SuspectChange = "suspect_change",
+        PoolOut = "pool_out",
         RegionOut = "region_out",
         Degraded = "degraded",
         DegradedServed = "degraded_served",

@@ -61,6 +61,43 @@ pub struct Explanation {
     /// The effect of `fence` filters on this client. Absent if the client may get every region of the pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<ExplainedFence>,
+    /// The choice among the name's pools. The other fields describe the most likely pool. Absent if the name has one pool.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pools: Option<ExplainedPools>,
+    /// Whether AAAA queries get NODATA, because the client's regions have no healthy IPv6 endpoint.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub denies_aaaa: bool,
+}
+
+/// The pools that can answer a client.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ExplainedPools {
+    /// The source address of the query, which `sources` matches.
+    pub resolver: IpAddr,
+    /// The longest prefix in `sources` that contains the resolver; null if there is none.
+    pub source: Option<String>,
+    /// The pools for this resolver. If there are none, the client gets NODATA.
+    pub pools: Vec<ExplainedPool>,
+}
+
+impl ExplainedPools {
+    /// Returns whether the client's answers come from several pools.
+    pub fn is_split(&self) -> bool {
+        self.pools.iter().filter(|pool| pool.share > 0.0).count() > 1
+    }
+}
+
+/// One of the pools that can answer a client.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ExplainedPool {
+    /// The ID of the pool.
+    pub pool: String,
+    /// The pool's share of this client's answers, from 0 to 1.
+    pub share: f64,
+    /// The pool's share of its group while all pools are healthy, from 0 to 1. A standby has 0.
+    pub usual_share: f64,
+    /// The best service that the pool offers to this client.
+    pub standing: PoolStanding,
 }
 
 /// The region and endpoint that a sticky client gets for the queried type.
@@ -167,6 +204,19 @@ string_enum! {
         Up = "up",
         AllSick = "all-sick",
         AllOut = "all-out",
+    }
+}
+
+string_enum! {
+    /// The best service that a pool offers to a client: `healthy`, `degraded`, `turned-off` (runtime weight 0),
+    /// `failing`, `out` (drained or forced down) or `absent` (no endpoint that the client may get).
+    pub enum PoolStanding {
+        Healthy = "healthy",
+        Degraded = "degraded",
+        TurnedOff = "turned-off",
+        Failing = "failing",
+        Out = "out",
+        Absent = "absent",
     }
 }
 

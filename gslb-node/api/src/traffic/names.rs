@@ -73,8 +73,11 @@ pub struct PolicyReply {
 pub struct NameLine {
     /// The steered name.
     pub name: DnsName,
-    /// The ID of the name's pool.
+    /// The ID of the name's pool, or of its main pool if it has several.
     pub pool: String,
+    /// The entries of a name with several pools. Absent if the name has one pool for all clients.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<NamePool>,
     /// The ID of the name's policy; null if none is declared.
     pub policy: Option<String>,
     /// The declared zone that contains the name. Absent if the traffic file declares no such zone.
@@ -92,6 +95,28 @@ pub struct NameLine {
     pub unused_regions: Vec<String>,
     #[serde(flatten)]
     pub status: AnswerStatus,
+}
+
+impl NameLine {
+    /// Returns the IDs of all pools of the name. An ID can occur twice.
+    pub fn pool_ids(&self) -> impl Iterator<Item = &String> {
+        self.pools.iter().map(|entry| &entry.pool).chain([&self.pool])
+    }
+}
+
+/// One of the pools of a steered name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NamePool {
+    /// The ID of the pool.
+    pub pool: String,
+    /// The weight in the traffic file.
+    pub weight: u16,
+    /// The only resolvers that get this entry. If empty, the entry serves all others.
+    pub sources: Vec<String>,
+    /// The share of its group's answers while all pools are healthy, from 0 to 1. It includes shifts. A standby has 0.
+    pub share: f64,
+    /// Whether `gslbctl shift` can change the share.
+    pub can_shift: bool,
 }
 
 /// The status of a pool, combined from its endpoints and its steered names.

@@ -17,6 +17,29 @@ pub struct WeightsReply {
     pub now_ms: u64,
     /// All weights set at run time. Regions that are not listed use the weight in the traffic file.
     pub weights: Vec<WeightLine>,
+    /// The shares of pools that were set at run time. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shifts: Vec<ShiftLine>,
+}
+
+/// The share of one of a name's pools, set at run time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShiftLine {
+    /// The steered name.
+    pub name: String,
+    /// The ID of the pool.
+    pub pool: String,
+    /// The share that was set, from 0 to 1000. A newer shift of another pool can leave less.
+    pub per_mille: u16,
+    /// The user who set the share. Empty on an observer.
+    pub actor: String,
+    /// The time at which the share was set, in ms since 1970.
+    pub at_ms: u64,
+    /// The revision at which the share was set. Pass this value to `shift --expect`.
+    #[serde(with = "revision")]
+    pub changed: Revision,
+    /// The time at which the share expires, in ms since 1970; null if it stays.
+    pub expires_ms: Option<u64>,
 }
 
 /// The weight of a region, set at run time.

@@ -1,9 +1,10 @@
 //! Answers for a CNAME chain that ends at a steered name: the CNAME records, followed by the steered answer for the
 //! client.
 
-use super::engine::{Meta, steer};
+use super::engine::Meta;
 use super::redirect::pointer;
 use super::reply::{Content, Reply, Tail};
+use super::steered::steer;
 use super::worker::Worker;
 use crate::compile::bodies::StoredBody;
 use crate::compile::names::SteeredAlias;
@@ -32,15 +33,16 @@ pub(super) fn follow<'a>(
     };
     worker.counters.aliased.add();
     let (mut reply, answer) = steer(worker, published, alias.to, steered, qtype, edns, meta);
-    let stored = (published.names.body(alias.aliases), published.names.body(alias.nodata));
-    if let (Some(aliases), Some(nodata)) = stored {
-        reply.content = match reply.content {
-            Content::Body(target_body) => Content::Alias(aliases, target_body),
-            Content::NoRecords(_, ttl_s) => Content::NoRecords(nodata, ttl_s),
-            other => other,
-        };
-        *chosen = answer;
-    }
+    let Some(aliases) = published.names.body(alias.aliases) else { return reply };
+    reply.content = match reply.content {
+        Content::Body(target_body) => Content::Alias(aliases, target_body),
+        Content::NoRecords(own, denial) => {
+            let nodata = alias.nodata.get(denial.denied).and_then(|id| published.names.body(id));
+            Content::NoRecords(nodata.unwrap_or(own), denial)
+        }
+        other => other,
+    };
+    *chosen = answer;
     reply
 }
 

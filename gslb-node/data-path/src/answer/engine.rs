@@ -1,26 +1,25 @@
 //! Answers a single query.
 
 use super::alias;
-use super::draws::Draw;
+
 use super::parsed_query::ParsedQuery;
 use super::redirect;
 use super::reply::{Content, Reply, Unsigned};
 use super::serial;
 use super::signed;
+use super::steered::steer;
 use super::worker::Worker;
-use crate::compile::client_hash::{self, StickyClient, sticky_network};
+
 use crate::compile::names::{Redirect, Slot};
-use crate::compile::ranked::{RankedAnswer, RankedQuery};
-use crate::compile::sticky::StickyRow;
-use crate::compile::{AnswerId, Answers, Drawn, Published, Steered, SteeredId};
+use crate::compile::{AnswerId, Published};
 use crate::wire::code::{class, rcode, rtype};
 use crate::wire::cookie::Sender;
 use crate::wire::ede::Ede;
-use crate::wire::edns::{Edns, NotEdns};
+use crate::wire::edns::NotEdns;
 use crate::wire::header::{self, Header};
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;
-use geo::Prefix;
+
 use std::net::IpAddr;
 
 /// The context of a query: every input of the answer other than the message, the worker and the serving set.
@@ -261,118 +260,4 @@ fn other_class<'a>(worker: &Worker, question: &Question, name: &'a NameBuffer) -
         return Reply::error(rcode::REFUSED);
     }
     Reply { flags: header::AA, content: Content::Chaos(name), ..Reply::error(rcode::NOERROR) }
-}
-
-/// Returns the hashes of a sticky client, and the prefix length of its network.
-#[inline(never)]
-fn sticky_client(
-    published: &Published,
-    steered: &Steered,
-    subnet: Option<(IpAddr, u8)>,
-    source: IpAddr,
-) -> (StickyClient, u8) {
-    let (address, length) = sticky_network(subnet, source);
-    let salt = published.sticky_salts.get(steered.key);
-    (StickyClient::new(published.draw_key, salt, (address, length)), length)
-}
-
-/// Returns the answer that a sticky client is pinned to, and the ECS scope prefix length of that answer.
-#[inline(never)]
-fn draw_sticky(
-    row: &StickyRow,
-    published: &Published,
-    steered: &Steered,
-    subnet: Option<(IpAddr, u8)>,
-    source: IpAddr,
-    qtype: u16,
-) -> (Option<Drawn>, u8) {
-    let (client, length) = sticky_client(published, steered, subnet, source);
-    (row.draw(client, qtype), if subnet.is_some() { length } else { 0 })
-}
-
-/// Ranks the regions at query time, and returns the answer and its ECS scope. Used for region sets that have no
-/// precomputed class table.
-#[cold]
-#[inline(never)]
-fn rank(
-    worker: &mut Worker,
-    published: &Published,
-    steered: &Steered,
-    qtype: u16,
-    edns: Option<&Edns>,
-    meta: &Meta,
-) -> Option<(Drawn, u8)> {
-    let subnet = edns.and_then(Edns::client_prefix);
-    let (sticky_client, site_length) = sticky_client(published, steered, subnet, meta.source);
-    let (address, length) = subnet.unwrap_or((meta.source, u8::MAX));
-    let (key, client) = (published.draw_key ^ steered.key, client_hash::client(address, length));
-    let draw = worker.draws.next(Draw { key, client, qtype, now_s: meta.now_s });
-    let subnet = subnet.and_then(|(address, length)| Prefix::containing(address, length));
-    let query = RankedQuery { subnet, source: meta.source, qtype, draw, sticky_client };
-    let RankedAnswer { drawn, scope, is_sticky } = steered.table.ranked()?.answer(&query)?;
-    Some((drawn, if is_sticky && subnet.is_some() { scope.max(site_length) } else { scope }))
-}
-
-/// Chooses the answer of a steered name. Looks up the client class, and draws one of the weighted answers for that
-/// class. Returns the reply and the ID of the answer.
-#[inline(always)]
-pub(super) fn steer<'a>(
-    worker: &mut Worker,
-    published: &'a Published,
-    id: SteeredId,
-    steered: &'a Steered,
-    qtype: u16,
-    edns: Option<&Edns>,
-    meta: &Meta,
-) -> (Reply<'a>, Option<AnswerId>) {
-    let subnet = edns.and_then(Edns::client_prefix);
-    let map = steered.map.and_then(|map| published.maps.get(usize::from(map)));
-    let (class, mut scope) = match (map, subnet) {
-        (Some(map), Some((address, length))) => map.class_of_client(address, length, meta.source),
-        (Some(map), None) => (map.class_of_source(meta.source), 0),
-        (None, _) => (0, 0),
-    };
-    let drawn = if !steered.table.is_weighted(class) {
-        steered.table.only(class)
-    } else if let Some(row) = steered.table.sticky(class) {
-        let (sticky_answer, length) =
-            draw_sticky(row, published, steered, subnet, meta.source, qtype);
-        // Make the ECS scope at least as long as the prefix that identifies the sticky client. Otherwise resolvers
-        // would serve the answer to other clients.
-        scope = length.max(scope);
-        sticky_answer
-    } else {
-        let (address, length) = subnet.unwrap_or((meta.source, u8::MAX));
-        let client = client_hash::client(address, length);
-        let draw = Draw { key: published.draw_key ^ steered.key, client, qtype, now_s: meta.now_s };
-        steered.table.draw(class, worker.draws.next(draw))
-    };
-    // If the draw found no answer, rank the regions now. Clients that are ranked at query time have no row or an
-    // empty one, so their draw always fails. Detecting them only after the draw adds no cost to other queries.
-    let (drawn, scope) = match drawn {
-        Some(drawn) => (drawn, scope),
-        None => match rank(worker, published, steered, qtype, edns, meta) {
-            Some(ranked) => ranked,
-            None => return (Reply::error(rcode::SERVFAIL), None),
-        },
-    };
-    let answer = match (drawn.answers, qtype) {
-        (Answers::Alias(alias), _) => Some(alias),
-        (Answers::Addresses { aaaa, .. }, rtype::AAAA) => aaaa,
-        (Answers::Addresses { a, .. }, rtype::A) => a,
-        (Answers::Addresses { a, aaaa }, _) => a.or(aaaa),
-        (Answers::Nodata { .. } | Answers::Servfail, _) => None,
-    };
-    let region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
-    worker.counters.count_region(region);
-    worker.maybe_sample(steered.key, subnet.map_or(meta.source, |(address, _)| address), qtype);
-    let mut reply = match drawn.answers {
-        Answers::Nodata { ttl_s } => Reply::no_records(published.names.nodata(id), ttl_s, scope),
-        Answers::Addresses { .. } | Answers::Alias(_) | Answers::Servfail => match answer {
-            Some(id) => Reply::body(steered.bodies.get(id), scope),
-            None => Reply::error(rcode::SERVFAIL),
-        },
-    };
-    reply.ede = steered.table.ede();
-    (reply, answer)
 }

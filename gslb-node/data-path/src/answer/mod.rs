@@ -39,6 +39,7 @@ mod reply;
 mod sampled_queries;
 mod serial;
 mod signed;
+mod steered;
 mod worker;
 
 pub use counters::Counters;

@@ -1,4 +1,4 @@
-//! The NODATA response of a steered name whose pool is down. Resolvers must not cache it for longer than the TTL of the
+//! The NODATA response of a steered name that has no records for a client. Resolvers must not cache it for longer than the TTL of the
 //! name's normal records.
 
 use super::reply::Tail;

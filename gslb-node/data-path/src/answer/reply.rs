@@ -5,7 +5,7 @@ use super::redirect::DnameRecords;
 use super::worker::Worker;
 use super::{alias, no_records};
 use crate::compile::bodies::StoredBody;
-use crate::compile::names::Dname;
+use crate::compile::names::{Denied, Dname};
 use crate::wire::code::rcode;
 use crate::wire::ede::Ede;
 use crate::wire::edns::Edns;
@@ -26,14 +26,21 @@ pub(super) struct Reply<'a> {
 pub(super) enum Content<'a> {
     Nothing,
     Body(StoredBody<'a>),
-    /// A negative response and its maximum TTL, in seconds.
-    NoRecords(StoredBody<'a>, u32),
+    /// A negative response of a steered name.
+    NoRecords(StoredBody<'a>, Denial),
     /// The node's identity record for this CHAOS name.
     Chaos(&'a [u8]),
     /// The answer for a name below this DNAME record. Its encoded records are in the worker's buffer.
     Redirect(&'a Dname, DnameRecords),
     /// CNAME records, and the answer of the steered name at the end of their chain.
     Alias(StoredBody<'a>, StoredBody<'a>),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Denial {
+    pub(super) denied: Denied,
+    /// The longest time for which resolvers may cache the response, in seconds.
+    pub(super) ttl_s: u32,
 }
 
 /// The signatures and denial proofs that follow the pre-encoded body of a response. An unsigned response has none.
@@ -76,12 +83,12 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// Creates a negative reply that resolvers may cache for at most `ttl_s` seconds.
+    /// Creates a negative reply of a steered name.
     #[cold]
-    pub(super) fn no_records(body: Option<StoredBody<'a>>, ttl_s: u32, scope: u8) -> Self {
+    pub(super) fn no_records(body: Option<StoredBody<'a>>, denial: Denial, scope: u8) -> Self {
         let mut reply = Self::body(body, scope);
         if let Content::Body(body) = reply.content {
-            reply.content = Content::NoRecords(body, ttl_s);
+            reply.content = Content::NoRecords(body, denial);
         }
         reply
     }
@@ -160,8 +167,8 @@ impl<'a> Reply<'a> {
                 let written = body.write(out, name_length, turn)?;
                 tail.write(out, written, body.counts)
             }
-            Content::NoRecords(body, ttl_s) => {
-                no_records::write(body, *ttl_s, out, name_length, turn, tail)
+            Content::NoRecords(body, denial) => {
+                no_records::write(body, denial.ttl_s, out, name_length, turn, tail)
             }
             Content::Chaos(name) => {
                 let record = worker.identity.chaos(name)?;

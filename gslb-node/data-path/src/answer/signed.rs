@@ -124,7 +124,7 @@ pub(super) fn sign<'a>(
                 return (reply, Signatures::none(published));
             };
             reply.content = match reply.content {
-                Content::NoRecords(_, ttl_s) => Content::NoRecords(signed, ttl_s),
+                Content::NoRecords(_, denial) => Content::NoRecords(signed, denial),
                 _ => Content::Body(signed),
             };
             (RecordBytes::default(), proof)

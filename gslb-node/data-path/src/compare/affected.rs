@@ -195,7 +195,8 @@ fn steered_differently(old: &State, new: &State) -> Vec<DnsName> {
         .filter(|policy| policy.all_down.pool().is_some_and(|fallback| pools.contains(fallback)));
     policies.extend(with_fallback.map(|policy| &policy.id));
     let is_affected = |name: &&Arc<SteeredName>| {
-        pools.contains(&name.pool) || name.policy.as_ref().is_some_and(|id| policies.contains(id))
+        name.pool_ids().any(|id| pools.contains(id))
+            || name.policy.as_ref().is_some_and(|id| policies.contains(id))
     };
     after.names.values().filter(is_affected).map(|name| name.name.clone()).collect()
 }

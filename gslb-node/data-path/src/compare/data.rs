@@ -21,6 +21,8 @@ pub(super) struct Data {
     /// The served records and the standby records. Standby records belong to fallbacks, and to endpoints that are down,
     /// out of service or have weight 0.
     pub(super) all: Values,
+    /// The records of the pools that only some `sources` get.
+    pub(super) restricted: Values,
     /// What clients get instead of the records, because no region of the pool is up.
     pub(super) outage: Option<AnswerEffect>,
     /// Whether a `subnet` filter chooses the region, so that private addresses may be meant for internal clients.
@@ -76,7 +78,8 @@ impl Data {
         if before != after || (self.outage.is_some() && new.outage.is_none()) {
             return Some((AnswerEffect::Added, None));
         }
-        (self.all != new.all).then_some((AnswerEffect::Standby, None))
+        (self.all != new.all || self.restricted != new.restricted)
+            .then_some((AnswerEffect::Standby, None))
     }
 
     /// Returns a private address that `new` has in place of a public one, or serves next to purely public ones. A

@@ -16,12 +16,12 @@ pub(super) struct Fenced {
 
 impl Fenced {
     pub(super) fn new(outlook: &Outlook) -> Self {
-        let view = &outlook.source.view;
-        // If the whole pool is down, the fence makes no difference.
-        if !view.is_up() {
+        // If all pools are down, the fence makes no difference.
+        if !outlook.is_up() {
             return Self::default();
         }
-        let down = view.regions.iter().zip(&view.status).filter(|(_, status)| !status.up);
+        let regions = outlook.sources().flat_map(|it| it.view.regions.iter().zip(&it.view.status));
+        let down = regions.filter(|(_, status)| !status.up);
         let down: BTreeSet<RegionId> = down.map(|(region, _)| region.id.clone()).collect();
         let rules = if down.is_empty() { Vec::new() } else { outlook.cut_off() };
         let unserved =

@@ -82,7 +82,7 @@ impl<'s> Pointers<'s> {
         let uses_pool = |name: &&Arc<SteeredName>| {
             let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
             let fallback = policy.and_then(|policy| policy.all_down.pool());
-            pools.contains(&name.pool) || fallback.is_some_and(|pool| pools.contains(pool))
+            name.pool_ids().chain(fallback).any(|pool| pools.contains(pool))
         };
         config.names.values().filter(uses_pool).map(|name| name.name.clone()).collect()
     }

@@ -31,8 +31,8 @@ pub(super) struct Hosts {
     pub(super) missing: BTreeSet<DnsName>,
 }
 
-/// A pool, a policy, and whether aliases are resolved to addresses.
-type Key = (PoolId, Option<PolicyId>, bool);
+/// A pool, a policy, whether aliases are resolved to addresses, and the name if it has several pools.
+type Key = (PoolId, Option<PolicyId>, bool, Option<DnsName>);
 
 /// Computes the answers once for each pool and policy, because many names may share a large pool.
 #[derive(Default)]
@@ -45,45 +45,62 @@ pub(super) struct SteeredCache {
 impl SteeredCache {
     /// Returns the possible answers of a steered name, or `None` if its pool does not exist.
     pub(super) fn get(&self, state: &State, name: &SteeredName) -> Option<Rc<SteeredAnswers>> {
-        let pool = state.config.pools.get(&name.pool)?;
         let mut pools = self.has_aliases.borrow_mut();
-        let has_aliases =
-            *pools.entry(pool.id.clone()).or_insert_with(|| pool.families(None).alias);
+        let has_aliases = (state.config.pools_of(name))
+            .any(|pool| *pools.entry(pool.id.clone()).or_insert_with(|| pool.families(None).alias));
         let is_resolved = has_aliases && state.config.resolves_aliases(name);
-        let key = (name.pool.clone(), name.policy.clone(), is_resolved);
+        let own = (!name.pools.is_empty()).then(|| name.name.clone());
+        let key = (name.pool.clone(), name.policy.clone(), is_resolved, own);
         let mut known = self.answers.borrow_mut();
         if let Some(answers) = known.get(&key) {
             return Some(Rc::clone(answers));
         }
-        let outlook = Outlook::eligible(state, Group::new(name, is_resolved))?;
-        let answers = Rc::new(SteeredAnswers::new(state, &outlook, is_resolved));
+        let outlooks =
+            Group::all_of(name, is_resolved).map(|group| Outlook::eligible(state, group));
+        let outlooks: Vec<Outlook> = outlooks.collect::<Option<_>>()?;
+        let answers = Rc::new(SteeredAnswers::new(state, name, &outlooks, is_resolved)?);
         known.insert(key, Rc::clone(&answers));
         Some(answers)
     }
 }
 
 impl SteeredAnswers {
-    fn new(state: &State, outlook: &Outlook, is_resolved: bool) -> Self {
-        let (source, mut answers) = (&outlook.source, Self::default());
-        for endpoint in source.view.pool.endpoints.iter().filter(|_| is_resolved) {
+    /// Takes the outlooks of all groups of a name. The answers are those of the clients that no `sources` lists, so that
+    /// the loss of their pool is found, and private addresses for other clients are no finding.
+    fn new(
+        state: &State,
+        name: &SteeredName,
+        outlooks: &[Outlook],
+        is_resolved: bool,
+    ) -> Option<Self> {
+        let (outlook, mut answers) = (outlooks.first()?, Self::default());
+        let pools = || outlooks.iter().flat_map(Outlook::sources).map(|source| &source.view.pool);
+        for endpoint in pools().flat_map(|pool| &pool.endpoints).filter(|_| is_resolved) {
             let Target::Alias(host) = &endpoint.target else { continue };
             match state.addresses_of(host) {
                 None => answers.hosts.pending.insert(host.clone()),
                 Some(_) => answers.hosts.missing.insert(host.clone()),
             };
         }
+        let is_private = name.public_pools().next().is_none();
         let kinds = [(rtype::A, Kind::V4), (rtype::AAAA, Kind::V6), (rtype::CNAME, Kind::Alias)];
         for (record_type, kind) in kinds {
-            let own = values(&source.view.pool, kind);
-            if !(own.is_empty() || (kind == Kind::Alias && is_resolved)) {
-                answers.by_type.insert(record_type, Rc::new(data(outlook, kind, own)));
+            let own =
+                Values::from_iter(outlook.sources().flat_map(|it| values(&it.view.pool, kind)));
+            if own.is_empty() || (kind == Kind::Alias && is_resolved) {
+                continue;
             }
+            let mut data = data(outlook, kind, own);
+            data.restricted = pools().flat_map(|pool| values(pool, kind)).collect();
+            data.restricted.retain(|rdata| !data.all.contains(rdata));
+            data.outage = data.outage.or(is_private.then_some(AnswerEffect::Empty));
+            answers.by_type.insert(record_type, Rc::new(data));
         }
-        answers
+        Some(answers)
     }
 }
 
-/// Returns the data for one kind of endpoint. `all` has the records of all such endpoints of the pool.
+/// Returns the data for one kind of endpoint. `all` has the records of all such endpoints of the pools.
 fn data(outlook: &Outlook, kind: Kind, mut all: Values) -> Data {
     let (source, own) = (&outlook.source, all.clone());
     let policy = source.policy.as_deref();
@@ -110,7 +127,7 @@ fn data(outlook: &Outlook, kind: Kind, mut all: Values) -> Data {
     // During an outage, keep the pool's own records, so that a change to them is still found.
     served.extend(outage.as_ref().map(|_| (None, own)));
     let is_split = policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_subnet));
-    Data { served, all, outage, is_split, fenced: Fenced::new(outlook) }
+    Data { served, all, restricted: Values::new(), outage, is_split, fenced: Fenced::new(outlook) }
 }
 
 /// Returns the RDATA of a pool's endpoints of one kind.

@@ -144,6 +144,23 @@ impl BodyArena {
         StoredBody::at(self.bytes.get(id.0 as usize..)?)
     }
 
+    /// Returns an arena with the bodies of all `parts`, and the offset of each part in it.
+    pub fn joined<'p>(
+        parts: impl Iterator<Item = &'p Self>,
+    ) -> Result<(Self, Vec<u32>), ArenaFull> {
+        let (mut joined, mut offsets) = (BodyArenaBuilder::default(), Vec::new());
+        for part in parts {
+            offsets.push(joined.bytes.len() as u32);
+            joined
+                .bytes
+                .extend(part.bytes.iter().take(part.bytes.len().saturating_sub(BLOCK_LENGTH)));
+            if joined.bytes.len() >= BodyId::LIMIT as usize {
+                return Err(ArenaFull);
+            }
+        }
+        Ok((joined.finish(), offsets))
+    }
+
     /// Returns the IDs of all bodies. The arena must contain nothing but bodies.
     pub fn ids(&self) -> impl Iterator<Item = BodyId> {
         let mut at = 0;

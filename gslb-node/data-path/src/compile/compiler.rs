@@ -212,18 +212,19 @@ impl Compiler {
         let names = state.config.names.iter().chain(copies);
         for (owner, name) in names.take_while(|_| !is_cancelled.load(Ordering::Relaxed)) {
             let Some((apex, key)) = signing_key(state, &self.keys, owner) else { continue };
-            let Some((source, ttl)) = self.declared.source(name) else { continue };
-            let max_answers =
-                source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
-            if bodies.len() == CACHED_BODIES_MAX {
-                bodies.clear();
-            }
-            let bodies = bodies.entry(std::ptr::from_ref(source));
-            let bodies =
-                bodies.or_insert_with(|| encode_all_regions(&source.view, max_answers.into(), ttl));
-            // Ignore signing errors here. They are reported when the answer is actually needed.
-            for (_, (rtype, ttl), rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
-                let _ = Signer { apex, key }.sign(owner.wire(), rtype, ttl, &rdatas);
+            for (source, ttl) in self.declared.sources(name) {
+                let max_answers =
+                    source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
+                if bodies.len() == CACHED_BODIES_MAX {
+                    bodies.clear();
+                }
+                let bodies = bodies.entry(std::ptr::from_ref(source));
+                let bodies = bodies
+                    .or_insert_with(|| encode_all_regions(&source.view, max_answers.into(), ttl));
+                // Ignore signing errors here. They are reported when the answer is actually needed.
+                for (_, (rtype, ttl), rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
+                    let _ = Signer { apex, key }.sign(owner.wire(), rtype, ttl, &rdatas);
+                }
             }
         }
     }

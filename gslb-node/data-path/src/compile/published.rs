@@ -8,6 +8,7 @@ use super::names::Names;
 use crate::wire::name;
 use geo::ClassTable;
 pub use gslb_state::Revision;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The data for answering a steered name. Its [`SteeredId`](super::SteeredId) is its index in the serving set.
@@ -29,6 +30,11 @@ impl Steered {
     pub fn key_of(owner: &[u8]) -> u64 {
         name::hash(owner, name::STABLE_SEED)
     }
+
+    /// Returns the key for the queries that one group of a name's pools answers. The first group has the name's key.
+    pub fn key_of_group(name_key: u64, group: usize) -> u64 {
+        name_key ^ (group as u64) << 16
+    }
 }
 
 /// The serving set. Unchanged parts are shared with the previous serving set.
@@ -48,4 +54,21 @@ pub struct Published {
     /// The key of the weighted draw, which is the same on all nodes.
     pub draw_key: u64,
     pub sticky_salts: StickySalts,
+}
+
+impl Published {
+    /// Returns the class of a client in a map, and the ECS scope.
+    #[inline(always)]
+    pub(crate) fn classify(
+        &self,
+        map: Option<u16>,
+        subnet: Option<(IpAddr, u8)>,
+        source: IpAddr,
+    ) -> (u16, u8) {
+        match (map.and_then(|map| self.maps.get(usize::from(map))), subnet) {
+            (Some(map), Some((address, length))) => map.class_of_client(address, length, source),
+            (Some(map), None) => (map.class_of_source(source), 0),
+            (None, _) => (0, 0),
+        }
+    }
 }

@@ -5,9 +5,9 @@ use super::shift::{Shift, Shifts};
 use super::tally::Tally;
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Group, changed_pools, names_by_group};
-use crate::outlook::Outlooks;
+use crate::outlook::{Outlooks, join_ranks};
 use crate::steer::{MapKey, MapKeys, Ranks};
-use gslb_model::{PolicyId, PoolId, RegionId};
+use gslb_model::{DnsName, PolicyId, PoolId, RegionId};
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -29,14 +29,16 @@ pub struct Cells {
 }
 
 /// An owned [`Group`].
-type GroupKey = (PoolId, Option<PolicyId>, bool);
+type GroupKey = (PoolId, Option<PolicyId>, bool, Option<(DnsName, usize)>);
 
 fn key_of(group: Group<'_>) -> GroupKey {
-    (group.pool.clone(), group.policy.cloned(), group.is_resolved)
+    let split = group.split.map(|(name, at)| (name.clone(), at));
+    (group.pool.clone(), group.policy.cloned(), group.is_resolved, split)
 }
 
-fn group_of((pool, policy, is_resolved): &GroupKey) -> Group<'_> {
-    Group { pool, policy: policy.as_ref(), is_resolved: *is_resolved }
+fn group_of((pool, policy, is_resolved, split): &GroupKey) -> Group<'_> {
+    let split = split.as_ref().map(|(name, at)| (name, *at));
+    Group { pool, policy: policy.as_ref(), is_resolved: *is_resolved, split }
 }
 
 /// The region ranks of a client class, and its queries per second.
@@ -65,17 +67,18 @@ impl Cells {
         let config = &state.config;
         let countries = geo::country::all();
         // Many pools have the same regions, so rank each region set only once.
-        let mut ranked: HashMap<MapKey, Vec<Cell>> = HashMap::new();
+        let mut ranked: HashMap<Vec<MapKey>, Vec<Cell>> = HashMap::new();
         let (mut keys, mut groups) = (MapKeys::new(state), BTreeMap::new());
         for (group, names) in names_by_group(config) {
-            let Some(declared_pool) = config.pools.get(group.pool) else { continue };
+            let pools = group.pools(state).filter_map(|id| config.pools.get(id));
             let rules = group.policy.and_then(|id| config.policies.get(id));
-            let (key, classifier) = keys.key_and_classifier(rules, declared_pool);
+            let (key, classifiers): (Vec<_>, Vec<_>) =
+                pools.map(|pool| keys.key_and_classifier(rules, pool)).unzip();
             let classes = ranked.entry(key).or_insert_with(|| {
                 let mut sums: HashMap<Ranks, f64> = HashMap::new();
                 for location in &countries {
-                    *sums.entry(classifier.ranks(location)).or_default() +=
-                        1.0 / countries.len() as f64;
+                    let ranks = Vec::from_iter(classifiers.iter().map(|it| it.ranks(location)));
+                    *sums.entry(join_ranks(&ranks)).or_default() += 1.0 / countries.len() as f64;
                 }
                 cells(sums)
             });
@@ -166,8 +169,12 @@ impl Cells {
         let (mut old, mut new) = (Outlooks::new(now), Outlooks::new(after));
         for (group, cells) in self.classes() {
             let Some(before) = old.get(group) else { continue };
-            let may_move =
-                before.source.fallback.iter().chain([&before.source.view]).any(is_changed);
+            let may_move = before
+                .source
+                .fallback
+                .iter()
+                .chain(before.sources().map(|it| &it.view))
+                .any(is_changed);
             let later = if may_move { new.get(group).unwrap_or(before) } else { before };
             let mut own = Shift::default();
             for (ranks, rate) in cells {
@@ -176,14 +183,14 @@ impl Cells {
             shifts.all.add(&own);
             if own.moved > 0.0 {
                 shifts.touched.add(&own);
-                touched.insert((group.pool, group.policy));
+                touched.insert(Group { is_resolved: false, ..group });
             }
         }
         let names = now
             .config
             .names
             .values()
-            .filter(|it| touched.contains(&(&it.pool, it.policy.as_ref())));
+            .filter(|it| Group::all_of(it, false).any(|group| touched.contains(&group)));
         Shifts { names: names.map(|it| it.name.clone()).collect(), ..shifts }
     }
 
@@ -192,7 +199,9 @@ impl Cells {
         let pools = changed_pools(now, after);
         let is_wanted = |key: &GroupKey| {
             !measured.groups.contains_key(key)
-                && pools.as_ref().is_none_or(|all| all.contains(&key.0))
+                && pools
+                    .as_ref()
+                    .is_none_or(|all| group_of(key).pools(now).any(|pool| all.contains(pool)))
         };
         let groups = self.groups.iter().filter(|(key, _)| is_wanted(key));
         Self { groups: groups.map(|(key, cells)| (key.clone(), cells.clone())).collect(), ..*self }
@@ -224,7 +233,7 @@ mod tests {
     #[test]
     fn largest_keeps_busiest_cells_in_any_order() {
         let cell = |rate| (Ranks::new(), rate);
-        let group = |id: &str| (id.parse().unwrap(), None, false);
+        let group = |id: &str| (id.parse().unwrap(), None, false, None);
         let groups = BTreeMap::from([
             (group("a"), vec![cell(1.0); LARGEST_CELLS_MAX + 10]),
             (group("b"), vec![cell(9.0), cell(0.5)]),

@@ -77,7 +77,10 @@ impl ClientAnswers {
             let Some(pool) = state.config.pools.get(group.pool) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();
             // The answers of a resolved pool also depend on the addresses behind its aliases.
-            if !group.is_resolved && is_checked_alike(pool) && is_fully_healthy(state, pool, checks)
+            if !group.is_resolved
+                && group.split.is_none()
+                && is_checked_alike(pool)
+                && is_fully_healthy(state, pool, checks)
             {
                 let part = classes.iter().map(|(_, rate)| rate).sum::<f64>() / all;
                 let shares = &mut found.shares;

@@ -28,7 +28,11 @@ impl<'s> RuleNetworks<'s> {
             if let Some(policy) =
                 policy.filter(|policy| policy.filters.iter().any(Filter::is_subnet))
             {
-                networks.policies.insert(Steered::key_of(name.name.wire()), policy);
+                let (key, groups) =
+                    (Steered::key_of(name.name.wire()), 0..name.groups().len().max(1));
+                networks
+                    .policies
+                    .extend(groups.map(|at| (Steered::key_of_group(key, at), &**policy)));
             }
         }
         networks

@@ -5,7 +5,7 @@ use super::name_shares::{RegionShares, ShareSum};
 use crate::compile::names_by_group;
 use crate::outlook::{Answer, AnswerQuality, Outlooks};
 use crate::steer::Ranks;
-use gslb_model::{RegionId, SteeredName, Target};
+use gslb_model::{PoolId, RegionId, SteeredName, Target};
 use gslb_state::{Checks, State};
 use std::collections::BTreeSet;
 
@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 pub struct PossibleAnswers<'s> {
     /// The names, which share a pool and a policy. Never empty.
     pub names: Vec<&'s SteeredName>,
+    /// The pools of the names, each with its share while all are healthy. A standby has 0.
+    pub pools: Vec<(&'s PoolId, f64)>,
     pub regions: BTreeSet<RegionId>,
     /// The shares of the regions if every country sends equally many queries.
     pub uniform_shares: RegionShares,
@@ -35,7 +37,8 @@ pub fn possible_answers<'s>(
     let (mut outlooks, mut all) = (Outlooks::new(state), Vec::new());
     for (group, names) in names_by_group(&state.config) {
         let Some(outlook) = outlooks.get(group) else { continue };
-        let mut answers = PossibleAnswers { names, ..PossibleAnswers::default() };
+        let mut answers =
+            PossibleAnswers { names, pools: group.shares(state), ..PossibleAnswers::default() };
         let [assumed, seen] = [uniform, measured].map(|cells| {
             let add = |(ranks, _): &(Ranks, f64)| answers.add(&outlook.answers(ranks), checks);
             cells.classes_of(group).iter().map(add).collect::<BTreeSet<AnswerQuality>>()

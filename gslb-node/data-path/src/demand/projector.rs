@@ -17,8 +17,11 @@ pub struct Projector<'s> {
 impl<'s> Projector<'s> {
     pub fn new(state: &'s State) -> Self {
         let names = names_with_groups(&state.config);
-        let names =
-            names.map(|(name, group)| (Steered::key_of(name.name.wire()), (name, group))).collect();
+        let names = names
+            .map(|(name, at, group)| {
+                (Steered::key_of_group(Steered::key_of(name.name.wire()), at), (name, group))
+            })
+            .collect();
         Self { state, names, outlooks: HashMap::new() }
     }
 

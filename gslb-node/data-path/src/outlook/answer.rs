@@ -9,8 +9,8 @@ use std::net::IpAddr;
 #[derive(Clone, Debug)]
 pub struct Answer<'o> {
     pub kind: Kind,
-    /// The pool of `endpoints`, which may be the fallback pool.
-    pub pool: &'o Pool,
+    /// The pools of `endpoints`, or the fallback pool.
+    pub pools: Vec<&'o Pool>,
     /// The endpoints that the clients can get. Their shares add up to 1.
     pub endpoints: Vec<(&'o Endpoint, f64)>,
     /// The fallback addresses, if the clients get these instead of endpoints.
@@ -34,7 +34,36 @@ pub enum AnswerQuality {
     Servfail,
 }
 
-impl Answer<'_> {
+impl<'o> Answer<'o> {
+    /// Combines the answers of several pools, each with its fraction of the queries.
+    pub(super) fn mixed(kind: Kind, parts: impl Iterator<Item = (Self, f64)>) -> Self {
+        let (pools, endpoints, addresses) = (Vec::new(), Vec::new(), Vec::new());
+        let mut all =
+            Self { kind, pools, endpoints, addresses, all_down: None, is_servfail: false };
+        let mut answered = 0.0;
+        for (answer, part) in parts {
+            answered += if answer.endpoints.is_empty() { 0.0 } else { part };
+            all.pools.extend(answer.pools);
+            all.endpoints
+                .extend(answer.endpoints.into_iter().map(|(it, share)| (it, share * part)));
+            all.all_down = all.all_down.or(answer.all_down);
+            all.is_servfail |= answer.is_servfail;
+            all.addresses = answer.addresses;
+        }
+        all.endpoints.iter_mut().for_each(|(_, share)| *share /= answered);
+        all
+    }
+
+    /// Returns the endpoints with their pools.
+    pub fn endpoints_in_pools(&self) -> impl Iterator<Item = (&'o Pool, &'o Endpoint, f64)> {
+        self.endpoints.iter().filter_map(|&(endpoint, share)| {
+            let has_it = |pool: &&&Pool| {
+                pool.endpoints.as_ptr_range().contains(&std::ptr::from_ref(endpoint))
+            };
+            Some((*self.pools.iter().find(has_it)?, endpoint, share))
+        })
+    }
+
     /// Returns the addresses and CNAME targets that the clients can get.
     pub fn targets(&self) -> impl Iterator<Item = Target> {
         let own = self.endpoints.iter().map(|(endpoint, _)| endpoint.target.clone());
@@ -43,16 +72,14 @@ impl Answer<'_> {
 
     /// Returns the quality and share of each endpoint, or else of the whole answer.
     pub fn qualities(&self, checks: &Checks) -> Vec<(AnswerQuality, f64)> {
-        let rate = |(endpoint, share): &(&Endpoint, f64)| match checks.result(self.pool, endpoint) {
-            CheckResult::Failing => (AnswerQuality::Failing, *share),
-            _ if self.all_down == Some(AllDownAnswer::Fallback) => {
-                (AnswerQuality::Fallback, *share)
-            }
-            CheckResult::Passing => (AnswerQuality::Healthy, *share),
-            CheckResult::NoResult | CheckResult::Unchecked => (AnswerQuality::Unchecked, *share),
+        let rate = |(pool, endpoint, share)| match checks.result(pool, endpoint) {
+            CheckResult::Failing => (AnswerQuality::Failing, share),
+            _ if self.all_down == Some(AllDownAnswer::Fallback) => (AnswerQuality::Fallback, share),
+            CheckResult::Passing => (AnswerQuality::Healthy, share),
+            CheckResult::NoResult | CheckResult::Unchecked => (AnswerQuality::Unchecked, share),
         };
         match () {
-            _ if !self.endpoints.is_empty() => self.endpoints.iter().map(rate).collect(),
+            _ if !self.endpoints.is_empty() => self.endpoints_in_pools().map(rate).collect(),
             _ if !self.addresses.is_empty() => vec![(AnswerQuality::Fallback, 1.0)],
             _ if self.is_servfail => vec![(AnswerQuality::Servfail, 1.0)],
             _ => vec![(AnswerQuality::Nodata, 1.0)],

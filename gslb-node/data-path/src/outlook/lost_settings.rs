@@ -21,15 +21,15 @@ pub fn lost_settings(old: &State, new: &State) -> LostSettings {
     let is_steered = !(old.overrides.is_empty() && old.drills.running.is_empty())
         || old.weights.iter().next().is_some();
     let is_relevant = |group: &Group<'_>| is_steered || old.has_manual_failback(group.pool);
-    let groups = names_with_groups(&old.config).filter(|(_, group)| is_relevant(group));
-    let groups: HashMap<_, _> = groups.map(|(name, group)| (&name.name, group)).collect();
+    let groups = names_with_groups(&old.config).filter(|(.., group)| is_relevant(group));
+    let groups: HashMap<_, _> = groups.map(|(name, at, group)| ((&name.name, at), group)).collect();
     let mut pairs = BTreeMap::new();
-    for (name, group) in names_with_groups(&new.config) {
-        pairs.extend(groups.get(&name.name).map(|before| ((*before, group), &name.name)));
+    for (name, at, group) in names_with_groups(&new.config) {
+        pairs.extend(groups.get(&(&name.name, at)).map(|before| ((*before, group), &name.name)));
     }
     for ((before, after), name) in pairs {
         let outlooks = Outlook::for_group(old, before).zip(Outlook::for_group(new, after));
-        let Some((before, after)) = outlooks.filter(|(a, b)| a.source != b.source) else {
+        let Some((before, after)) = outlooks.filter(|(a, b)| a.sources().ne(b.sources())) else {
             continue;
         };
         let known = by_target(old, &before);
@@ -62,7 +62,12 @@ struct Settings<'o> {
 fn by_target<'o>(state: &State, outlook: &'o Outlook) -> BTreeMap<&'o Target, Settings<'o>> {
     let mut all = BTreeMap::new();
     // The settings in the name's own pool replace those in its fallback pool.
-    for pool in outlook.source.fallback.iter().chain([&outlook.source.view]).map(|view| &view.pool)
+    for pool in outlook
+        .source
+        .fallback
+        .iter()
+        .chain(outlook.sources().map(|it| &it.view))
+        .map(|view| &view.pool)
     {
         let mut own = Vec::from_iter(pool.endpoints.iter().map(|endpoint| {
             let ids @ (id, region) = (&pool.id, &endpoint.region);

@@ -25,6 +25,7 @@ pub(crate) fn baseline_state(state: &State) -> State {
     State {
         server_shares: Arc::clone(&state.server_shares),
         disputed: Arc::clone(&state.disputed),
+        shifts: Arc::clone(&state.shifts),
         ..state.clone().with_traffic(State::default().traffic())
     }
 }
@@ -37,8 +38,8 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
     let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
-        let Some(pool) = state.config.pools.get(group.pool) else { continue };
-        let short = reduced_regions(state, pool);
+        let pools = group.pools(state).filter_map(|id| state.config.pools.get(id));
+        let short = BTreeSet::from_iter(pools.flat_map(|pool| reduced_regions(state, pool)));
         if short.is_empty() {
             continue;
         }

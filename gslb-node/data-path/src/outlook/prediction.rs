@@ -2,12 +2,12 @@
 
 use super::Answer;
 use crate::compile::pool_view::{Kind, PoolView};
-use crate::compile::{AllDownAnswer, AnswerSource, Decider, Group, Outcome};
-use crate::steer::{Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares, tiers};
-use gslb_model::{AllDown, Client, Fallback, Filter, Policy, RegionId, Target};
+use crate::compile::{AllDownAnswer, AnswerSource, Decider, Outcome};
+use crate::steer::{Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
+use gslb_model::{AllDown, Client, Fallback, Policy, RegionId, Target};
 use gslb_state::State;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 use std::slice;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ pub(crate) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
 }
 
 /// The answers for the names of one pool and policy in one state.
-pub struct Outlook {
-    pub source: AnswerSource,
+pub(super) struct PoolOutlook {
+    pub(super) source: AnswerSource,
     classifier: Classifier,
     all_down: Option<AllDownAnswer>,
     /// `None` if no client gets endpoints. It is computed once, because the work grows with the size of the pool.
     steered: Option<SteeredPool>,
-    kinds: Vec<Kind>,
-    known: RefCell<HashMap<Ranks, Rc<Decision>>>,
+    pub(super) kinds: Vec<Kind>,
+    pub(super) known: RefCell<HashMap<Ranks, Rc<Decision>>>,
 }
 
 /// An owned [`Decider`].
@@ -40,7 +40,7 @@ struct SteeredPool {
 
 /// The decision for one client class. It refers to regions, not endpoints, so pools with the same regions can share it.
 #[derive(Default)]
-struct Decision {
+pub(super) struct Decision {
     /// The region choices for A queries, and for AAAA queries if those differ.
     parts: Vec<Vec<Part>>,
     shares: Shares,
@@ -48,8 +48,8 @@ struct Decision {
     fenced: Option<AllDownAnswer>,
 }
 
-impl Outlook {
-    pub fn new(state: &State, source: AnswerSource) -> Self {
+impl PoolOutlook {
+    pub(super) fn new(state: &State, source: AnswerSource) -> Self {
         let classifier = Classifier::new(state, source.policy.as_ref(), &source.view.pool);
         let (outcome, all_down) = source.outcome();
         let steered = match outcome {
@@ -66,53 +66,24 @@ impl Outlook {
         Self { source, classifier, all_down, steered, kinds, known: RefCell::default() }
     }
 
-    /// Returns `None` if the group's pool does not exist.
-    pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
-        Some(Self::new(state, AnswerSource::for_group(state, group)?))
-    }
-
-    /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
-    /// could prefer. `SampleClient::by_fence` then covers all clients.
-    pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
-        let mut source = AnswerSource::for_group(state, group)?;
-        if let Some(policy) = &mut source.policy {
-            let fences = policy.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
-            let (id, all_down) = (policy.id.clone(), policy.all_down.clone());
-            *policy =
-                Arc::new(Policy { id, filters: fences.cloned().collect(), all_down, ..**policy });
-        }
-        Some(Self::new(state, source))
-    }
-
     /// Ranks the regions for a client. Clients with equal ranks form a class.
-    pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
+    pub(super) fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
         self.classifier.ranks(client)
     }
 
     /// Returns the regions of the pool that no fence forbids for a class.
-    pub fn allowed(&self, ranks: &Ranks) -> Vec<(&RegionId, &RegionStatus)> {
-        let AnswerSource { policy, view, .. } = &self.source;
-        let tiers = tiers(policy.as_deref(), &view.regions(), &view.status, ranks);
+    pub(super) fn allowed(&self, ranks: &Ranks) -> Vec<(&RegionId, &RegionStatus)> {
+        let view = &self.source.view;
         let region = |at| Some((&view.regions.get::<usize>(at)?.id, view.status.get(at)?));
-        tiers.regions().iter().filter_map(region).collect()
+        self.source.allowed(ranks).iter().filter_map(region).collect()
     }
 
     /// Returns the shares of the regions in the answers to a class.
-    pub fn shares(&self, ranks: &Ranks) -> Shares {
+    pub(super) fn shares(&self, ranks: &Ranks) -> Shares {
         Arc::clone(&self.decision(ranks).shares)
     }
 
-    /// Returns the answers to a class, except for an address family that its regions or its fallback lack.
-    pub fn answers(&self, ranks: &Ranks) -> Vec<Answer<'_>> {
-        let mut all = Vec::from_iter(self.kinds.iter().map(|kind| self.answer(ranks, *kind)));
-        let has_records = |answer: &Answer<'_>| answer.targets().next().is_some();
-        if all.iter().any(has_records) {
-            all.retain(has_records);
-        }
-        all
-    }
-
-    pub fn answer(&self, ranks: &Ranks, kind: Kind) -> Answer<'_> {
+    pub(super) fn answer(&self, ranks: &Ranks, kind: Kind) -> Answer<'_> {
         let decision = self.decision(ranks);
         let view = self.steered.as_ref().map_or(&*self.source.view, |pool| &pool.view);
         let parts = if kind == Kind::V6 { decision.parts.last() } else { decision.parts.first() };
@@ -141,8 +112,13 @@ impl Outlook {
         };
         addresses.retain(|address| kind.matches(&Target::Address(*address)));
         let is_empty = endpoints.is_empty() && addresses.is_empty() && self.kinds.contains(&kind);
-        let is_servfail = is_empty && all_down != Some(AllDownAnswer::Nodata);
-        Answer { kind, pool: &view.pool, endpoints, addresses, all_down, is_servfail }
+        let is_denied = match all_down {
+            Some(AllDownAnswer::Nodata) => true,
+            Some(AllDownAnswer::Servfail) => false,
+            _ => kind == Kind::V6 && view.denies_failed_ipv6,
+        };
+        let is_servfail = is_empty && !is_denied;
+        Answer { kind, pools: vec![&view.pool], endpoints, addresses, all_down, is_servfail }
     }
 
     fn decision(&self, ranks: &Ranks) -> Rc<Decision> {
@@ -182,73 +158,11 @@ impl Outlook {
     }
 
     /// Returns whether both outlooks choose the same regions for every class, regardless of their endpoints.
-    fn chooses_same_regions(&self, other: &Self) -> bool {
+    pub(super) fn chooses_same_regions(&self, other: &Self) -> bool {
         let (Some(a), Some(b)) = (&self.steered, &other.steered) else { return false };
         (&a.view.status, &a.view.regions, a.view.is_up())
             == (&b.view.status, &b.view.regions, b.view.is_up())
             && (&a.serving, &a.policy, self.all_down) == (&b.serving, &b.policy, other.all_down)
             && (self.kinds == other.kinds || a.serving.iter().all(Option::is_none))
-    }
-}
-
-/// Number of outlooks that are kept, so that later pools can reuse their decisions.
-const RECENT_MAX: usize = 8;
-
-/// Creates the outlooks of one state. A pool reuses the decisions of a recent pool with the same regions, health and
-/// policy.
-pub(crate) struct Outlooks<'s> {
-    state: &'s State,
-    /// The newest outlook is first.
-    recent: VecDeque<Outlook>,
-}
-
-impl<'s> Outlooks<'s> {
-    pub(crate) fn new(state: &'s State) -> Self {
-        Self { state, recent: VecDeque::new() }
-    }
-
-    /// Returns `None` if the group's pool does not exist.
-    pub(crate) fn get(&mut self, group: Group<'_>) -> Option<&Outlook> {
-        let mut outlook = Outlook::for_group(self.state, group)?;
-        let alike = self.recent.iter().position(|recent| recent.chooses_same_regions(&outlook));
-        if let Some(alike) = alike.and_then(|at| self.recent.remove(at)) {
-            outlook.known = alike.known;
-        }
-        self.recent.truncate(RECENT_MAX - 1);
-        self.recent.push_front(outlook);
-        self.recent.front()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tests::{state, with_override};
-    use gslb_state::OverrideKind;
-    use gslb_test_traffic::TrafficFile;
-
-    #[test]
-    fn pools_share_decisions_only_with_equal_health() {
-        let mut file = TrafficFile::default();
-        file.region("fra");
-        file.region("iad");
-        for n in 0..3 {
-            file.pool(format!("p{n}"));
-            file.endpoint(format!("f{n}"), "fra").address(format!("192.0.2.1{n}"));
-            file.endpoint(format!("i{n}"), "iad").address(format!("192.0.2.2{n}"));
-        }
-        let state = with_override(&state(&file.finish()), "f1", OverrideKind::Drain);
-        let (mut deciders, ranks) = (Outlooks::new(&state), Ranks::new());
-        for (pool, inherited, endpoints) in
-            [("p0", 0, "f0 i0"), ("p1", 0, "i1"), ("p2", 1, "f2 i2")]
-        {
-            let id = pool.parse().unwrap();
-            let decider =
-                deciders.get(Group { pool: &id, policy: None, is_resolved: false }).unwrap();
-            assert_eq!(decider.known.borrow().len(), inherited, "{pool}");
-            let of = decider.answer(&ranks, Kind::V4).endpoints;
-            let ids: Vec<&str> = of.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
-            assert_eq!(ids.join(" "), endpoints);
-        }
     }
 }

@@ -5,9 +5,9 @@ use crate::compile::pool_view::PoolView;
 use crate::compile::{AllDownAnswer, AnswerSource, Decider, Group, names_by_group};
 use crate::steer::blend::WHOLE;
 use geo::Selector;
-use gslb_model::{Policy, PolicyId, PoolId, RegionId, SteeredName};
+use gslb_model::{DnsName, Policy, PolicyId, PoolId, RegionId, SteeredName};
 use gslb_state::State;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The names that share a pool and policy, while no region of that pool is up.
 #[derive(Clone, Debug)]
@@ -47,15 +47,17 @@ pub struct ShortTier<'s> {
     pub kept: u16,
 }
 
-/// Returns the names whose pool has no region up. Skips a pool whose only region was taken out by an operator but is
+/// Returns the names whose pools have no region up. Skips a pool whose only region was taken out by an operator but is
 /// healthy and still served.
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
     let down = groups.filter_map(|(group @ Group { pool, policy, .. }, names)| {
-        let answer_source = AnswerSource::for_group(state, group)?;
-        let all_down_answer = answer_source.outcome().1?;
+        let sources = group.pools(state).map(|pool| AnswerSource::for_pool(state, group, pool));
+        let down = sources.map(|source| source.and_then(|it| Some((it.outcome().1?, it))));
+        let down: Vec<_> = down.collect::<Option<_>>()?;
+        let (all_down_answer, _) = *down.iter().find(|(_, it)| it.view.pool.id == *pool)?;
         if all_down_answer == AllDownAnswer::All
-            && state.is_served_while_out(&answer_source.view.pool)
+            && down.iter().all(|(_, it)| state.is_served_while_out(&it.view.pool))
         {
             return None;
         }
@@ -70,9 +72,7 @@ impl Outlook {
     /// answer. Returns nothing if the whole pool is down, because a fence then makes no difference.
     pub(crate) fn cut_off(&self) -> Vec<(&Selector, Vec<RegionId>, Answer<'_>)> {
         let mut found = Vec::new();
-        for client in
-            SampleClient::by_fence(self).iter().skip(1).filter(|_| self.source.view.is_up())
-        {
+        for client in SampleClient::by_fence(self).iter().skip(1).filter(|_| self.is_up()) {
             let ranks = self.ranks(client);
             let Some(answer) = self.answers(&ranks).pop().filter(|it| it.all_down.is_some()) else {
                 continue;
@@ -116,8 +116,10 @@ pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
 pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
     let config = &state.config;
     let groups = names_by_group(config).into_keys();
-    let used: BTreeSet<(&PolicyId, &PoolId, bool)> =
-        groups.filter_map(|group| Some((group.policy?, group.pool, group.is_resolved))).collect();
+    let used = groups.flat_map(|group| {
+        group.pools(state).filter_map(move |pool| Some((group.policy?, pool, group.is_resolved)))
+    });
+    let used: BTreeSet<(&PolicyId, &PoolId, bool)> = used.collect();
     let mut short: Vec<ShortTier<'_>> = Vec::new();
     for (id, pool, is_resolved) in used {
         let (Some(policy), Some(declared_pool)) = (config.policies.get(id), config.pools.get(pool))
@@ -144,6 +146,54 @@ pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
         }
     }
     short
+}
+
+/// A pool whose failure other pools of its groups make up for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BypassedPool<'s> {
+    pub names: BTreeSet<&'s DnsName>,
+    /// The pools that are up in these groups.
+    pub instead: BTreeSet<&'s PoolId>,
+    /// Whether every name uses the pool only as a standby, so that no client is affected.
+    pub is_standby: bool,
+}
+
+/// Returns the pools that are down while another pool of their group is up, and the idle standbys with a region down.
+pub fn bypassed_pools(state: &State) -> BTreeMap<&PoolId, BypassedPool<'_>> {
+    let mut found: BTreeMap<&PoolId, BypassedPool<'_>> = BTreeMap::new();
+    if state.config.names.values().all(|name| name.pools.is_empty()) {
+        return found;
+    }
+    let (mut needed, mut regions_up) = (BTreeSet::new(), BTreeMap::new());
+    for (group, names) in names_by_group(&state.config) {
+        let pools = group.shares(state);
+        if group.split.is_none() {
+            needed.insert(group.pool);
+            continue;
+        }
+        // Whether any region is up, and whether all are.
+        let mut up = |id| -> (bool, bool) {
+            *regions_up.entry(id).or_insert_with(|| {
+                let regions = state.config.pools.get(id).map(|pool| state.regions_in(pool));
+                let up = Vec::from_iter(regions.iter().flatten().map(|(_, region)| region.is_up()));
+                (up.contains(&true), !up.contains(&false))
+            })
+        };
+        let is_served = pools.iter().any(|(id, share)| *share > 0.0 && up(*id).0);
+        let working = Vec::from_iter(pools.iter().map(|(id, _)| *id).filter(|id| up(*id).0));
+        for (id, share) in pools {
+            let (is_idle, (is_up, is_whole)) = (share <= 0.0 && is_served, up(id));
+            needed.extend((!is_idle).then_some(id));
+            if !working.is_empty() && (!is_up || (is_idle && !is_whole)) {
+                let pool = found.entry(id).or_default();
+                pool.names.extend(names.iter().map(|name| &name.name));
+                pool.instead.extend(working.iter().filter(|other| **other != id));
+            }
+        }
+    }
+    found.iter_mut().for_each(|(id, pool)| pool.is_standby = !needed.contains(id));
+    found.retain(|id, pool| pool.is_standby || regions_up.get(id).is_some_and(|(is_up, _)| !is_up));
+    found
 }
 
 #[cfg(test)]

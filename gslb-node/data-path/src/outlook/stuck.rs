@@ -26,7 +26,8 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
         let is_touched = |pool: &&Arc<Pool>| {
             pool.endpoints.iter().any(|it| taken_out(&state, pool, it).is_some())
         };
-        let touched = state.config.pools.get(group.pool).filter(is_touched);
+        let touched =
+            group.pools(&state).filter_map(|id| state.config.pools.get(id)).find(is_touched);
         let Some(outlook) = touched.and_then(|_| Outlook::eligible(&state, group)) else {
             continue;
         };
@@ -63,7 +64,7 @@ fn stuck_regions<'o>(
     ranks: &Ranks,
 ) -> BTreeMap<&'o RegionId, StillGet> {
     let (answers, mut found) = (outlook.answers(ranks), BTreeMap::new());
-    for Answer { kind, pool, endpoints, all_down, .. } in &answers {
+    for answer @ Answer { kind, pools, all_down, .. } in &answers {
         let get = match (all_down, kind) {
             (Some(AllDownAnswer::Fallback), _) => continue,
             (Some(AllDownAnswer::Nodata), _) => StillGet::Nodata,
@@ -72,15 +73,16 @@ fn stuck_regions<'o>(
             (_, Kind::V6) if answers.len() > 1 => StillGet::RegionV6,
             _ => StillGet::Region,
         };
-        let mut causes = Vec::from_iter(endpoints.iter().map(|(endpoint, _)| *endpoint));
+        let mut causes =
+            Vec::from_iter(answer.endpoints_in_pools().map(|(pool, endpoint, _)| (pool, endpoint)));
         if causes.is_empty() {
             let allowed = BTreeMap::from_iter(outlook.allowed(ranks));
             let is_planned = allowed.values().all(|status| !status.servable);
-            causes.extend(
-                pool.endpoints.iter().filter(|it| is_planned && allowed.contains_key(&it.region)),
-            );
+            let all =
+                pools.iter().flat_map(|pool| pool.endpoints.iter().map(move |it| (*pool, it)));
+            causes.extend(all.filter(|(_, it)| is_planned && allowed.contains_key(&it.region)));
         }
-        for region in causes.into_iter().filter_map(|endpoint| taken_out(state, pool, endpoint)) {
+        for region in causes.into_iter().filter_map(|(pool, it)| taken_out(state, pool, it)) {
             if *found.entry(region).or_insert(get) != get {
                 found.insert(region, StillGet::Region);
             }

@@ -35,6 +35,14 @@ impl RegionStatus {
     pub(super) fn is_turned_down(&self) -> bool {
         self.dial != Dial::WHOLE || self.capacity != Dial::WHOLE
     }
+
+    /// Returns whether the region takes all traffic that is steered to it.
+    pub(crate) fn takes_all(&self) -> bool {
+        self.up
+            && !self.awaits_failback
+            && self.kept_per_mille == super::blend::WHOLE
+            && !self.is_turned_down()
+    }
 }
 
 /// The health of the regions that were chosen. The variants are ordered from best to worst.

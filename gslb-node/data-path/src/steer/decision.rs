@@ -2,9 +2,10 @@
 //! allocate.
 
 use super::avoided::Avoided;
-use super::blend::{Part, Portion, WHOLE, portions, split_by_weight};
+use super::blend::{Part, Portion, portions, split_by_weight};
 use super::choice::{Basis, RegionStatus, Selection};
 use super::classifier::RankRows;
+use super::ipv4_lead::Ipv4Lead;
 use super::region_set::RegionSet;
 use super::stages::Stages;
 use super::tiers::{Candidate, Tiers, tiers};
@@ -24,6 +25,8 @@ pub struct Serving {
     pub down_status: Vec<RegionStatus>,
     /// The regions that are degraded as a whole, or in this family.
     pub avoided: Avoided,
+    /// For IPv6, the rule by which AAAA queries follow A queries. `None` before format generation 16.
+    pub lead: Option<Box<Ipv4Lead>>,
 }
 
 impl Serving {
@@ -83,6 +86,14 @@ impl<'s> Steering<'s> {
             explored_percent: 0,
         };
         if let Some(serving) = self.serving
+            && let Some(lead) = &serving.lead
+            && let Some(regions) = lead.regions(serving.healthy, decision.tiers.regions())
+        {
+            decision.tiers.retain(regions);
+            if !self.stages.is_some_and(Stages::is_manual) {
+                decision.avoided = lead.avoided;
+            }
+        } else if let Some(serving) = self.serving
             && let Some((regions, status)) = serving.among(decision.tiers.regions(), self.status)
         {
             decision.tiers.retain(regions);
@@ -181,15 +192,9 @@ impl Decision<'_> {
             is_regular &= selection.is_regular();
         });
         let is_second = |region: &usize| {
-            let takes_all = |status: &RegionStatus| {
-                status.up
-                    && !status.awaits_failback
-                    && status.kept_per_mille == WHOLE
-                    && !status.is_turned_down()
-            };
             worth_measuring.get(*region) == Some(&1)
                 && self.tiers.weight(*region) > 0
-                && self.status.get(*region).is_some_and(takes_all)
+                && self.status.get(*region).is_some_and(RegionStatus::takes_all)
         };
         let regions: RegionSet = self
             .tiers

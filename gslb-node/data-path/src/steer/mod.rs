@@ -25,9 +25,11 @@ pub mod classifier;
 mod decision;
 mod dial;
 pub mod explain;
+mod ipv4_lead;
 mod map_key;
 mod region_set;
 mod stages;
+mod standing;
 mod tiers;
 
 #[cfg(test)]
@@ -38,7 +40,9 @@ pub use blend::{Part, Portion, shares};
 pub use choice::{Basis, Choice, RegionStatus, Selection};
 pub use classifier::{Classifier, RankBuffer, RankRows, Ranks};
 pub use decision::{Decision, Serving, Steering};
+pub use ipv4_lead::{Ipv4Lead, family_tiers};
 pub use map_key::{Digest, MapKey, MapKeys};
 pub use region_set::RegionSet;
 pub use stages::{Stage, Stages};
+pub use standing::{Preference, Standing, Standings};
 pub use tiers::{Candidate, Tiers, tiers};

@@ -27,7 +27,7 @@ pub(crate) const RANKED: [(&str, &str); 4] = [
 
 /// Returns the serving set. Region `rN` has the address 192.0.2.N and the longitude N / 2. Clients in 10.1.0.0/16 are
 /// located at region `r7`, and 10.2.0.0/24 spans two locations. Region `r0` has a runtime weight of 50, and region `r1`
-/// has a running drill.
+/// has a running drill. Below each name, `pools` is a name with the same policy and several pools.
 pub(crate) fn published(regions: u8) -> Published {
     let mut file = TrafficFile::default();
     file.zone("z.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.253");
@@ -57,6 +57,12 @@ pub(crate) fn published(regions: u8) -> Published {
     }
     for (name, filters) in RANKED {
         steer(name, "web", filters);
+    }
+    for (name, _) in RANKED {
+        file.raw(&format!(
+            "[[names]]\nname = \"pools.{name}.z.example\"\npolicy = \"{name}\"\n\
+             pools = [{{ pool = \"web\" }}, {{ pool = \"filler\" }}, {{ pool = \"web\", sources = [\"10.0.0.0/8\"] }}]\n"
+        ));
     }
     let config = document::read(&file.finish(), None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));

@@ -99,16 +99,41 @@ fn build() -> Published {
     let both = Families { v4: true, v6: true, alias: false };
     let alias_only = Families { v4: false, v6: false, alias: true };
     let steered = vec![
-        SteeredSource { owner: www.wire(), kind: both, id: BY_LOCATION, records: &[] },
+        SteeredSource {
+            owner: www.wire(),
+            kind: both,
+            id: BY_LOCATION,
+            records: &[],
+            denies_aaaa: false,
+        },
         SteeredSource {
             owner: apex.wire(),
             kind: Families { v6: false, ..both },
             id: BY_LOCATION,
             records: &[],
+            denies_aaaa: false,
         },
-        SteeredSource { owner: weighted.wire(), kind: both, id: BY_WEIGHT, records: &[] },
-        SteeredSource { owner: apps.wire(), kind: alias_only, id: ALIAS, records: &[] },
-        SteeredSource { owner: down.wire(), kind: both, id: DOWN, records: &[] },
+        SteeredSource {
+            owner: weighted.wire(),
+            kind: both,
+            id: BY_WEIGHT,
+            records: &[],
+            denies_aaaa: false,
+        },
+        SteeredSource {
+            owner: apps.wire(),
+            kind: alias_only,
+            id: ALIAS,
+            records: &[],
+            denies_aaaa: false,
+        },
+        SteeredSource {
+            owner: down.wire(),
+            kind: both,
+            id: DOWN,
+            records: &[],
+            denies_aaaa: false,
+        },
     ];
     let mut sources: Vec<ZoneSource<'_>> = zones.iter().map(source).collect();
     sources[0].steered = steered;

@@ -1,9 +1,10 @@
-//! The form for changing a region, shared by the console and `top`. It converts to an API request or a `gslbctl`
+//! The form for changing a region or shifting a pool, shared by the console and `top`. It converts to an API request or a `gslbctl`
 //! command line.
 
+use crate::traffic::shift::per_mille;
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
-    ResumeRequest, WeightRequest,
+    ResumeRequest, ShiftRequest, WeightRequest,
 };
 use gslb_model::RegionId;
 use serde::Deserialize;
@@ -17,6 +18,11 @@ pub(crate) struct ChangeForm {
     pub(crate) action: String,
     #[serde(default)]
     pub(crate) weight: String,
+    /// The steered name and the pool of a shift. `weight` is then the share in percent, or empty to clear the shift.
+    #[serde(default)]
+    pub(crate) name: String,
+    #[serde(default)]
+    pub(crate) pool: String,
     #[serde(rename = "for", default)]
     pub(crate) lasts: String,
     /// Ramp time over which a drill moves traffic away. Empty means immediately.
@@ -33,6 +39,9 @@ pub(crate) struct ChangeForm {
     #[serde(default)]
     pub(crate) emergency: Option<String>,
 }
+
+/// The action that shifts a pool of a name instead of changing a region.
+const SHIFT: &str = "shift";
 
 /// The actions on a region, as pairs of URL parameter value and label.
 pub(crate) const ACTIONS: [(&str, &str); 7] = [
@@ -55,7 +64,24 @@ pub(crate) const TIMES: [&str; 6] = ["30m", "1h", "2h", "4h", "24h", "72h"];
 impl ChangeForm {
     /// Returns whether the action can be an emergency change.
     pub(crate) fn allows_emergency(&self) -> bool {
-        !matches!(self.action.as_str(), "resume" | "drill")
+        !matches!(self.action.as_str(), "resume" | "drill" | SHIFT)
+    }
+
+    pub(crate) fn is_shift(&self) -> bool {
+        self.action == SHIFT
+    }
+
+    fn shift_request(&self) -> Result<ChangeRequest, String> {
+        let share = non_blank(&self.weight).map(|percent| per_mille(&format!("{percent}%")));
+        Ok(ChangeRequest::Shift(ShiftRequest {
+            name: self.name.parse().map_err(|error| format!("name {:?}: {error}", self.name))?,
+            pool: self.pool.parse().map_err(|error| format!("pool {:?}: {error}", self.pool))?,
+            lasts: non_blank(&self.lasts).filter(|_| share.is_some()),
+            per_mille: share.transpose()?,
+            reason: self.reason.trim().to_owned(),
+            expect: None,
+            override_safety: self.override_safety.is_some(),
+        }))
     }
 
     pub(crate) fn is_emergency(&self) -> bool {
@@ -63,6 +89,9 @@ impl ChangeForm {
     }
 
     pub(crate) fn request(&self) -> Result<ChangeRequest, String> {
+        if self.is_shift() {
+            return self.shift_request();
+        }
         let region: RegionId =
             self.region.parse().map_err(|error| format!("region {:?}: {error}", self.region))?;
         let (reason, override_safety) =
@@ -143,6 +172,10 @@ impl ChangeForm {
                 format!("Set the weight of {region} to {} for {}", self.weight, self.lasts)
             }
             "weight" => format!("Set the weight of {region} to {}", self.weight),
+            SHIFT => match non_blank(&self.weight) {
+                Some(percent) => format!("Give {} {percent} % of {}", self.pool, self.name),
+                None => format!("Clear the shift of {} in {}", self.pool, self.name),
+            },
             "clear" => format!("Clear the override of {region}"),
             "resume" => format!("Fail back to {region}"),
             "drill" => format!("Start a drill on {region} for {}", self.lasts),
@@ -156,6 +189,7 @@ impl ChangeForm {
         let (all, moved) = (plan.forecast.queries, plan.forecast.moved.values().sum::<f64>());
         match () {
             () if is_refused => format!("{title}: this would be refused."),
+            () if self.is_shift() => format!("{title}."),
             () if all <= 0.0 => format!("{title}: no recent queries, so the effect is unknown."),
             () if plan.answers.is_some() => {
                 format!("{title}: clients stay in their regions, but some answers change.")
@@ -182,6 +216,16 @@ impl ChangeForm {
             "weight" => format!("set-weight {region} {}", quoted(&self.weight)),
             "down" | "up" => {
                 format!("force {region} {} --for {}", self.action, quoted(&self.lasts))
+            }
+            SHIFT => {
+                let share = match (non_blank(&self.weight), non_blank(&self.lasts)) {
+                    (None, _) => "--clear".to_owned(),
+                    (Some(percent), None) => quoted(&format!("{percent}%")),
+                    (Some(percent), Some(time)) => {
+                        format!("{} --for {}", quoted(&format!("{percent}%")), quoted(&time))
+                    }
+                };
+                format!("shift {} {} {share}", quoted(&self.name), quoted(&self.pool))
             }
             "clear" => format!("clear {region}"),
             "resume" => format!("failback {region}"),

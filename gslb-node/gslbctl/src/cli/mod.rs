@@ -38,7 +38,7 @@ use crate::show::{audit, events, explain, health, names, queries, region_loss, s
 use crate::snapshot::{Restore, SnapshotCommand};
 use crate::top::Top;
 use crate::traffic::{
-    clear, drain, failback, force, overrides, pause_probes, set_weight, unfreeze, weights,
+    clear, drain, failback, force, overrides, pause_probes, set_weight, shift, unfreeze, weights,
 };
 use crate::zone::ZoneCommand;
 use crate::{CtlError, Session};
@@ -93,6 +93,7 @@ commands! {
         #[command(subcommand)]
         Traffic(TrafficCommand),
         SetWeight(set_weight::SetWeight),
+        Shift(shift::Shift),
         Force(force::Force),
         Drain(drain::Drain),
         Clear(clear::Clear),

@@ -113,8 +113,7 @@ impl Names {
             let is_wanted = only.is_empty() || only.iter().any(|name| owner.is_in(name));
             let Some(zone) = config.zone_of(&owner).filter(|_| is_wanted) else { continue };
             let steered = config.names.get(&owner);
-            let pool = steered.and_then(|steered| config.pools.get(&steered.pool));
-            let is_alias = pool.is_some_and(|pool| pool.families(None).alias);
+            let is_alias = steered.is_some_and(|it| config.targets_in(it.pool_ids(), None).alias);
             let is_alias = types.remove(&CNAME) || (is_alias && !flattened.contains(&owner));
             types.extend(COMMON_TYPES);
             let policy = steered.and_then(|steered| config.policies.get(steered.policy.as_ref()?));

@@ -270,9 +270,9 @@ fn monitors(cluster: &Cluster<'_>) -> Outcome {
 }
 
 fn ttl(cluster: &Cluster<'_>) -> Outcome {
-    let Config { names, pools, .. } = cluster.config;
-    let slow = names.values().filter(|name| {
-        name.ttl > TTL_MAX_S && pools.get(&name.pool).is_some_and(|pool| pool.monitor.is_some())
+    let config = cluster.config;
+    let slow = config.names.values().filter(|name| {
+        name.ttl > TTL_MAX_S && config.pools_of(name).any(|pool| pool.monitor.is_some())
     });
     require_none(&format!("the TTL exceeds {TTL_MAX_S} s for"), slow.map(|name| &name.name))?;
     Ok(format!("every health-checked name has a TTL of at most {TTL_MAX_S} s"))

@@ -177,6 +177,14 @@ fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<Str
         format!("          by {}, prefix {}{class}", reply.places.label, decision.place_prefix),
     ];
     let policy = decision.policy.as_deref().unwrap_or("none: shared by region weight");
+    for (position, pool) in decision.pools.iter().flat_map(|all| &all.pools).enumerate() {
+        let [now, usual] = [pool.share, pool.usual_share].map(|it| format!("{:.1} %", it * 100.0));
+        let label = if position == 0 { "pools" } else { "" };
+        lines.push(format!(
+            "{label:10}{} gets {now} ({}; share in its group {usual})",
+            pool.pool, pool.standing
+        ));
+    }
     lines.push(format!("policy    {policy}, pool {}", decision.pool));
     if decision.steered != decision.name {
         lines.push(format!("name      matches {}", decision.steered));

@@ -85,7 +85,7 @@ impl Names {
             output.show(&reply, |o| {
                 let mut table = table(&["NAME", "POOL"]).if_empty("no matching steered names");
                 for line in &reply.names {
-                    let first = [Cell::from(&line.name), Cell::from(&line.pool)];
+                    let first = [Cell::from(&line.name), Cell::from(format_pools(line))];
                     table.cells(first.into_iter().chain(status_cells(&line.status)));
                 }
                 print_table(o, &table, reply.complete);
@@ -194,6 +194,18 @@ pub(crate) fn format_rcodes(rcodes: &BTreeMap<String, f64>) -> String {
         }
     };
     codes.into_iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+/// Formats the pools of a name with their shares, as in `blue 95 %, green 5 %, office (by source)`.
+pub(crate) fn format_pools(line: &gslb_api::NameLine) -> String {
+    let describe = |entry: &gslb_api::NamePool| match entry.sources.is_empty() {
+        true => format!("{} {}", entry.pool, gslb_api::percent(entry.share * 100.0)),
+        false => format!("{} (by source)", entry.pool),
+    };
+    match line.pools.is_empty() {
+        true => line.pool.clone(),
+        false => Vec::from_iter(line.pools.iter().map(describe)).join(", "),
+    }
 }
 
 #[cfg(test)]

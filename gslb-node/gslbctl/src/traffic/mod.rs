@@ -8,6 +8,7 @@ pub(crate) mod force;
 pub(crate) mod overrides;
 pub(crate) mod pause_probes;
 pub(crate) mod set_weight;
+pub(crate) mod shift;
 mod target;
 pub(crate) mod unfreeze;
 pub(crate) mod weights;

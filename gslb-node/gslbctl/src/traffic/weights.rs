@@ -4,9 +4,10 @@ use crate::print::{Table, ago, span};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{RuntimeWeightLine, WeightLine, WeightsReply};
+use gslb_api::{RuntimeWeightLine, ShiftLine, WeightLine, WeightsReply};
+use gslb_model::percent::format_per_mille;
 
-/// List the runtime weights, with their expiry and the revision that set them.
+/// List the runtime weights and shifts, with their expiry and the revision that set them.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  gslbctl weights\n  gslbctl weights --json | jq '.weights[] | .region, .changed'"
@@ -31,9 +32,30 @@ impl Weights {
                 table.row(&[region, &pool, weight, declared, &ends, changed, &since, actor]);
             }
             o.table(&table);
+            if !reply.shifts.is_empty() {
+                o.line("");
+                o.table(&shifts(&reply));
+            }
             print_staleness(o, reply.revision, &reply.read);
         })
     }
+}
+
+fn shifts(reply: &WeightsReply) -> Table {
+    let headings = ["NAME", "POOL", "SHIFTED TO", "ENDS", "SET AT", "SINCE", "WHO"];
+    let mut table = Table::new(&headings).optional(&["SET AT"]);
+    for ShiftLine { name, pool, per_mille, actor, at_ms, changed, expires_ms } in &reply.shifts {
+        let (ends, since) = match expires_ms {
+            _ if actor.is_empty() => ("unknown".to_owned(), String::new()),
+            Some(end) => (
+                format!("in {}", span(end.saturating_sub(reply.now_ms))),
+                ago(*at_ms, reply.now_ms),
+            ),
+            None => ("when cleared".to_owned(), ago(*at_ms, reply.now_ms)),
+        };
+        table.row(&[name, pool, &format_per_mille(*per_mille), &ends, changed, &since, actor]);
+    }
+    table
 }
 
 /// Describes when a runtime weight ends, and which weight follows it.

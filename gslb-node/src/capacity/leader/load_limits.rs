@@ -218,8 +218,10 @@ fn is_limited(state: &State, region: &RegionId) -> bool {
 fn step_intervals(state: &State) -> BTreeMap<&RegionId, Duration> {
     let mut pool_ttls = BTreeMap::<&PoolId, u64>::new();
     for name in state.config.names.values() {
-        let ttl = pool_ttls.entry(&name.pool).or_default();
-        *ttl = u64::from(name.ttl).max(*ttl);
+        for pool in name.pool_ids() {
+            let ttl = pool_ttls.entry(pool).or_default();
+            *ttl = u64::from(name.ttl).max(*ttl);
+        }
     }
     let mut intervals = BTreeMap::<&RegionId, Duration>::new();
     for pool in state.config.pools.values() {

@@ -6,6 +6,7 @@ use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
+use super::shift_notes::shift_notes;
 use super::site_notes::site_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
@@ -182,6 +183,7 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
 pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
     let notes = [
         weight_notes,
+        shift_notes,
         override_notes,
         address_notes,
         site_notes,

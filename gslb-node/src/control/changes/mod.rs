@@ -17,6 +17,7 @@ mod prior_state;
 pub(crate) mod routes;
 pub(crate) mod safety_rule;
 mod shared_addresses;
+mod shift_notes;
 mod site_change;
 mod site_notes;
 pub(crate) mod staying;

@@ -193,10 +193,10 @@ fn consequence_of_clear(state: &State, target: &OverrideTarget) -> String {
         down.all_down_answer == AllDownAnswer::All
             && pool.is_some_and(|pool| pool.endpoints.iter().any(|it| is_sick(pool, it)))
     });
-    match served.as_ref().and_then(|down| down.names.first()) {
-        Some(name) => format!(
-            "failed endpoints are served for {}, because no endpoint of pool {} is up (all_down = \"all\")",
-            name.name, name.pool
+    match served.as_ref().and_then(|down| Some((down.names.first()?, down.pool))) {
+        Some((name, pool)) => format!(
+            "failed endpoints are served for {}, because no endpoint of pool {pool} is up (all_down = \"all\")",
+            name.name
         ),
         None => "they stay out because their health checks fail".to_owned(),
     }

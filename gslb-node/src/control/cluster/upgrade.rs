@@ -12,9 +12,14 @@ use gslb_api::{
     AnswerChanges, ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind,
 };
 use gslb_data_path::compare::compare_all_answers;
+use gslb_data_path::outlook::names_losing_aaaa;
+use gslb_model::text::abbreviated_list;
 use gslb_state::command::{FinishUpgrade, SetGeneration};
 use gslb_state::{Command, Generation, RefusalCode, Reply, State};
 use std::sync::Arc;
+
+/// Maximum number of names that are listed as losing their AAAA records.
+const LISTED_NAMES_MAX: usize = 100;
 
 /// `POST /v1/upgrade/finish`: switches the cluster to the formats and steering rules of the running version, or
 /// previews that change. The change requires the admin role.
@@ -54,7 +59,9 @@ pub(crate) async fn finish_upgrade(
     reply.left_behind = left_behind(&reports, &state).await;
     reply.refused = refusal(&reply.left_behind, request.leave_behind);
     let turn = context.queues.turn(operator.principal.key()).await;
-    reply.answers = changed_answers(&changes, state, command.clone()).await?;
+    let (answers, lost_aaaa) = changed_answers(&changes, state, command.clone()).await?;
+    reply.answers = answers;
+    reply.changes.extend(lost_aaaa);
     drop(turn);
     if !request.plan {
         if let Some(reason) = reply.refused {
@@ -94,16 +101,20 @@ fn refusal(behind: &[LeftBehind], may_leave_behind: bool) -> Option<String> {
     (!others.is_empty() && !may_leave_behind).then(|| format!("{}. {remedy}", list(&others)))
 }
 
+/// Returns the answers that the command changes, and a sentence about the names that lose their AAAA records.
 async fn changed_answers(
     changes: &Changes,
     state: Arc<State>,
     command: Command,
-) -> Result<Option<AnswerChanges>> {
+) -> Result<(Option<AnswerChanges>, Option<String>)> {
     let tally = changes.features.capacity.collect_demand().await.tally;
     let work = move || {
-        let answers =
-            compare_all_answers(&state, &state.dry_run(command)?).with_demand(&tally, &state);
-        Ok((!answers.is_empty()).then_some(answers))
+        let after = state.dry_run(command)?;
+        let answers = compare_all_answers(&state, &after).with_demand(&tally, &state);
+        let names = abbreviated_list(names_losing_aaaa(&state, &after), LISTED_NAMES_MAX);
+        let lost =
+            (!names.is_empty()).then(|| format!("AAAA queries for {names} will get NODATA."));
+        Ok(((!answers.is_empty()).then_some(answers), lost))
     };
     run_low_priority("cannot compare the answers: see the node's log", work).await?
 }

@@ -1,6 +1,7 @@
 //! Notes on a new configuration: problems that already exist, and runtime settings that stay or end.
 
 use gslb_model::document::ToleratedErrors;
+use gslb_model::percent::format_per_mille;
 use gslb_model::{Config, Fault, Faults};
 use gslb_state::{RuntimeWeight, State};
 
@@ -20,7 +21,7 @@ pub(super) fn existing_problem_notes(
     Faults(new).or(known.iter().map(note).collect())
 }
 
-/// Returns a note for each runtime weight that states whether the weight stays in effect under the configuration
+/// Returns a note for each runtime weight and shift that states whether it stays in effect under the configuration
 /// `next`. Also returns a note for each override that `next` ends.
 pub(super) fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
     let weights = state.weights.iter().map(|((pool, region), runtime)| {
@@ -45,5 +46,16 @@ pub(super) fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
         let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
         format!("the {kind} on {target} (by {owner}: {reason}) ends, because {target} is no longer declared")
     });
-    weights.chain(lost).collect()
+    let shifts = state.shifts.iter().flat_map(|(name, all)| all.iter().map(move |it| (name, it)));
+    let shifts = shifts.filter_map(|(name, shift)| {
+        let (pool, share, actor) = (&shift.pool, format_per_mille(shift.per_mille), &shift.actor);
+        let new = next.names.get(name).map(AsRef::as_ref);
+        Some(match shift.survives(state.config.names.get(name)?, new) {
+            true => format!(
+                "pool {pool} of {name} is shifted to {share} (by {actor}); to clear it: gslbctl shift {name} {pool} --clear"
+            ),
+            false => format!("the shift of pool {pool} of {name} to {share} ends: the file changes these pools"),
+        })
+    });
+    weights.chain(shifts).chain(lost).collect()
 }

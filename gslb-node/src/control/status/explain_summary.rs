@@ -1,6 +1,8 @@
 //! Describes the answer of a steered name in one sentence.
 
-use gslb_api::{AllDownAction, DecisionBasis, ExplainedRegion, Explanation, StickyAssignment};
+use gslb_api::{
+    AllDownAction, DecisionBasis, ExplainedPools, ExplainedRegion, Explanation, StickyAssignment,
+};
 use gslb_model::pool::Families;
 use gslb_model::{DnsName, Pool, Target};
 use gslb_state::State;
@@ -31,6 +33,24 @@ fn families(state: &State, decision: &Explanation, pool: &Pool) -> Families {
 }
 
 pub(super) fn summary(state: &State, decision: &Explanation, rtype: &str) -> String {
+    let in_pool = summary_in_pool(state, decision, rtype);
+    let Some(ExplainedPools { resolver, source, pools }) = &decision.pools else { return in_pool };
+    if pools.is_empty() {
+        return format!("NODATA: no entry of the name serves queries from {resolver}");
+    }
+    let by_source =
+        source.as_ref().map(|it| format!("the source is in {it}, so ")).unwrap_or_default();
+    let used = pools.iter().filter(|pool| pool.share > 0.0);
+    let used = Vec::from_iter(used.map(|it| format!("{} ({:.1} %)", it.pool, it.share * 100.0)));
+    match used.len() {
+        1 => format!("{by_source}pool {} answers: {in_pool}", decision.pool),
+        _ => {
+            format!("{by_source}pools {} answer; in {}, {in_pool}", used.join(", "), decision.pool)
+        }
+    }
+}
+
+fn summary_in_pool(state: &State, decision: &Explanation, rtype: &str) -> String {
     let pool = state.config.pools.get(decision.pool.as_str());
     if !has_type(state, decision, rtype) {
         let pool = &decision.pool;
@@ -39,6 +59,13 @@ pub(super) fn summary(state: &State, decision: &Explanation, rtype: &str) -> Str
             "AAAA" => format!("NODATA: no endpoint of pool {pool} has an IPv6 address"),
             _ => format!("NODATA: pool {pool} has no such endpoint, so there is no {rtype}"),
         };
+    }
+    if decision.denies_aaaa {
+        let regions = shares(&decision.regions);
+        let place = if regions.is_empty() { "the fallback" } else { &regions };
+        return format!(
+            "NODATA: this client is steered to {place}, where no IPv6 endpoint is healthy"
+        );
     }
     if let Some(fence) = decision.fence.as_ref().filter(|fence| fence.lacks_type) {
         return format!(

@@ -2,12 +2,12 @@
 
 use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
-use gslb_api::{AnswerState, AnswerStatus, NameLine, PoolLine};
+use gslb_api::{AnswerState, AnswerStatus, NameLine, NamePool, PoolLine};
 use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
 use gslb_data_path::outlook::AnswerQuality;
 use gslb_data_path::wire::code::rcode;
-use gslb_model::{DnsName, Pool, PoolId, RegionId, Target};
-use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource};
+use gslb_model::{DnsName, Pool, PoolEntry, PoolId, RegionId, SteeredName, Target};
+use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource, shifted_groups};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Maximum number of answers that are listed for a name or pool.
@@ -51,19 +51,21 @@ impl Inputs<'_> {
         let observed: HashMap<(bool, &DnsName), &ClusterFailure> = (self.servfail.failures.iter())
             .map(|failure| ((failure.line.whole_zone, &failure.line.name), failure))
             .collect();
-        let (mut zone_failures, mut names) = (HashMap::new(), Vec::new());
+        let mut zone_failures = HashMap::new();
+        let mut names: BTreeMap<&DnsName, NameLine> = BTreeMap::new();
         let fence_problems = fences::problems_by_name(self.state);
         for group in possible_answers(self.state, self.checks, self.uniform, self.measured) {
-            let Some(sum) = group.names.first().and_then(|name| pools.get_mut(&name.pool)) else {
-                continue;
-            };
-            let (shared, mut is_served) = (sum.status_of(&group, &fence_problems), false);
-            let unused = sum.declared_regions.difference(&group.regions);
+            // A standby that is switched off does not degrade the name.
+            let used = group.pools.iter().filter(|(_, share)| *share > 0.0);
+            let used = Vec::from_iter(used.filter_map(|(id, _)| pools.get(id)));
+            let Some(worst) = used.iter().min_by_key(|sum| sum.base.0.rank()) else { continue };
+            let (shared, mut is_served) = (worst.status_of(&group, &fence_problems), false);
+            let declared = BTreeSet::from_iter(used.iter().flat_map(|sum| &sum.declared_regions));
+            let unused = declared.into_iter().filter(|region| !group.regions.contains(*region));
             let unused_regions: Vec<String> = unused.map(ToString::to_string).collect();
             for steered in &group.names {
                 let (name, mut status) = (&steered.name, shared.clone());
-                let declared_zone = config.zone_of(name).map(|zone| &zone.name);
-                let zone = declared_zone.unwrap_or(name);
+                let zone = config.zone_of(name).map_or(name, |zone| &zone.name);
                 let seen = observed.get(&(true, zone)).or_else(|| observed.get(&(false, name)));
                 match zone_failures.entry(zone).or_insert_with(|| zone_failure(zone)) {
                     Some(reason) => {
@@ -81,31 +83,76 @@ impl Inputs<'_> {
                 status.queries = self.rates.name_rate(name);
                 let rcodes = self.rates.by_rcode(name).into_iter();
                 status.rcodes = rcodes.map(|(code, rate)| (rcode::name(code), rate)).collect();
-                sum.add_name(&status);
-                let (pool, policy) = (steered.pool.to_string(), steered.policy.as_ref());
-                let policy = policy.map(ToString::to_string);
-                let measured = self.measured_shares.get(name);
-                let shares = match status.regions.is_empty() {
-                    true => RegionShares::new(),
-                    false => measured.unwrap_or(&group.uniform_shares).clone(),
+                // The rates of a name do not distinguish its sources, so they count for its main pool's group.
+                let is_main = group.pools.iter().any(|(id, _)| **id == steered.pool);
+                for (id, share) in &group.pools {
+                    if let Some(sum) = pools.get_mut(id) {
+                        sum.add_name(
+                            &status,
+                            if is_main { *share } else { 0.0 },
+                            group.pools.len() == 1,
+                        );
+                    }
+                }
+                let line = self.name_line(steered, &group, unused_regions.clone(), status);
+                let merged = match names.remove(name) {
+                    Some(other) if is_main => with_worst_state(line, other),
+                    Some(other) => with_worst_state(other, line),
+                    None => line,
                 };
-                names.push(NameLine {
-                    name: name.clone(),
-                    pool,
-                    policy,
-                    zone: declared_zone.cloned(),
-                    shares,
-                    shares_measured: measured.is_some(),
-                    unused_regions: unused_regions.clone(),
-                    status,
-                });
+                names.insert(name, merged);
             }
-            if is_served {
-                sum.regions.extend(group.regions);
-                sum.targets.extend(group.targets);
+            for (id, _) in group.pools.iter().filter(|_| is_served) {
+                if let Some((sum, pool)) = pools.get_mut(id).zip(config.pools.get(*id)) {
+                    sum.add_answers(&group, &self.state.with_addresses(pool));
+                }
             }
         }
-        Statuses { names, pools: pools.into_values().map(PoolSum::finish).collect() }
+        let pools = pools.into_values().map(PoolSum::finish).collect();
+        Statuses { names: names.into_values().collect(), pools }
+    }
+
+    fn name_line(
+        &self,
+        steered: &SteeredName,
+        group: &PossibleAnswers<'_>,
+        unused_regions: Vec<String>,
+        status: AnswerStatus,
+    ) -> NameLine {
+        let measured = self.measured_shares.get(&steered.name);
+        NameLine {
+            name: steered.name.clone(),
+            pool: steered.pool.to_string(),
+            pools: self.name_pools(steered),
+            policy: steered.policy.as_ref().map(ToString::to_string),
+            zone: self.state.config.zone_of(&steered.name).map(|zone| zone.name.clone()),
+            shares: match status.regions.is_empty() {
+                true => RegionShares::new(),
+                false => measured.unwrap_or(&group.uniform_shares).clone(),
+            },
+            shares_measured: measured.is_some(),
+            unused_regions,
+            status,
+        }
+    }
+
+    fn name_pools(&self, name: &SteeredName) -> Vec<NamePool> {
+        let groups = name.groups();
+        let describe = |entry: &PoolEntry| {
+            let shares = groups
+                .iter()
+                .flat_map(|it| it.entries.iter().zip(self.state.pool_shares(name, it)));
+            let own = shares.filter(|(other, _)| **other == entry).map(|(_, share)| share);
+            NamePool {
+                pool: entry.pool.to_string(),
+                weight: entry.weight,
+                sources: entry.sources.iter().map(ToString::to_string).collect(),
+                share: own.reduce(f64::min).unwrap_or_default(),
+                can_shift: name.entry_of(&entry.pool) == Some(entry)
+                    && !shifted_groups(name, &entry.pool).is_empty(),
+            }
+        };
+        name.pools.iter().map(describe).collect()
     }
 
     /// Returns the status of a name that its secondary zone hides, or `None` if the name is steered.
@@ -156,6 +203,14 @@ impl Inputs<'_> {
     }
 }
 
+/// Returns `line`, with the state of the name's clients in `other` if that state is worse.
+fn with_worst_state(mut line: NameLine, other: NameLine) -> NameLine {
+    if other.status.state.rank() < line.status.state.rank() {
+        (line.status.state, line.status.problem) = (other.status.state, other.status.problem);
+    }
+    line
+}
+
 fn servfail_status(problem: String, status: AnswerStatus) -> AnswerStatus {
     AnswerStatus { state: AnswerState::Servfail, problem: Some(problem), ..status }
 }
@@ -197,15 +252,31 @@ impl PoolSum {
         with_answers(status, &group.regions, &group.targets)
     }
 
-    fn add_name(&mut self, name: &AnswerStatus) {
+    /// Adds a name of which the pool gets `share`. If the pool has peers, their problems are not the pool's.
+    fn add_name(&mut self, name: &AnswerStatus, share: f64, is_alone: bool) {
         self.line.names += 1;
         let status = &mut self.line.status;
-        if name.state.rank() < status.state.rank() {
+        if name.state.rank() < status.state.rank()
+            && (is_alone || name.state != AnswerState::Degraded)
+        {
             (status.state, status.problem) = (name.state.clone(), name.problem.clone());
         }
-        status.queries += name.queries;
+        status.queries += name.queries * share;
         for (code, rate) in &name.rcodes {
-            *status.rcodes.entry(code.clone()).or_default() += rate;
+            *status.rcodes.entry(code.clone()).or_default() += rate * share;
+        }
+    }
+
+    /// Adds the answers of a group. If the group has several pools, adds only the endpoints of `pool`.
+    fn add_answers(&mut self, group: &PossibleAnswers<'_>, pool: &Pool) {
+        if group.pools.len() == 1 {
+            self.regions.extend(group.regions.iter().cloned());
+            self.targets.extend(group.targets.iter().cloned());
+            return;
+        }
+        for endpoint in pool.endpoints.iter().filter(|it| group.targets.contains(&it.target)) {
+            self.regions.insert(endpoint.region.clone());
+            self.targets.insert(endpoint.target.clone());
         }
     }
 

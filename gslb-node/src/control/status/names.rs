@@ -27,7 +27,7 @@ pub(crate) async fn names(
     let Listing { revision, read, complete, statuses, filter } =
         Listing::new(features, &reports, &clients, &params).await?;
     let mut names = statuses.names;
-    names.retain(|line| filter.matches(&line.name.to_string(), &line.pool, &line.status));
+    names.retain(|line| filter.matches(&line.name.to_string(), line.pool_ids(), &line.status));
     names.sort_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
     Ok(Json(NamesReply { revision, read, complete, names }))
 }
@@ -42,7 +42,7 @@ pub(crate) async fn pools(
     let Listing { revision, read, complete, statuses, filter } =
         Listing::new(features, &reports, &clients, &params).await?;
     let mut pools = statuses.pools;
-    pools.retain(|line| filter.matches(&line.pool, &line.pool, &line.status));
+    pools.retain(|line| filter.matches(&line.pool, [&line.pool].into_iter(), &line.status));
     pools.sort_by(|a, b| worst_first(&a.status, &b.status));
     Ok(Json(PoolsReply { revision, read, complete, pools }))
 }
@@ -107,9 +107,14 @@ struct Filter {
 }
 
 impl Filter {
-    fn matches(&self, name: &str, pool: &str, status: &AnswerStatus) -> bool {
+    fn matches<'p>(
+        &self,
+        name: &str,
+        mut pools: impl Iterator<Item = &'p String>,
+        status: &AnswerStatus,
+    ) -> bool {
         name.contains(&self.text)
-            && (self.pools.is_empty() || self.pools.contains(pool))
+            && (self.pools.is_empty() || pools.any(|pool| self.pools.contains(pool.as_str())))
             && !(self.only_problems && status.state == AnswerState::Ok)
     }
 }

@@ -20,8 +20,8 @@ use crate::members::quorum::critical_sites;
 use crate::{drills, emergency, latency};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, OldMeaning, ReadLabel, ReadParams, RollbackLine, StatusReply,
-    WeightLine, WeightsReply,
+    ClientsNow, ClientsState, OldMeaning, ReadLabel, ReadParams, RollbackLine, ShiftLine,
+    StatusReply, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
@@ -140,7 +140,7 @@ fn clients_now(inputs: &SummaryInputs<'_>) -> Option<ClientsNow> {
     })
 }
 
-/// `GET /v1/weights`: lists the runtime weights.
+/// `GET /v1/weights`: lists the runtime weights and shifts.
 pub(crate) async fn weights(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
@@ -155,7 +155,19 @@ pub(crate) async fn weights(
         })
     });
     let weights = lines.collect();
-    Ok(Json(WeightsReply { revision: state.revision(), read, now_ms: now_ms(&state), weights }))
+    let shifts = state.shifts.iter().flat_map(|(name, all)| {
+        all.iter().rev().map(|shift| ShiftLine {
+            name: name.to_string(),
+            pool: shift.pool.to_string(),
+            per_mille: shift.per_mille,
+            actor: shift.actor.clone(),
+            at_ms: shift.at_ms,
+            changed: shift.changed,
+            expires_ms: shift.expires_ms,
+        })
+    });
+    let (revision, shifts) = (state.revision(), shifts.collect());
+    Ok(Json(WeightsReply { revision, read, now_ms: now_ms(&state), weights, shifts }))
 }
 
 /// Returns the reason if this node's state is too stale to show which answers clients get.

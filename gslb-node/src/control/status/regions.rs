@@ -5,6 +5,7 @@ use super::endpoints::override_line;
 use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use crate::context::reports::answers_by_region;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
+use gslb_data_path::outlook::shortage::bypassed_pools;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, Region, RegionId};
 use gslb_state::{
@@ -40,7 +41,11 @@ pub(crate) fn regions(
         sums.get(region.as_str()).copied().unwrap_or_default()
     };
     let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
-    let mut gathered = gather(current);
+    let (mut gathered, bypassed) = (gather(current), bypassed_pools(state));
+    // A standby pool that is switched off does not count for the state of its regions.
+    let counts = |it: &&RegionPool| {
+        it.is_up || !bypassed.iter().any(|(id, pool)| pool.is_standby && id.as_str() == it.pool)
+    };
     let status = |region: &Region| {
         let RegionTotals { pools, override_kind, is_drilled, is_site_drilled } =
             gathered.remove(&region.id).unwrap_or_else(|| site_totals(current, &region.id));
@@ -52,10 +57,12 @@ pub(crate) fn regions(
             .loads
             .as_ref()
             .map_or(answers, |all| all.get(&region.id).copied().unwrap_or(0.0));
+        let counted =
+            Vec::from_iter(pools.iter().filter(|it| override_kind.is_some() || counts(it)));
         let is_sound = pools.iter().all(|pool| pool.sound >= usize::from(pool.min_healthy));
         RegionStatus {
             id: region.id.to_string(),
-            state: match (health_state(&pools, override_kind), full_drill(state, &region.id)) {
+            state: match (health_state(&counted, override_kind), full_drill(state, &region.id)) {
                 (HealthState::Down, Some(_)) => HealthState::Drill,
                 (HealthState::Down, None) if is_drilled => HealthState::Drill,
                 // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
@@ -179,7 +186,7 @@ pub(crate) fn runtime_weight_line(state: &State, key: &WeightKey) -> Option<Runt
     Some(RuntimeWeightLine { weight, actor, at_ms, changed, expires_ms, returns_to })
 }
 
-fn health_state(pools: &[RegionPool], override_kind: Option<OverrideKind>) -> HealthState {
+fn health_state(pools: &[&RegionPool], override_kind: Option<OverrideKind>) -> HealthState {
     let is_below_min = |pool: &RegionPool, healthy: usize| healthy < usize::from(pool.min_healthy);
     // A region that counts as up despite its failures is failing, even if the policies currently prefer other regions.
     let is_failing =
@@ -187,7 +194,7 @@ fn health_state(pools: &[RegionPool], override_kind: Option<OverrideKind>) -> He
     let up = pools.iter().filter(|pool| pool.is_up).count();
     match override_kind {
         _ if pools.is_empty() => HealthState::Unused,
-        _ if pools.iter().any(is_failing) => HealthState::Failing,
+        _ if pools.iter().copied().any(is_failing) => HealthState::Failing,
         Some(OverrideKind::Drain) if up == 0 => HealthState::Drained,
         Some(OverrideKind::ForceDown) if up == 0 => HealthState::ForcedDown,
         _ if up == 0 => HealthState::Down,
@@ -285,7 +292,7 @@ mod tests {
             (Vec::new(), Some(OverrideKind::Drain), Unused),
         ] {
             assert_eq!(
-                health_state(&pools, override_kind),
+                health_state(&Vec::from_iter(&pools), override_kind),
                 expected,
                 "{override_kind:?} {pools:?}"
             );

@@ -19,6 +19,7 @@ use gslb_api::{
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::moved;
 use gslb_data_path::outlook::shortage::{all_down_names, fenced_clients};
+use gslb_model::percent::format_per_mille;
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::{OverrideKind, OverrideTarget, StateSource};
 use std::collections::BTreeSet;
@@ -112,7 +113,13 @@ impl SummaryInputs<'_> {
     }
 
     fn client_impact(&self) -> Option<String> {
-        let causes = [Self::without_key, Self::zone_servfail, Self::failing_names, Self::moved];
+        let causes = [
+            Self::without_key,
+            Self::zone_servfail,
+            Self::failing_names,
+            Self::bypassed,
+            Self::moved,
+        ];
         causes.iter().find_map(|cause| cause(self)).or_else(|| held_summary(&self.answers.state))
     }
 
@@ -163,14 +170,19 @@ impl SummaryInputs<'_> {
         self.answers.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Moved)
     }
 
-    /// Describes the regions whose runtime weight differs from the weight in the traffic file.
+    /// Describes the regions whose runtime weight differs from the weight in the traffic file, and the shifts.
     fn weights(&self) -> String {
         let is_set = |region: &&RegionStatus| region.weight != region.declared;
         let set = self.regions.iter().filter(is_set).take(LISTED_REGIONS_MAX);
         let sentences = set.map(|region| {
             format!(" {} has weight {} (file: {}).", region.id, region.weight, region.declared)
         });
-        sentences.collect()
+        let state = &self.answers.state;
+        let shifts = state.shifts.iter().filter_map(|(name, all)| Some((name, all.last()?)));
+        let shifts = shifts.take(LISTED_REGIONS_MAX).map(|(name, shift)| {
+            format!(" {name} has {} shifted to {}.", shift.pool, format_per_mille(shift.per_mille))
+        });
+        sentences.chain(shifts).collect()
     }
 
     fn without_key(&self) -> Option<String> {
@@ -218,8 +230,7 @@ impl SummaryInputs<'_> {
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
         let names = down.iter().flat_map(|group| group.names.iter().copied());
         let names = busiest_first(names.map(|name| &name.name), &self.answers.rates);
-        let pools: BTreeSet<&PoolId> =
-            down.iter().flat_map(|it| &it.names).map(|it| &it.pool).collect();
+        let pools: BTreeSet<&PoolId> = down.iter().map(|it| it.pool).collect();
         let pools = pools.into_iter().filter_map(|id| self.answers.state.config.pools.get(id));
         let affected: BTreeSet<&str> =
             pools.flat_map(|pool| pool.regions()).map(RegionId::as_str).collect();
@@ -261,7 +272,8 @@ impl SummaryInputs<'_> {
         let config = &self.answers.state.config;
         let pools = config.pools.values().filter(|pool| predicate(pool));
         let pools: BTreeSet<&PoolId> = pools.map(|pool| &pool.id).collect();
-        let names = config.names.values().filter(|name| pools.contains(&name.pool));
+        let names =
+            config.names.values().filter(|name| name.pool_ids().any(|id| pools.contains(id)));
         busiest_first(names.map(|name| &name.name), &self.answers.rates)
     }
 
@@ -307,6 +319,17 @@ impl SummaryInputs<'_> {
             "Some clients of {listed} get endpoints that fail their health checks: {reason}."
         );
         Some(Problem { names, sentence })
+    }
+
+    /// Describes a pool that has failed while its regions work for other pools. If clients also change their regions, the
+    /// reason for that move matters more.
+    fn bypassed(&self) -> Option<String> {
+        let sentence = self.sentence(&WarningCode::PoolOut)?;
+        let is_whole_region = |region: &RegionStatus| {
+            !matches!(region.state, HealthState::Up | HealthState::Partial | HealthState::Unused)
+        };
+        (!self.regions.iter().any(is_whole_region) || self.moved().is_none())
+            .then(|| sentence + ".")
     }
 
     fn moved(&self) -> Option<String> {

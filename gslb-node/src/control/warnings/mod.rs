@@ -113,6 +113,7 @@ impl ClusterView<'_> {
             (WarningCode::VerdictsFrozen, frozen),
             (WarningCode::BalancerErrors, balancer_errors::warnings(state, self.balancer_probes)),
             (WarningCode::RegionUnreachable, lost_paths::warnings(state, self.remarks, now_ms)),
+            (WarningCode::PoolOut, pools::bypassed_findings(state, false)),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
             (WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             (WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
@@ -160,6 +161,7 @@ impl ClusterView<'_> {
                 members::upgrade::notes(self.nodes, self.state.generation),
             ),
             (WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
+            (WarningCode::PoolOut, pools::bypassed_findings(self.state, true)),
             (WarningCode::References, site_warnings::reference_notes(self.state, self.nodes)),
             (WarningCode::SiteLoss, site_warnings::site_loss_notes(self.state, &self.state.config)),
             (

@@ -4,7 +4,9 @@ use crate::context::text::format_span;
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
 use gslb_data_path::compile::pool_view::{Kind, PoolView};
-use gslb_data_path::outlook::shortage::{ShortTier, all_down_names, short_tiers};
+use gslb_data_path::outlook::shortage::{
+    BypassedPool, ShortTier, all_down_names, bypassed_pools, short_tiers,
+};
 use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName};
@@ -18,7 +20,7 @@ pub(crate) fn family_warnings(state: &State) -> Vec<String> {
     let pools = state.config.pools.values();
     let has_fence = |name: &&Arc<SteeredName>| is_fenced(state, name);
     let fenced: BTreeSet<&PoolId> =
-        state.config.names.values().filter(has_fence).map(|name| &name.pool).collect();
+        state.config.names.values().filter(has_fence).flat_map(|name| name.pool_ids()).collect();
     pools.flat_map(|pool| pool_family_warnings(state, pool, fenced.contains(&pool.id))).collect()
 }
 
@@ -33,6 +35,9 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
         let Some(Serving { healthy, up, .. }) = view.serving(kind) else { continue };
         let instead = match healthy.is_empty() {
+            true if view.denies_failed_ipv6 && kind == Kind::V6 => {
+                "are empty (NODATA), so clients use IPv4"
+            }
             true => "still contain these endpoints, because no other region has one that is up",
             false if has_fence => "use other regions, unless a fence excludes those",
             false => "use other regions",
@@ -45,6 +50,25 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
         }
     }
     warnings
+}
+
+/// Describes the pools that are down while other pools serve their names. `of_standbys` selects either the idle standbys,
+/// which affect no client, or all other pools.
+pub(crate) fn bypassed_findings(state: &State, of_standbys: bool) -> Vec<String> {
+    let pools = bypassed_pools(state).into_iter().filter(|(_, it)| it.is_standby == of_standbys);
+    let describe = |(pool, BypassedPool { names, instead, .. })| {
+        let names = format_names(&Vec::from_iter(names));
+        let instead = Vec::from_iter(instead.into_iter().map(PoolId::as_str)).join(" or ");
+        match of_standbys {
+            true => format!(
+                "standby pool {pool} of {names} is not up in all its regions; it gets no clients now"
+            ),
+            false => {
+                format!("no region of pool {pool} is up; its clients of {names} get pool {instead}")
+            }
+        }
+    };
+    pools.map(describe).collect()
 }
 
 pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {

@@ -16,7 +16,7 @@ const FRA: &str = "192.0.2.10";
 const IAD: &str = "198.51.100.10";
 const SIN: &str = "203.0.113.10";
 const AMS: &str = "203.0.113.10";
-const STABLE: &str = "192.0.2.10";
+
 const CANARY: &str = "192.0.2.20";
 
 const GERMANY: &str = "194.25.0.0/24";
@@ -32,6 +32,8 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     nearest_region(&mut lab);
     geo_default(&mut lab);
     canary(&mut lab);
+    blue_green(&mut lab);
+    internal_clients(&mut lab);
     sticky_sessions(&mut lab);
     data_residency(&mut lab);
     latency(&mut lab);
@@ -87,14 +89,26 @@ fn geo_default(lab: &mut Lab) {
 
 fn canary(lab: &mut Lab) {
     lab.follow("docs/recipes/canary.md");
-    let count = |address: &str| {
+    let count = |lab: &Lab, address: &str| {
         (0..1_000).filter(|_| lab.answer(&Query::new(NAME, "A")) == [address]).count()
     };
     // The expected count is 50, with a standard deviation of 7.
-    let to_canary = count(CANARY);
+    let to_canary = count(lab, CANARY);
     assert!((15..=95).contains(&to_canary), "{to_canary} of 1,000 answers");
-    lab.set_down(&["canary"]);
-    wait::until_true("all answers to go to stable", || count(STABLE) == 1_000);
+    lab.set_down(&["fra"]);
+    wait::until_true("all answers to go to stable in iad", || count(lab, IAD) == 1_000);
+}
+
+fn blue_green(lab: &mut Lab) {
+    lab.follow("docs/recipes/blue-green.md");
+    lab.gslbctl("undo --wait");
+    lab.expect(&Query::new(NAME, "A"), FRA);
+}
+
+fn internal_clients(lab: &mut Lab) {
+    lab.follow("docs/recipes/internal-clients.md");
+    lab.set_down(&["fra"]);
+    lab.expect(&client("10.1.0.0/24"), IAD);
 }
 
 fn sticky_sessions(lab: &mut Lab) {

@@ -19,6 +19,12 @@ use std::collections::HashMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct AnswerId(BodyId);
 
+impl AnswerId {
+    pub(in crate::compile) fn moved(self, offset: u32) -> Self {
+        Self(BodyId(self.0.0.wrapping_add(offset)))
+    }
+}
+
 /// An answer with its type, TTL and RDATA.
 pub(in crate::compile) type Rrset<'b> = (AnswerId, (u16, u32), Vec<&'b [u8]>);
 
@@ -29,6 +35,20 @@ impl AnswerBodies {
     #[inline(always)]
     pub fn get(&self, AnswerId(body): AnswerId) -> Option<StoredBody<'_>> {
         self.0.get(body)
+    }
+
+    /// Returns the TTL of an answer, in seconds.
+    pub fn ttl_s(&self, id: AnswerId) -> Option<u32> {
+        let [_, _, _, _, _, _, ttl @ ..] = *self.get(id)?.records().first_chunk::<10>()?;
+        Some(u32::from_be_bytes(ttl))
+    }
+
+    /// Returns the answers of all `parts` together, and for each part the offset by which its IDs [move](AnswerId::moved).
+    pub(in crate::compile) fn joined<'p>(
+        parts: impl Iterator<Item = &'p Self>,
+    ) -> Result<(Self, Vec<u32>), TableError> {
+        let (joined, offsets) = BodyArena::joined(parts.map(|part| &part.0))?;
+        Ok((Self(joined), offsets))
     }
 
     /// Returns the answer IDs in ascending order.

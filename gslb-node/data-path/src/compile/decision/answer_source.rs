@@ -1,11 +1,14 @@
 //! The inputs that determine the answers of steered names with the same pool and policy.
 
 use super::all_down_answer::AllDownAnswer;
+use super::groups::Group;
 use crate::compile::pool::pool_view::{Kind, PoolView};
-use crate::steer::{Basis, Classifier, Part, Ranks, RegionSet, Serving, Stages, Steering};
-use gslb_model::{AllDown, Config, Fallback, Policy, PolicyId, Pool, PoolId, SteeredName};
+use crate::steer::{
+    Basis, Classifier, Part, RankRows, Ranks, RegionSet, Serving, Stages, Steering, tiers,
+};
+use gslb_model::{AllDown, Fallback, PerRegion, Policy, Pool, PoolId, Region, SteeredName};
 use gslb_state::State;
-use std::collections::{BTreeMap, HashSet};
+
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -42,52 +45,26 @@ pub struct Decider<'s> {
     pub serving: [Option<Serving>; 2],
 }
 
-/// The settings that determine the answers of a steered name. Names in the same group are compiled together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Group<'s> {
-    pub pool: &'s PoolId,
-    pub policy: Option<&'s PolicyId>,
-    /// Whether alias endpoints are replaced by their addresses. This can differ between the names of one pool.
-    pub is_resolved: bool,
-}
-
-impl<'s> Group<'s> {
-    pub(crate) fn new(name: &'s SteeredName, is_resolved: bool) -> Self {
-        Self { pool: &name.pool, policy: name.policy.as_ref(), is_resolved }
-    }
-}
-
-/// Returns all steered names, each with its group.
-pub fn names_with_groups(config: &Config) -> impl Iterator<Item = (&SteeredName, Group<'_>)> {
-    let resolved: HashSet<_> = config.resolved_names().into_iter().map(|name| &name.name).collect();
-    config.names.values().map(move |name| {
-        let name: &SteeredName = name;
-        (name, Group::new(name, resolved.contains(&name.name)))
-    })
-}
-
-/// Returns the steered names of each group.
-pub fn names_by_group(config: &Config) -> BTreeMap<Group<'_>, Vec<&SteeredName>> {
-    let mut groups: BTreeMap<Group<'_>, Vec<&SteeredName>> = BTreeMap::new();
-    for (name, group) in names_with_groups(config) {
-        groups.entry(group).or_default().push(name);
-    }
-    groups
-}
-
 impl AnswerSource {
-    /// Returns the answer source of a group, or `None` if its pool does not exist.
-    pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
-        let pool = state.config.pools.get(group.pool)?;
+    /// Returns the answer source of one pool of a group, or `None` if the pool does not exist.
+    pub fn for_pool(state: &State, group: Group<'_>, pool: &PoolId) -> Option<Self> {
+        let pool = state.config.pools.get(pool)?;
         let policy = group.policy.and_then(|id| state.config.policies.get(id));
         let view = |pool: &_| Arc::new(PoolView::with_resolution(state, pool, group.is_resolved));
         Some(Self::new(state, pool, policy, view))
     }
 
-    /// Returns the answer source of a steered name. Alias endpoints are replaced by their addresses if the name
-    /// resolves aliases.
+    /// Returns the answer source of a steered name, or `None` if the name has several pools. Alias endpoints are
+    /// replaced by their addresses if the name resolves aliases.
     pub fn for_name(state: &State, name: &SteeredName) -> Option<Self> {
-        Self::for_group(state, Group::new(name, state.config.resolves_aliases(name)))
+        let group = Group::new(name, state.config.resolves_aliases(name));
+        Self::for_pool(state, group, &name.pool).filter(|_| name.pools.is_empty())
+    }
+
+    /// Returns the regions that no fence forbids for a client with these ranks. Does not allocate.
+    pub fn allowed(&self, ranks: &impl RankRows) -> RegionSet {
+        let regions: PerRegion<&Region> = self.view.regions.iter().map(AsRef::as_ref).collect();
+        tiers(self.policy.as_deref(), &regions, &self.view.status, ranks).regions()
     }
 
     /// Creates the answer source of a pool and policy. `view` returns the view of a pool.
@@ -158,7 +135,7 @@ impl<'s> Decider<'s> {
     pub fn new(view: &'s PoolView, policy: Option<&'s Policy>) -> Self {
         let failover = policy.and_then(Policy::failover);
         let stages = Stages::from_failover(failover, &view.regions(), &view.status);
-        let serving = [Kind::V4, Kind::V6].map(|kind| view.serving(kind));
+        let serving = view.servings(policy);
         Self { view, policy, stages, serving }
     }
 

@@ -52,6 +52,11 @@ impl StickyClient {
         let hash = mix(client(address, length), draw_key);
         Self { region: if salt == 0 { hash } else { mix(hash, salt.into()) }, endpoint: hash }
     }
+
+    /// Returns the hash that selects the client's pool, independently of its region.
+    pub(crate) fn pool(self) -> u64 {
+        mix(mix(self.region, 0x706f_6f6c), self.region)
+    }
 }
 
 impl From<u64> for StickyClient {
@@ -72,7 +77,12 @@ impl StickySalts {
             // Per-region records have keys of their own, and must come from the same region as the addresses.
             let types = steered.records.keys().filter_map(|type_name| type_number(type_name));
             let key = Steered::key_of(name.wire());
-            salts.extend(types.chain([0]).map(|rtype| (key ^ u64::from(rtype), salt)));
+            for rtype in types.chain([0]) {
+                let groups = 0..steered.groups().len().max(1);
+                salts.extend(
+                    groups.map(|at| (Steered::key_of_group(key ^ u64::from(rtype), at), salt)),
+                );
+            }
         }
         salts.sort_unstable();
         Self(salts.into())

@@ -211,9 +211,13 @@ impl World {
     /// Returns the share of each region in the answers to each network.
     fn region_shares(&self) -> Vec<BTreeMap<usize, f64>> {
         let (pool, policy) = ("web".parse().unwrap(), "fast".parse().unwrap());
-        let group =
-            crate::compile::Group { pool: &pool, policy: Some(&policy), is_resolved: false };
-        let source = AnswerSource::for_group(&self.state, group).unwrap();
+        let group = crate::compile::Group {
+            pool: &pool,
+            policy: Some(&policy),
+            is_resolved: false,
+            split: None,
+        };
+        let source = AnswerSource::for_pool(&self.state, group, &pool).unwrap();
         let (Outcome::Regions(decider), _) = source.outcome() else { panic!() };
         let classifier = Classifier::new(&self.state, source.policy.as_ref(), &source.view.pool);
         let shares_of = |network: &Network| {

@@ -2,7 +2,7 @@
 //!
 //! `answer_source` runs a policy over the view of a pool. `decisions` turns the chosen regions into the rows of a
 //! `table`, and `answer_bodies` holds the encoded answers that the rows refer to. `known_tables` shares one table
-//! between pools that have the same decisions.
+//! between pools that have the same decisions. `pool_choice` combines the tables of a name with several pools.
 
 pub(super) mod all_down_answer;
 pub(super) mod answer_bodies;
@@ -11,7 +11,9 @@ mod blended_rows;
 pub(super) mod class_answers;
 pub mod client_hash;
 pub(super) mod decisions;
+pub(super) mod groups;
 pub(super) mod known_tables;
+pub mod pool_choice;
 pub(super) mod region_records;
 mod sample;
 pub mod sticky;

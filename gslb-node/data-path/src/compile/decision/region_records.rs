@@ -31,6 +31,10 @@ impl RegionRecordSet<'_> {
     ) -> Vec<Vec<u8>> {
         let Some(id) = view.regions.get(region).map(|region| &region.id) else { return Vec::new() };
         let addresses = |has_hint: bool, kind| -> Vec<u8> {
+            // If the family has failed in this region, its address answers come from other regions or are denied.
+            let is_dropped =
+                view.denies_failed_ipv6 && basis == Basis::Up && !view.has_healthy(region, kind);
+            let has_hint = has_hint && !is_dropped;
             let endpoints =
                 if has_hint { view.served_endpoints(region, basis, kind) } else { Vec::new() };
             endpoints.into_iter().flat_map(octets).collect()

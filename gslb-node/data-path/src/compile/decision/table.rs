@@ -11,6 +11,7 @@
 //! are therefore also evenly spread for each region.
 
 use super::answer_bodies::AnswerId;
+use super::pool_choice::PoolChoice;
 use super::sticky::StickyRow;
 use crate::compile::ranked::Ranked;
 use crate::wire::ede::Ede;
@@ -76,6 +77,8 @@ pub struct Table {
     /// The data for ranking regions at query time. It serves all clients if the region set has no class table, and
     /// otherwise the classes whose row has no answers.
     ranked: Option<Box<Ranked>>,
+    /// The tables of the pools, if the name has several. This table then has no rows.
+    pools: Option<Box<PoolChoice>>,
 }
 
 /// The range of a row's answers in the table, and the sum of their weights.
@@ -160,6 +163,14 @@ impl Table {
     /// Returns the data for ranking regions at query time, or `None` if every class has a precomputed row.
     pub fn ranked(&self) -> Option<&Ranked> {
         self.ranked.as_deref()
+    }
+
+    pub fn pools(&self) -> Option<&PoolChoice> {
+        self.pools.as_deref()
+    }
+
+    pub(in crate::compile) fn of_pools(pools: PoolChoice) -> Self {
+        Self { pools: Some(Box::new(pools)), ..Self::default() }
     }
 
     pub(super) fn with_ranked(self, ranked: Option<Ranked>) -> Self {
@@ -267,6 +278,7 @@ impl TableBuilder {
             sticky: sticky.into(),
             ede,
             ranked: None,
+            pools: None,
         }
     }
 

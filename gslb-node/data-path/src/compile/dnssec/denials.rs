@@ -5,7 +5,7 @@ use super::name_hash::{self, NameHash, name_hash};
 use super::signing::Signer;
 use crate::compile::BodyId;
 use crate::compile::bodies::Proof;
-use crate::compile::names::NamesBuilder;
+use crate::compile::names::{Denied, NamesBuilder};
 use crate::compile::zone::build::{ZoneError, text};
 use crate::compile::zone::tree::{Node, Tree};
 use crate::wire::body::{BodyEncoder, Owner, Section};
@@ -138,12 +138,13 @@ impl<'a> Denials<'a> {
         self.list.partition_point(is_before).checked_sub(1)
     }
 
-    /// Returns the NSEC or NSEC3 RDATA of a steered name, with the steered types removed from the type bitmap. It is
+    /// Returns the NSEC or NSEC3 RDATA of a steered name, with the `denied` types removed from the type bitmap. It is
     /// used while the name has no records to serve.
-    pub(in crate::compile) fn without_addresses<'n>(
+    pub(in crate::compile) fn without_types<'n>(
         &self,
         tree: &Tree<'n>,
         node: &Node<'n>,
+        denied: Denied,
     ) -> Vec<u8> {
         let own = self.own(node.owner);
         let is_hashed = self.hashes.is_some();
@@ -158,6 +159,9 @@ impl<'a> Denials<'a> {
         let mut types = types(tree, node, is_hashed).unwrap_or_default();
         let by_region = tree.steered(node).map_or(&[][..], |steered| steered.records);
         types.retain(|rtype| {
+            if denied == Denied::Aaaa {
+                return *rtype != rtype::AAAA;
+            }
             let is_steered = [rtype::A, rtype::AAAA, rtype::CNAME].contains(rtype);
             !is_steered && by_region.iter().all(|(regional_type, _)| regional_type != rtype)
         });

@@ -4,7 +4,7 @@ use crate::compile::decision::answer_source::{AnswerSource, Outcome};
 use crate::compile::decision::client_hash::sticky_network;
 use crate::compile::maps::{OwnTable, Rankers};
 use crate::compile::pool::pool_view::Kind;
-use crate::compile::published::Published;
+use crate::compile::published::{Published, Steered};
 use crate::steer::{Classifier, MapKey, MapKeys, RankBuffer, Ranks};
 use crate::wire::code::rtype;
 use geo::{ClassTable, Country, PlaceTable, Prefix};
@@ -34,6 +34,14 @@ impl Asker {
             Self::Source(address) => address,
             Self::Subnet { client, .. } => client,
             Self::Prefix { subnet, .. } => subnet.address(),
+        }
+    }
+
+    /// Returns the source address of the query, which `sources` matches.
+    pub(super) fn source(self) -> IpAddr {
+        match self {
+            Self::Source(address) => address,
+            Self::Subnet { resolver, .. } | Self::Prefix { resolver, .. } => resolver,
         }
     }
 
@@ -76,11 +84,11 @@ impl Published {
     pub fn lookup(&self, name: &DnsName) -> Lookup {
         let steered =
             [rtype::A, rtype::AAAA].into_iter().find_map(|qtype| self.find_steered(name, qtype));
-        if steered.is_some_and(|steered| steered.map.is_some()) {
-            Lookup::OwnTable
-        } else {
-            Lookup::PerQuery
-        }
+        let has_map = |steered: &Steered| match steered.table.pools() {
+            Some(pools) => pools.members().all(|member| member.steered.map.is_some()),
+            None => steered.map.is_some(),
+        };
+        if steered.is_some_and(has_map) { Lookup::OwnTable } else { Lookup::PerQuery }
     }
 }
 

@@ -3,11 +3,12 @@
 //! `client` ranks the regions for the client. This module then describes each filter, and `regions` the outcome.
 
 mod client;
+mod pools;
 mod regions;
 
 pub use client::{Asker, Lookup, client_in};
 
-use super::decision::answer_source::{AnswerSource, Decider};
+use super::decision::answer_source::Decider;
 use super::decision::class_answers::ClassAnswers;
 use super::decision::client_hash::{StickyClient, draw_key};
 use super::pool::pool_view::{Kind, PoolView};
@@ -16,11 +17,12 @@ use crate::steer::explain::{Step, explain as trace};
 use crate::steer::{Basis, Part};
 use client::{Classified, classify};
 use geo::PlaceTable;
-use gslb_api::{DecisionBasis, ExplainedFence, ExplainedStep, Explanation};
+use gslb_api::{DecisionBasis, ExplainedFence, ExplainedPools, ExplainedStep, Explanation};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::percent::format_per_mille;
 use gslb_model::{DnsName, Endpoint, Failover, Filter, Policy, SteeredName};
 use gslb_state::State;
+use pools::{ChosenPool, Question};
 use regions::{chosen_regions, regions};
 use std::collections::BTreeSet;
 use std::iter::successors;
@@ -39,17 +41,19 @@ pub fn explain(
 ) -> Option<Explanation> {
     let client = origin.address();
     let steered = find(state, name)?;
-    let answer_source = AnswerSource::for_name(state, steered)?;
+    let (address, length) = origin.sticky_network();
+    let salt = state.sticky.salts.get(&steered.name).copied().unwrap_or(0);
+    let sticky_client = StickyClient::new(draw_key(state), salt, (address, length));
+    let question = Question { state, geoip, name: steered, origin, kind, lookup, sticky_client };
+    let ChosenPool { source: answer_source, pools, scope: pool_scope } = question.choose_pool()?;
     let (view, policy) = (&*answer_source.view, answer_source.policy.as_deref());
     let pool = &view.pool;
     let (location, prefix) = geoip.place_of(client);
     let Classified { class, scope, ranks } = classify(state, geoip, &answer_source, origin, lookup);
     let answers = ClassAnswers::new(&answer_source, &ranks);
-    let (address, length) = origin.sticky_network();
     // The scope of a sticky answer is no wider than the client's network.
-    let scope = if answers.depends_on_network() { scope.max(length) } else { scope };
-    let salt = state.sticky.salts.get(&steered.name).copied().unwrap_or(0);
-    let sticky_client = StickyClient::new(draw_key(state), salt, (address, length));
+    let scope =
+        if answers.depends_on_network() { scope.max(length) } else { scope }.max(pool_scope);
     let (outcome, all_down_answer) = answer_source.outcome_for(&ranks);
     let (own, fallback) = chosen_regions(state, view, (&outcome, all_down_answer), &ranks, kind);
     let own = own.assign(&answers, sticky_client);
@@ -77,7 +81,9 @@ pub fn explain(
         all_down: all_down_answer.map(|all_down_answer| all_down_answer.keyword().into()),
         regions: regions(state, view, &own),
         fallback,
-        varies: Some(answers.varies(kind)),
+        varies: Some(answers.varies(kind) || pools.as_ref().is_some_and(ExplainedPools::is_split)),
+        denies_aaaa: kind == Kind::V6 && view.denies_failed_ipv6 && answers.lacks(kind),
+        pools,
         sticky: own.assignment((address, length)),
         fence: fence(view, &trace, &answers, kind),
     })
@@ -98,7 +104,9 @@ fn fence(
     let has_type = |endpoint: &Endpoint| family.matches(&endpoint.target);
     (allowed.len() < view.regions.len()).then(|| ExplainedFence {
         regions: regions.map(|region| region.id.to_string()).collect(),
-        lacks_type: view.pool.endpoints.iter().any(has_type) && answers.lacks(kind),
+        lacks_type: view.pool.endpoints.iter().any(has_type)
+            && answers.lacks(kind)
+            && !(kind == Kind::V6 && view.denies_failed_ipv6),
     })
 }
 

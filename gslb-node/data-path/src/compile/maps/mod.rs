@@ -18,7 +18,7 @@ pub(super) use ranker::{Ranker, Rankers};
 
 use crate::steer::{Classifier, MapKey, Ranks};
 use geo::{ClassTable, PlaceTable};
-use gslb_model::SteeredName;
+use gslb_model::{PolicyId, PoolId};
 use gslb_state::State;
 use limits::{Budget, Size};
 use needed::NeededMaps;
@@ -168,9 +168,9 @@ impl Maps {
         self.tried = tried.active;
     }
 
-    /// Returns how the clients of a name are classified, or `None` if its policy does not depend on location.
-    pub(super) fn classes_for(&self, name: &SteeredName) -> Option<&Classes> {
-        self.active.classes.get(self.active.needed.number(name)?)
+    /// Returns how the clients of a pool are classified, or `None` if the policy does not depend on location.
+    pub(super) fn classes_for(&self, pool: &PoolId, policy: Option<&PolicyId>) -> Option<&Classes> {
+        self.active.classes.get(self.active.needed.number(pool, policy?)?)
     }
 
     pub(super) fn tables(&self) -> &[Arc<ClassTable>] {

@@ -1,9 +1,9 @@
 //! Lists the region sets of a state, in order of priority for getting their own class table.
 
-use crate::compile::decision::answer_source::{Group, names_by_group};
+use crate::compile::decision::groups::names_by_group;
 use crate::steer::{Classifier, Digest, MapKey, MapKeys};
 use gslb_model::latency::Measured;
-use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, SteeredName, Target};
+use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, Target};
 use gslb_state::{Feature, State};
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -61,7 +61,11 @@ impl NeededMaps {
         let (mut sets, mut numbers) = (Vec::new(), HashMap::new());
         let mut networks: HashMap<(Digest, Option<Digest>), usize> = HashMap::new();
         let mut measured_networks = None;
-        for (Group { pool, policy, .. }, names) in names_by_group(config) {
+        let by_group = names_by_group(config);
+        let pools = by_group.iter().flat_map(|(group, names)| {
+            group.pools(state).map(move |pool| (pool, group.policy, names))
+        });
+        for (pool, policy, names) in pools {
             let policy = policy.and_then(|id| config.policies.get(id));
             let policy = policy
                 .filter(|policy| policy.filters.iter().any(|filter| filter.depends_on_location()));
@@ -104,8 +108,8 @@ impl NeededMaps {
             && self.ranks_all == state.steers_with(Feature::FullRanking)
     }
 
-    /// Returns the index of a name's region set, or `None` if its policy does not depend on location.
-    pub(super) fn number(&self, name: &SteeredName) -> Option<usize> {
-        self.numbers.get(&name.pool)?.get(name.policy.as_ref()?).copied()
+    /// Returns the index of a pool's region set, or `None` if the policy does not depend on location.
+    pub(super) fn number(&self, pool: &PoolId, policy: &PolicyId) -> Option<usize> {
+        self.numbers.get(pool)?.get(policy).copied()
     }
 }

@@ -4,8 +4,8 @@ use super::denial_order::DenialOrder;
 use super::lookup::{Base, EMPTY, HashSlot, Names, Negative};
 use super::overlay::{Piece, Soa};
 use super::record::{NameDraft, WILDCARD_OFFSET};
-use super::slot::{Redirect, RedirectId, Slot, SteeredId};
-use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder, BodyId};
+use super::slot::{Redirect, RedirectId, Slot, SteeredId, SteeredNodata};
+use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder};
 use crate::wire::name;
 use gslb_model::DnsName;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ pub struct NamesBuilder {
     pub bodies: BodyArenaBuilder,
     first_zone: u32,
     zones: Vec<Negative>,
-    nodata: Vec<u32>,
+    nodata: Vec<SteeredNodata>,
     first_redirect: u32,
     redirects: Vec<Redirect>,
     /// The hash of every name, and the arena offset of its lookup record.
@@ -85,14 +85,14 @@ impl NamesBuilder {
         Arc::make_mut(&mut self.denials).get_mut(zone as usize)
     }
 
-    /// Sets the NODATA answer that a steered name gives when it has no records to serve.
-    pub fn set_nodata(&mut self, SteeredId(id): SteeredId, body: BodyId) {
+    /// Sets the NODATA answers that a steered name gives when it has no records to serve.
+    pub fn set_nodata(&mut self, SteeredId(id): SteeredId, answers: SteeredNodata) {
         let at = id as usize;
         if self.nodata.len() <= at {
-            self.nodata.resize(at + 1, Names::NOWHERE);
+            self.nodata.resize(at + 1, SteeredNodata::default());
         }
         if let Some(nodata) = self.nodata.get_mut(at) {
-            *nodata = body.0;
+            *nodata = answers;
         }
     }
 

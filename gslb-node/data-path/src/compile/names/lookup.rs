@@ -3,7 +3,7 @@
 use super::denial_order::DenialOrder;
 use super::overlay::{Overlay, Soa};
 use super::record::{Kind, NONE, Record};
-use super::slot::{Redirect, RedirectId, Slot, SteeredId};
+use super::slot::{Denied, Redirect, RedirectId, Slot, SteeredId, SteeredNodata};
 use crate::compile::bodies::{BodyArena, BodyId, StoredBody};
 use crate::wire::name::{self, NameBuffer};
 use crate::wire::question::Question;
@@ -19,8 +19,8 @@ pub struct Names {
     /// The ordered denial records of each zone, by zone number. The list ends at the last signed zone.
     pub(super) denials: Arc<Vec<DenialOrder>>,
     pub has_signatures: bool,
-    /// The body ID of each steered name's NODATA answer, by steered ID. [`Names::NOWHERE`] marks a missing answer.
-    pub(super) nodata: Box<[u32]>,
+    /// The NODATA answers of each steered name, by steered ID.
+    pub(super) nodata: Box<[SteeredNodata]>,
     pub(super) deepest: u8,
 }
 
@@ -78,9 +78,8 @@ impl Names {
     }
 
     /// Returns the zone's NODATA answer for a steered name.
-    pub fn nodata(&self, id: SteeredId) -> Option<StoredBody<'_>> {
-        let body = self.nodata.get(id.0 as usize).filter(|body| **body != Self::NOWHERE)?;
-        self.body(BodyId(*body))
+    pub fn nodata(&self, id: SteeredId, denied: Denied) -> Option<StoredBody<'_>> {
+        self.body(self.nodata.get(id.0 as usize)?.get(denied)?)
     }
 
     pub fn redirect(&self, RedirectId(id): RedirectId) -> Option<&Redirect> {

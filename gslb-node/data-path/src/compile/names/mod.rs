@@ -37,4 +37,4 @@ pub use origin::{Origin, Owner};
 pub use overlay::Soa;
 pub use proofs::{Proofs, RecordBytes};
 pub use record::{Kind, NameDraft};
-pub use slot::{Dname, Redirect, RedirectId, Slot, SteeredAlias, SteeredId};
+pub use slot::{Denied, Dname, Redirect, RedirectId, Slot, SteeredAlias, SteeredId, SteeredNodata};

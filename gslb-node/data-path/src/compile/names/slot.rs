@@ -32,9 +32,34 @@ pub enum Redirect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SteeredAlias {
     pub aliases: BodyId,
-    /// The NODATA answer, used while the steered name has no records to serve.
-    pub nodata: BodyId,
+    /// The NODATA answers, which start with the CNAME records.
+    pub nodata: SteeredNodata,
     pub to: SteeredId,
+}
+
+/// The record types that a NODATA answer of a steered name denies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Denied {
+    /// All steered types.
+    Steered,
+    /// Only AAAA. Resolvers derive further answers from a signed denial (RFC 8198), so it must still list A.
+    Aaaa,
+}
+
+/// The NODATA answers of a steered name, for the times when it has no records to serve.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SteeredNodata {
+    pub steered: Option<BodyId>,
+    pub aaaa: Option<BodyId>,
+}
+
+impl SteeredNodata {
+    pub fn get(self, denied: Denied) -> Option<BodyId> {
+        match denied {
+            Denied::Steered => self.steered,
+            Denied::Aaaa => self.aaaa,
+        }
+    }
 }
 
 /// A DNAME record, which redirects the names below its owner (RFC 6672).

@@ -13,6 +13,7 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
     let Traffic {
         weights,
+        shifts,
         overrides,
         health,
         drills,
@@ -60,6 +61,9 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         };
     }
     let config = &new.config;
+    let shifted =
+        differing(&old.shifts, shifts).into_iter().filter_map(|name| config.names.get(name));
+    pools.extend(shifted.flat_map(|name| name.pool_ids()).cloned());
     pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
     // Declared pool weights are scaled differently while any runtime weight exists. Setting the first runtime weight or
     // clearing the last one therefore affects every pool that declares weights.
@@ -104,6 +108,7 @@ fn has_same_pools(old: &State, new: &State) -> bool {
 /// Keeps the traffic state of the objects that `active` still serves, although the `pending` configuration removes them.
 pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &Config) {
     let Traffic {
+        shifts,
         slow_starts,
         awaiting_failback,
         load_shedding,
@@ -124,6 +129,14 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.slow_starts, slow_starts, is_removed);
+    for (name, all) in shifts.iter() {
+        let Some(old) = active.config.names.get(name) else { continue };
+        let new = pending.names.get(name).map(AsRef::as_ref);
+        let ended = Vec::from_iter(all.iter().filter(|shift| !shift.survives(old, new)).cloned());
+        if !ended.is_empty() {
+            Arc::make_mut(&mut state.shifts).entry(name.clone()).or_default().splice(..0, ended);
+        }
+    }
     keep(&mut state.awaiting_failback, awaiting_failback, is_removed);
     keep(&mut state.load_shedding, load_shedding, |id| !pending.regions.contains_key(id));
     keep(&mut state.manual_shares, manual_shares, |id| !pending.regions.contains_key(id));

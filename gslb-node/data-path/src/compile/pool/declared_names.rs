@@ -4,15 +4,17 @@ use super::changed_pools::changed_pools;
 use super::name_index::{Entry, NameIndex};
 use super::pool_view::PoolView;
 use crate::compile::compiler::CompileError;
-use crate::compile::decision::answer_source::{AnswerSource, Group};
+use crate::compile::decision::answer_source::AnswerSource;
 use crate::compile::decision::decisions::{self, ONE_CLASS, TableAndBodies};
+use crate::compile::decision::groups::Group;
 use crate::compile::decision::known_tables::KnownTables;
+use crate::compile::decision::pool_choice::{CompiledPool, CompiledPools};
 use crate::compile::decision::region_records::RegionRecordSet;
 use crate::compile::decision::table::TableError;
 use crate::compile::maps::{Classes, Maps};
 use crate::compile::published::Steered;
 use geo::PlaceTable;
-use gslb_model::{DnsName, PolicyId, PoolId, RegionId, SteeredName};
+use gslb_model::{DnsName, PolicyId, PoolEntry, PoolId, RegionId, SteeredName};
 use gslb_state::State;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -47,9 +49,9 @@ type TableKey = (PoolId, Option<PolicyId>, u32, bool);
 
 type Tables = HashMap<TableKey, BuiltTable>;
 
-/// The decision tables of per-region records, keyed by name and record type. Each table is stored with the declaration
+/// The decision tables of per-region records, keyed by name, record type and pool. Each table is stored with the declaration
 /// of the name that it was built from.
-type RecordTables = HashMap<(DnsName, u16), (Arc<SteeredName>, BuiltTable)>;
+type RecordTables = HashMap<(DnsName, u16, PoolId), (Arc<SteeredName>, BuiltTable)>;
 
 impl DeclaredNames {
     /// Builds or reuses the decision tables for the declared names and their per-region records.
@@ -111,19 +113,26 @@ impl DeclaredNames {
         Ok(steered)
     }
 
-    /// Returns the answer source and the TTL of a name's table.
-    pub(in crate::compile) fn source(&self, name: &SteeredName) -> Option<(&AnswerSource, u32)> {
-        table_keys(name, &self.last.as_ref()?.index).into_iter().find_map(|key| {
-            let (_, _, ttl, _) = key;
-            Some((&self.tables.get(&key)?.answer_source, ttl))
-        })
+    /// Returns the answer source and the TTL of the table of each of a name's pools.
+    pub(in crate::compile) fn sources(&self, name: &SteeredName) -> Vec<(&AnswerSource, u32)> {
+        let keys = self.last.iter().flat_map(|last| table_keys(name, &last.index));
+        let source =
+            |key @ (_, _, ttl, _): TableKey| Some((&self.tables.get(&key)?.answer_source, ttl));
+        let mut sources = Vec::from_iter(keys.filter_map(source));
+        sources.dedup_by_key(|(source, _)| source.view.pool.id.clone());
+        sources
     }
 }
 
-/// Returns the two keys that the table of a name can have, one for the normal TTL and one for the minimum TTL.
-fn table_keys(name: &SteeredName, index: &NameIndex) -> [TableKey; 2] {
+/// Returns the keys that the tables of a name can have: for each pool, one for the normal TTL and one for the minimum.
+fn table_keys<'n>(
+    name: &'n SteeredName,
+    index: &NameIndex,
+) -> impl Iterator<Item = TableKey> + use<'n> {
     let is_resolved = index.resolved.contains(&name.name);
-    [name.ttl, name.ttl_min()].map(|ttl| (name.pool.clone(), name.policy.clone(), ttl, is_resolved))
+    name.pool_ids().flat_map(move |pool| {
+        [name.ttl, name.ttl_min()].map(|ttl| (pool.clone(), name.policy.clone(), ttl, is_resolved))
+    })
 }
 
 /// The state of one compilation: the previous tables, and the tables collected so far.
@@ -143,38 +152,72 @@ struct Build<'a> {
     known_tables: KnownTables,
 }
 
-/// Cache key of a name's decisions: its group, and its normal and minimum TTL.
-type DecisionKey<'a> = (Group<'a>, (u32, u32));
-
-type Source = (Option<u16>, Classes, AnswerSource);
+/// Cache key of a name's decisions: the group of its main pool, its entries, and its normal and minimum TTL.
+type DecisionKey<'a> = (Group<'a>, &'a [PoolEntry], (u32, u32));
 
 fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
     if answer_source.view.is_unsettled { name.ttl_min() } else { name.ttl }
 }
 
-/// The compiled data of a steered name: the index of its class map, its decision table and its encoded answers.
-type Answered = (Option<u16>, TableAndBodies);
+/// The compiled data of a steered name.
+#[derive(Clone)]
+enum Answered {
+    /// The index of the class map, the decision table and the encoded answers of the only pool.
+    Pool(Option<u16>, TableAndBodies),
+    Pools(Arc<CompiledPools>),
+}
 
 impl<'a> Build<'a> {
     fn entry(&mut self, Entry { name, records }: &'a Entry) -> Result<Steered, CompileError> {
-        match records {
-            None => self.steered(name),
-            Some((rtype, data)) => self.records(name, RegionRecordSet { rtype: *rtype, data }),
-        }
-    }
-
-    fn steered(&mut self, name: &'a SteeredName) -> Result<Steered, CompileError> {
-        let is_resolved = self.resolved.contains(&name.name);
-        let decision_key = (Group::new(name, is_resolved), (name.ttl, name.ttl_min()));
-        let (map, (table, bodies)) = match self.answered.get(&decision_key) {
-            Some(known) => known.clone(),
-            None => {
-                let answered = self.answered(name)?;
-                self.answered.entry(decision_key).or_insert(answered).clone()
+        let mut key = Steered::key_of(name.name.wire());
+        let answered = match records {
+            None => self.addresses(name),
+            Some((rtype, data)) => {
+                // Give these records a separate statistics key, so that only address queries count as demand.
+                key ^= u64::from(*rtype);
+                let records = RegionRecordSet { rtype: *rtype, data };
+                self.answered(name, |build, source, classes| {
+                    build.records(name, records, source, classes)
+                })
             }
         };
-        let key = Steered::key_of(name.name.wire());
-        Ok(Steered { map, table, bodies, key, signed: None })
+        Ok(match answered.map_err(|error| CompileError::Table(name.name.clone(), error))? {
+            Answered::Pool(map, (table, bodies)) => {
+                Steered { map, table, bodies, key, signed: None }
+            }
+            Answered::Pools(pools) => pools.steered(self.state, name, key),
+        })
+    }
+
+    fn addresses(&mut self, name: &'a SteeredName) -> Result<Answered, TableError> {
+        let group = Group::new(name, self.resolved.contains(&name.name));
+        let decision_key = (group, name.pools.as_slice(), (name.ttl, name.ttl_min()));
+        if let Some(known) = self.answered.get(&decision_key) {
+            return Ok(known.clone());
+        }
+        let answered = self.answered(name, |build, source, classes| {
+            build.get_or_build_table(name, source, classes)
+        })?;
+        Ok(self.answered.entry(decision_key).or_insert(answered).clone())
+    }
+
+    /// Combines the tables that `table` returns for the pools of a name.
+    fn answered(
+        &mut self,
+        name: &SteeredName,
+        table: impl Fn(&mut Self, AnswerSource, &Classes) -> Result<TableAndBodies, TableError>,
+    ) -> Result<Answered, TableError> {
+        if name.pools.is_empty() {
+            let (classes, source) = self.source(name, &name.pool)?;
+            return Ok(Answered::Pool(classes.map(), table(self, source, &classes)?));
+        }
+        let pools = name.pool_ids().map(|pool| {
+            let (classes, source) = self.source(name, pool)?;
+            let output = table(self, source.clone(), &classes)?;
+            Ok(CompiledPool::new(&source, &classes, output))
+        });
+        let pools = pools.collect::<Result<_, TableError>>()?;
+        Ok(Answered::Pools(Arc::new(CompiledPools::new(name, pools)?)))
     }
 
     /// Builds or reuses the decision table for a name's per-region records of one type.
@@ -182,12 +225,13 @@ impl<'a> Build<'a> {
         &mut self,
         name: &Arc<SteeredName>,
         records: RegionRecordSet<'_>,
-    ) -> Result<Steered, CompileError> {
-        let (map, classes, answer_source) = self.source(name)?;
-        let table_key = (name.name.clone(), records.rtype);
+        answer_source: AnswerSource,
+        classes: &Classes,
+    ) -> Result<TableAndBodies, TableError> {
+        let table_key = (name.name.clone(), records.rtype, answer_source.view.pool.id.clone());
         let fits = |(declared, cached): &&(Arc<SteeredName>, BuiltTable)| {
             cached.answer_source == answer_source
-                && cached.classes.is_equivalent(&classes)
+                && cached.classes.is_equivalent(classes)
                 && *declared == *name
         };
         let decided = match self.old_records.get(&table_key).filter(fits) {
@@ -196,35 +240,28 @@ impl<'a> Build<'a> {
                 let ttl = ttl_of(name, &answer_source);
                 let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
                 let known = &mut self.known_tables;
-                decisions::table(&answer_source, ttl, &classes, index, known, Some(records))
-                    .map_err(|error| CompileError::Table(name.name.clone(), error))?
+                decisions::table(&answer_source, ttl, classes, index, known, Some(records))?
             }
         };
-        let (table, bodies) = decided.clone();
-        let built = BuiltTable { answer_source, classes, output: decided };
-        // Give these records a separate statistics key, so that only address queries count as demand for the name.
-        let key = Steered::key_of(name.name.wire()) ^ u64::from(records.rtype);
+        let built = BuiltTable { answer_source, classes: classes.clone(), output: decided.clone() };
         self.records.insert(table_key, (Arc::clone(name), built));
-        Ok(Steered { map, table, bodies, key, signed: None })
+        Ok(decided)
     }
 
-    fn answered(&mut self, name: &SteeredName) -> Result<Answered, CompileError> {
-        let (map, classes, answer_source) = self.source(name)?;
-        let decided = self.get_or_build_table(name, answer_source, &classes);
-        let decided = decided.map_err(|error| CompileError::Table(name.name.clone(), error))?;
-        Ok((map, decided))
-    }
-
-    /// Returns the index of a name's class map, its client classes, and its answer source.
-    fn source(&mut self, name: &SteeredName) -> Result<Source, CompileError> {
-        crate::compile::cost::begin_answers(&name.pool, name.policy.as_ref());
-        let empty = || CompileError::Table(name.name.clone(), TableError::EmptyRow);
-        let pool = self.state.config.pools.get(&name.pool).ok_or_else(empty)?;
+    /// Returns the client classes and the answer source of one of a name's pools.
+    fn source(
+        &mut self,
+        name: &SteeredName,
+        id: &PoolId,
+    ) -> Result<(Classes, AnswerSource), TableError> {
+        crate::compile::cost::begin_answers(id, name.policy.as_ref());
+        let pool = self.state.config.pools.get(id).ok_or(TableError::EmptyRow)?;
         let policy =
             name.policy.as_ref().and_then(|id| self.state.config.policies.get(id)).cloned();
         let one_class =
             || Classes::Listed { map: None, classes: Arc::clone(&ONE_CLASS), ranker: None };
-        let classes = self.maps.classes_for(name).cloned().unwrap_or_else(one_class);
+        let classes =
+            self.maps.classes_for(id, name.policy.as_ref()).cloned().unwrap_or_else(one_class);
         let is_resolved = self.resolved.contains(&name.name);
         let views = &mut self.views;
         let answer_source = AnswerSource::new(self.state, pool, policy.as_ref(), |pool| {
@@ -232,7 +269,7 @@ impl<'a> Build<'a> {
             let new = || Arc::new(PoolView::with_resolution(self.state, pool, is_resolved));
             Arc::clone(view.or_insert_with(new))
         });
-        Ok((classes.map(), classes, answer_source))
+        Ok((classes, answer_source))
     }
 
     /// Returns the decision table of an answer source. Reuses a table from the current or the previous compilation if
@@ -245,7 +282,7 @@ impl<'a> Build<'a> {
     ) -> Result<TableAndBodies, TableError> {
         let ttl = ttl_of(name, &answer_source);
         let is_resolved = self.resolved.contains(&name.name);
-        let key = (name.pool.clone(), name.policy.clone(), ttl, is_resolved);
+        let key = (answer_source.view.pool.id.clone(), name.policy.clone(), ttl, is_resolved);
         if let Some(known) = self.tables.get(&key) {
             return Ok(known.output.clone());
         }

@@ -11,6 +11,7 @@ pub(super) mod declared_names;
 mod degraded;
 #[cfg(test)]
 mod degraded_tests;
+mod families;
 mod name_index;
 mod partial_weight;
 pub mod pool_view;

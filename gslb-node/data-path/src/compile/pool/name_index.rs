@@ -12,7 +12,7 @@ pub(in crate::compile) struct NameIndex {
     pub(in crate::compile) entries: Vec<Entry>,
     /// The names whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: HashSet<DnsName>,
-    /// For each pool, the indexes into `entries` of the names that use it as their main pool or as their fallback pool.
+    /// For each pool, the indexes into `entries` of the names that use it as one of their pools or as their fallback pool.
     by_pool: HashMap<PoolId, Vec<usize>>,
 }
 
@@ -35,7 +35,7 @@ impl NameIndex {
         for (position, Entry { name, .. }) in entries.iter().enumerate() {
             let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
             let fallback = policy.and_then(|policy| policy.all_down.pool());
-            for pool in fallback.into_iter().chain([&name.pool]) {
+            for pool in fallback.into_iter().chain(name.pool_ids()) {
                 by_pool.entry(pool.clone()).or_default().push(position);
             }
         }

@@ -4,9 +4,9 @@ use super::addresses::{address_states, address_weights, endpoint_states, with_sp
 use super::degraded::group_avoidance;
 use super::partial_weight::Capacity;
 use crate::steer::classifier::regions_of;
-use crate::steer::{Avoidance, Avoided, Basis, RegionSet, RegionStatus, Serving};
+use crate::steer::{Avoidance, Basis, RegionStatus};
 use gslb_model::{Endpoint, Pool, Region, Target};
-use gslb_state::{AvoidedEndpoints, Dial, EndpointState, State};
+use gslb_state::{AvoidedEndpoints, Dial, EndpointState, Feature, State};
 use std::sync::Arc;
 
 /// The steering-relevant state of a pool at one revision. Equal views give equal decisions.
@@ -21,11 +21,13 @@ pub struct PoolView {
     /// For each of `regions`, the indexes of its endpoints in the pool.
     members: Vec<Vec<usize>>,
     /// Whether alias endpoints are resolved to addresses, so that the answer is never a CNAME.
-    is_resolved: bool,
+    pub(super) is_resolved: bool,
     /// Whether each address behind a host name has only a part of the endpoint's weight.
     has_split_weights: bool,
     /// Whether the answers may change soon, in which case they get the minimum TTL.
     pub is_unsettled: bool,
+    /// Whether AAAA queries get NODATA instead of failed addresses while IPv4 endpoints are healthy.
+    pub denies_failed_ipv6: bool,
     /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up.
     pub last_good: Option<Arc<Self>>,
 }
@@ -104,6 +106,7 @@ impl PoolView {
             is_resolved: false,
             has_split_weights: false,
             is_unsettled,
+            denies_failed_ipv6: state.steers_with(Feature::FamilyFailover),
             last_good: None,
         }
     }
@@ -150,49 +153,6 @@ impl PoolView {
         self.is_resolved && self.pool.endpoints.iter().all(is_alias)
     }
 
-    /// Returns the regions that serve queries of one address family. Returns `None` if the choice of regions need not
-    /// be restricted for the family.
-    pub fn serving(&self, kind: Kind) -> Option<Serving> {
-        let best_state = |region| {
-            let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
-            of_kind.map(|(_, state)| state).min()
-        };
-        let best = (0..self.regions.len()).map(best_state);
-        let regions: Vec<(&RegionStatus, Option<EndpointState>)> =
-            self.status.iter().zip(best).collect();
-        let is_servable =
-            |best: Option<EndpointState>| best.is_some_and(|best| best <= EndpointState::Sick);
-        let agrees = |(region, best): &(&RegionStatus, Option<EndpointState>)| match region.up {
-            true => *best == Some(EndpointState::Up),
-            false => best.is_some() && region.servable == is_servable(*best),
-        };
-        let avoided = Avoided::new(self.status.iter().enumerate().map(|(at, region)| {
-            let of_kind = self.endpoints_in(at).filter(|(e, _)| kind.matches(&e.target));
-            let in_family = group_avoidance(&self.avoided, of_kind, 1);
-            if region.up { region.avoidance.max(in_family) } else { Avoidance::None }
-        }));
-        let is_same = regions.iter().all(agrees) && avoided == Avoided::from_status(&self.status);
-        // No restriction is needed if the status of every region also holds for the family, or if the pool has no
-        // endpoint of the family.
-        if is_same || regions.iter().all(|(_, best)| best.is_none()) {
-            return None;
-        }
-        let down_status = regions.iter().map(|(region, best)| RegionStatus {
-            up: false,
-            servable: is_servable(*best),
-            ..**region
-        });
-        Some(Serving {
-            healthy: RegionSet::filter(&regions, |(region, best)| {
-                region.up && *best == Some(EndpointState::Up)
-            }),
-            up: RegionSet::filter(&regions, |(region, best)| region.up && best.is_some()),
-            present: RegionSet::filter(&regions, |(_, best)| best.is_some()),
-            down_status: down_status.collect(),
-            avoided,
-        })
-    }
-
     /// Returns the kinds of endpoints that answers can contain.
     pub(crate) fn kinds(&self) -> Vec<Kind> {
         let has = self.pool.families(None);
@@ -222,8 +182,14 @@ impl PoolView {
             Basis::AllSick => EndpointState::Sick,
             Basis::AllOut => EndpointState::Drained,
         };
-        // If no endpoint of this address family is healthy, use those in the next best state. The record types of a
-        // name must not depend on health.
+        if self.denies_failed_ipv6
+            && (basis, kind) == (Basis::Up, Kind::V6)
+            && !self.has_healthy(region, Kind::V6)
+            && self.has_healthy(region, Kind::V4)
+        {
+            return Vec::new();
+        }
+        // If no endpoint of this address family is healthy, use those in the next best state.
         for limit in [worst, EndpointState::Sick, EndpointState::ForcedDown] {
             let mut eligible: Vec<&Endpoint> =
                 of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();

@@ -1,5 +1,6 @@
 //! Converts the steered answers for one client into plain records, for secondary servers, which cannot steer.
 
+use crate::compile::decision::pool_choice::PoolQuery;
 use crate::compile::decision::table::Answers;
 use crate::compile::names::Slot;
 use crate::compile::published::{Published, Steered};
@@ -47,12 +48,19 @@ impl Published {
         qtype: u16,
         client: IpAddr,
     ) -> Option<Vec<RecordRef<'p>>> {
-        let steered = self.find_steered(name, qtype)?;
-        let map = steered.map.and_then(|map| self.maps.get(usize::from(map)));
-        let class = map.map_or(0, |map| map.class_of_source(client));
+        let whole = self.find_steered(name, qtype)?;
+        // A secondary server answers everybody, so it never gets a pool with `sources`.
+        let query = PoolQuery { source: client, subnet: None, qtype, hash: 0 };
+        let member = match whole.table.pools() {
+            Some(pools) => Some(pools.likeliest_public(self, &query)?),
+            None => None,
+        };
+        let steered = member.map_or(whole, |member| &member.steered);
+        let (class, _) = self.classify(steered.map, None, client);
         let table = &steered.table;
-        let drawn = table.likeliest(class).or_else(|| table.ranked()?.likeliest(client, qtype));
-        let answer = drawn?.answers.for_qtype(qtype)?;
+        let drawn = table.likeliest(class).or_else(|| table.ranked()?.likeliest(client, qtype))?;
+        let answer =
+            member.map_or(drawn, |member| member.in_name(drawn)).answers.for_qtype(qtype)?;
         let (_, (rtype, ttl), rdatas) = steered.bodies.rrset(answer)?;
         Some(
             rdatas

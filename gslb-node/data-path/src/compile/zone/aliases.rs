@@ -128,9 +128,11 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let Some(steered) = self.tree.steered(node) else { return Ok(false) };
         let aliases = self.links(alias, &alias.chain.links)?;
         let aliases = aliases.store_own(builder, alias.owner, rcode::NOERROR)?;
-        let mut nodata = self.links(alias, &alias.chain.links)?;
-        self.deny_steered(&mut nodata, node)?;
-        let nodata = nodata.store_own(builder, alias.owner, rcode::NOERROR)?;
+        let nodata = steered.nodata(|denied| {
+            let mut answer = self.links(alias, &alias.chain.links)?;
+            self.deny_steered(&mut answer, node, denied)?;
+            answer.store_own(builder, alias.owner, rcode::NOERROR)
+        })?;
         let to = SteeredAlias { aliases, nodata, to: steered.id };
         let slot = builder.add_redirect(Redirect::Alias(to));
         if steered.kind.alias {

@@ -5,7 +5,7 @@ use super::zone_compiler::{ZoneCompiler, add_failing};
 use crate::compile::bodies::{ArenaFull, BodyId};
 use crate::compile::dnssec::denials::Denials;
 use crate::compile::dnssec::signing::{Signer, Signing};
-use crate::compile::names::{Names, NamesBuilder, SteeredId};
+use crate::compile::names::{Denied, Names, NamesBuilder, SteeredId, SteeredNodata};
 use crate::wire::name;
 use geo::checkpoint;
 use gslb_model::pool::Families;
@@ -24,6 +24,22 @@ pub struct SteeredSource<'a> {
     pub id: SteeredId,
     /// The types of the name's per-region records, each with its own steered ID.
     pub records: &'a [(u16, SteeredId)],
+    /// Whether AAAA queries can get NODATA while A queries get records.
+    pub denies_aaaa: bool,
+}
+
+impl SteeredSource<'_> {
+    /// Builds the name's NODATA answers with `build`.
+    pub(super) fn nodata(
+        &self,
+        mut build: impl FnMut(Denied) -> Result<BodyId, ZoneError>,
+    ) -> Result<SteeredNodata, ZoneError> {
+        let steered = Some(build(Denied::Steered)?);
+        Ok(SteeredNodata {
+            steered,
+            aaaa: self.denies_aaaa.then(|| build(Denied::Aaaa)).transpose()?,
+        })
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -26,7 +26,7 @@ impl BuiltNames {
         let config = &inputs.config;
         let zones: Vec<_> = config.zones.keys().filter_map(|apex| inputs.zone(apex)).collect();
         let extras: Vec<_> = zones.iter().map(|zone| zone.served.additions()).collect();
-        let mut ids = SteeredIds::new(config, &inputs.resolved);
+        let mut ids = SteeredIds::new(&inputs);
         for (name, wildcard) in extras.iter().flat_map(|extras| &extras.wildcard_copies) {
             ids.set_copy(name, Some(&wildcard.name));
         }

@@ -2,7 +2,7 @@
 
 use super::build::{SteeredSource, ZoneSource};
 use super::built_names::ds_rdata;
-use super::steered_ids::kinds;
+use super::steered_ids::{kind_of, kinds};
 use crate::compile::dnssec::name_hash;
 use crate::compile::dnssec::signing::{Cds, KEY_TYPES, Signing, ZoneKey, ZoneKeys};
 use crate::wire::code::rtype;
@@ -11,7 +11,7 @@ use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
 use gslb_state::records::{DynamicRecords, RecordRules, ServedZone};
 use gslb_state::secondary_zones::{SecondaryZone, SecondaryZones};
-use gslb_state::{Differing, SharedMap, State};
+use gslb_state::{Differing, Feature, SharedMap, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
@@ -35,6 +35,8 @@ pub(in crate::compile) struct Inputs {
     keys: Arc<ZoneKeys>,
     /// The address families of each name whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: BTreeMap<DnsName, Families>,
+    /// Whether names with both address families need a denial of AAAA alone.
+    pub(super) denies_failed_ipv6: bool,
 }
 
 /// The compiler inputs of one zone.
@@ -74,6 +76,7 @@ impl Inputs {
             serials: Arc::clone(&state.serials),
             keys: Arc::clone(keys),
             resolved: if resolves_no_name { BTreeMap::new() } else { resolved(state) },
+            denies_failed_ipv6: state.steers_with(Feature::FamilyFailover),
         }
     }
 
@@ -124,7 +127,7 @@ impl Inputs {
                 && old.names.values().zip(new.names.values()).all(|(a, b)| {
                     (are_kinds_same && Arc::ptr_eq(a, b))
                         || (a.name == b.name
-                            && old_kinds.get(&a.pool) == new_kinds.get(&b.pool)
+                            && kind_of(a, &old_kinds) == kind_of(b, &new_kinds)
                             && a.records.keys().eq(b.records.keys()))
                 })
         };
@@ -134,6 +137,7 @@ impl Inputs {
         is_like_config
             && transfers.all(|zone| hides(zone.old) == hides(zone.new))
             && self.resolved == other.resolved
+            && self.denies_failed_ipv6 == other.denies_failed_ipv6
             && (self.rules == other.rules || (self.dynamic.is_empty() && other.dynamic.is_empty()))
             && (Arc::ptr_eq(&self.keys, &other.keys) || self.keys == other.keys)
     }
@@ -283,11 +287,12 @@ fn is_foreign_zsk(record: &RecordRef<'_>) -> bool {
 /// known.
 fn resolved(state: &State) -> BTreeMap<DnsName, Families> {
     let families_of = |name: &SteeredName| {
-        let Families { v4, v6, .. } =
-            state.with_addresses(state.config.pools.get(&name.pool)?).families(None);
+        let pools =
+            state.config.pools_of(name).map(|pool| state.with_addresses(pool).families(None));
+        let Families { v4, v6, .. } = pools.sum();
         let is_unknown = !(v4 || v6);
         let families = Families { v4: v4 || is_unknown, v6: v6 || is_unknown, alias: false };
-        Some((name.name.clone(), families))
+        (name.name.clone(), families)
     };
-    state.config.resolved_names().into_iter().filter_map(families_of).collect()
+    state.config.resolved_names().into_iter().map(families_of).collect()
 }

@@ -9,11 +9,12 @@
 //! index changes.
 
 use super::build::SteeredSource;
+use super::inputs::Inputs;
 use crate::compile::names::SteeredId;
 use gslb_model::pool::Families;
-use gslb_model::{Config, DnsName, PoolId};
+use gslb_model::{Config, DnsName, PoolId, SteeredName};
 use gslb_state::SharedMap;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
@@ -30,6 +31,7 @@ pub(in crate::compile) struct SteeredIds {
 struct Entry {
     name: DnsName,
     kind: Families,
+    denies_aaaa: bool,
     id: SteeredId,
     records: Box<[(u16, SteeredId)]>,
 }
@@ -50,16 +52,31 @@ pub(in crate::compile) fn kinds(config: &Config) -> HashMap<&PoolId, Families> {
     config.pools.iter().map(|(id, pool)| (id, pool.families(None))).collect()
 }
 
+/// Returns the record types that the pools of a name have together.
+pub(in crate::compile) fn kind_of(
+    name: &SteeredName,
+    kinds: &HashMap<&PoolId, Families>,
+) -> Families {
+    name.pool_ids().filter_map(|pool| kinds.get(pool).copied()).sum()
+}
+
 impl Entry {
     fn source(&self) -> SteeredSource<'_> {
-        let Self { name, kind, id, records } = self;
-        SteeredSource { owner: name.wire(), kind: *kind, id: *id, records }
+        let Self { name, kind, denies_aaaa, id, records } = self;
+        SteeredSource {
+            owner: name.wire(),
+            kind: *kind,
+            id: *id,
+            records,
+            denies_aaaa: *denies_aaaa,
+        }
     }
 }
 
 impl SteeredIds {
-    /// Assigns IDs to the declared names. `resolved` has the address families of the names whose aliases are resolved.
-    pub(in crate::compile) fn new(config: &Config, resolved: &BTreeMap<DnsName, Families>) -> Self {
+    /// Assigns IDs to the declared names.
+    pub(in crate::compile) fn new(inputs: &Inputs) -> Self {
+        let config = &inputs.config;
         let mut count = config.names.len() as u32;
         let mut records: HashMap<&DnsName, Vec<(u16, SteeredId)>> = HashMap::new();
         for (name, rtype, _) in config.region_records() {
@@ -68,11 +85,11 @@ impl SteeredIds {
         }
         let kinds = kinds(config);
         let declared = config.names.values().zip(0..).map(|(name, id)| {
-            let kind = resolved.get(&name.name).or_else(|| kinds.get(&name.pool)).copied();
-            // A name without a pool causes an error later, when its table is built.
-            let kind = kind.unwrap_or(Families { v4: false, v6: false, alias: false });
+            let kind =
+                inputs.resolved.get(&name.name).copied().unwrap_or_else(|| kind_of(name, &kinds));
+            let denies_aaaa = inputs.denies_failed_ipv6 && kind.v4 && kind.v6;
             let records = records.remove(&name.name).unwrap_or_default().into();
-            Entry { name: name.name.clone(), kind, id: SteeredId(id), records }
+            Entry { name: name.name.clone(), kind, denies_aaaa, id: SteeredId(id), records }
         });
         let declared = declared.collect();
         Self { declared, copies: SharedMap::default(), count }
@@ -111,7 +128,7 @@ impl SteeredIds {
         };
         let id = next();
         let records = original.records.iter().map(|(rtype, _)| (*rtype, next())).collect();
-        let entry = Entry { name: name.clone(), kind: original.kind, id, records };
+        let entry = Entry { name: name.clone(), id, records, ..original };
         self.copies.insert(name.clone(), (entry, original.id));
     }
 

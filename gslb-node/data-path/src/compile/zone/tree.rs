@@ -341,7 +341,13 @@ mod tests {
             }
             let steered = [&steered, &inner].map(|owner| {
                 let id = SteeredId(7);
-                SteeredSource { owner: owner.as_slice(), kind, id, records: &[] }
+                SteeredSource {
+                    owner: owner.as_slice(),
+                    kind,
+                    id,
+                    records: &[],
+                    denies_aaaa: false,
+                }
             });
             let (records, signing) = (records.clone(), Signing::Unsigned);
             let zone = ZoneSource {

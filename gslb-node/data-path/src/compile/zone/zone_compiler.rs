@@ -7,7 +7,7 @@ use crate::compile::bodies::{BodyId, Proof};
 use crate::compile::dnssec::denials::{ADDRESSES, Denials, address_types};
 use crate::compile::dnssec::signing::Signer;
 use crate::compile::names::{
-    DenialOrder, Dname, Kind, NameDraft, NamesBuilder, Negative, Redirect, Slot,
+    DenialOrder, Denied, Dname, Kind, NameDraft, NamesBuilder, Negative, Redirect, Slot,
 };
 use crate::wire::body::{Owner, Section};
 use crate::wire::code::{rcode, rtype};
@@ -279,7 +279,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         }
         if let Some(steered) = self.tree.steered(node) {
             let slot = Slot::Steered(steered.id);
-            let nodata = self.steered_nodata(node, builder)?;
+            let nodata = steered.nodata(|denied| self.steered_nodata(node, denied, builder))?;
             builder.set_nodata(steered.id, nodata);
             if steered.kind.alias {
                 (draft.types, draft.default) = (Vec::new(), slot);
@@ -304,29 +304,31 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     fn steered_nodata(
         &self,
         node: &Node<'a>,
+        denied: Denied,
         builder: &mut NamesBuilder,
     ) -> Result<BodyId, ZoneError> {
         if self.signing.and_then(|(_, denials)| denials.own(node.owner)).is_none() {
             return Ok(self.nodata);
         }
         let mut answer = self.answer(base(node.owner));
-        self.deny_steered(&mut answer, node)?;
+        self.deny_steered(&mut answer, node, denied)?;
         let is_wildcard = node.owner.starts_with(b"\x01*");
         let proof = if is_wildcard { Proof::OtherThanWildcard } else { Proof::NotNeeded };
         answer.store(builder, header::AA, rcode::NOERROR, node.owner, proof)
     }
 
     /// Adds the SOA record and, in a signed zone, a denial record to `answer`. The denial record proves that the
-    /// steered name currently has no steered records.
+    /// steered name currently has no records of the `denied` types.
     pub(super) fn deny_steered(
         &self,
         answer: &mut ZoneAnswer<'_>,
         node: &Node<'a>,
+        denied: Denied,
     ) -> Result<(), ZoneError> {
         self.add_negative_soa(answer)?;
         let own = self.signing.and_then(|(_, denials)| denials.own(node.owner));
         let (Some((signer, denials)), Some(own)) = (self.signing, own) else { return Ok(()) };
-        let rdata = denials.without_addresses(self.tree, node);
+        let rdata = denials.without_types(self.tree, node, denied);
         let (rtype, ttl) = (denials.rtype(), denials.ttl);
         let signatures = signer.sign(&own.owner, rtype, ttl, &[&rdata])?;
         answer.add_denial(&own.owner, rtype, ttl, &rdata, &signatures);

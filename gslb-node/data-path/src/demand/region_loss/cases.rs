@@ -2,7 +2,7 @@
 
 use super::survivors::Survivors;
 use crate::compile::pool_view::PoolView;
-use crate::compile::{AnswerSource, Group, names_by_group};
+use crate::compile::{Group, names_by_group};
 use crate::demand::Cells;
 use crate::outlook::{Outlook, Outlooks, Shares, baseline_state};
 use crate::steer::Ranks;
@@ -103,15 +103,16 @@ impl<'s> Cases<'s> {
         for class in classes {
             add_load(&mut self.loads, class.home, &class.shares, class.rate);
         }
-        if let Some(region) = only_region(source.view.pool.endpoints.iter()) {
+        if let Some(region) = only_region(endpoints_of(service.outlook)) {
             let (pool, region) = (service.group.pool.to_string(), region.to_string());
             self.single_region_pools.push(SingleRegionPool { pool, region });
         }
-        let survivors = Survivors::new(source, &self.regions);
+        let is_alone = service.group.split.is_none();
+        let survivors = Survivors::new(source, &self.regions).filter(|_| is_alone);
         let last_regions = [AddressFamily::Ipv4, AddressFamily::Ipv6].map(|family| {
-            (last_region_of(&source.view, &family).and_then(|id| self.index(id)), family)
+            (last_region_of(service.outlook, &family).and_then(|id| self.index(id)), family)
         });
-        for lost in self.register_regions(source) {
+        for lost in self.register_regions(service.outlook) {
             let family = last_regions
                 .iter()
                 .find(|(last, _)| *last == Some(lost))
@@ -130,9 +131,9 @@ impl<'s> Cases<'s> {
     }
 
     /// Creates the cases of the regions of a pool and its fallback pool. Returns the regions with an endpoint that is up.
-    fn register_regions(&mut self, source: &AnswerSource) -> BTreeSet<usize> {
+    fn register_regions(&mut self, outlook: &Outlook) -> BTreeSet<usize> {
         let mut serving = BTreeSet::new();
-        for view in std::iter::once(&source.view).chain(&source.fallback) {
+        for view in outlook.sources().map(|it| &it.view).chain(&outlook.source.fallback) {
             for (endpoint, state) in view.pool.endpoints.iter().zip(&view.states) {
                 let Some(region) = self.index(endpoint.physical_region()) else { continue };
                 let case = self.by_region.entry(region).or_default();
@@ -155,18 +156,15 @@ impl<'s> Cases<'s> {
         family: Option<AddressFamily>,
     ) {
         let Some(outlook) = Outlook::for_group(after, service.group) else { return };
-        let source = &outlook.source;
         let mut case = self.by_region.remove(&lost).unwrap_or_default();
-        let is_served = has_healthy_endpoint(source);
-        if only_region(source.view.pool.endpoints.iter()).is_none()
-            && has_healthy_endpoint(&service.outlook.source)
-        {
+        let is_served = has_healthy_endpoint(&outlook);
+        if only_region(endpoints_of(&outlook)).is_none() && has_healthy_endpoint(service.outlook) {
             let mut fenced = cut_off_clients(&outlook);
             let already = cut_off_clients(service.outlook);
             fenced.retain(|clients| !already.contains(clients));
             if !(is_served && fenced.is_empty()) {
                 case.add_unserved(&service.names, is_served.then(|| fenced.join(", ")), None);
-            } else if family.is_some() && source.view.is_up() {
+            } else if family.is_some() && outlook.is_up() {
                 case.add_unserved(&service.names, None, family);
             }
         }
@@ -240,7 +238,7 @@ fn without_region(state: &State, region: &RegionId) -> State {
 
 fn home_of<'s>(ranks: &Ranks, usual: &'s Shares) -> Option<&'s RegionId> {
     let (region, share) = usual.iter().max_by(|a, b| a.1.total_cmp(&b.1))?;
-    let depends_on_location = !ranks.is_empty();
+    let depends_on_location = ranks.iter().any(|row| !row.is_empty());
     (depends_on_location || *share > 0.5).then_some(region)
 }
 
@@ -251,18 +249,23 @@ fn only_region<'e>(endpoints: impl Iterator<Item = &'e Endpoint>) -> Option<&'e 
 }
 
 /// Returns the region that has all of a pool's healthy endpoints for one address family, if there is one.
-fn last_region_of<'v>(view: &'v PoolView, family: &AddressFamily) -> Option<&'v RegionId> {
+fn last_region_of<'v>(outlook: &'v Outlook, family: &AddressFamily) -> Option<&'v RegionId> {
     let serves = |endpoint: &Endpoint| match &endpoint.target {
         Target::Address(address) => address.is_ipv4() == (*family == AddressFamily::Ipv4),
         Target::Alias(_) => true,
     };
-    let endpoints = view.pool.endpoints.iter().zip(&view.states);
+    let endpoints =
+        outlook.sources().flat_map(|it| it.view.pool.endpoints.iter().zip(&it.view.states));
     let up = endpoints.filter(|(endpoint, state)| **state == EndpointState::Up && serves(endpoint));
     only_region(up.map(|(endpoint, _)| endpoint))
 }
 
-fn has_healthy_endpoint(source: &AnswerSource) -> bool {
-    source.view.is_up() || source.fallback.as_deref().is_some_and(PoolView::is_up)
+fn endpoints_of(outlook: &Outlook) -> impl Iterator<Item = &Endpoint> {
+    outlook.sources().flat_map(|source| &source.view.pool.endpoints)
+}
+
+fn has_healthy_endpoint(outlook: &Outlook) -> bool {
+    outlook.is_up() || outlook.source.fallback.as_deref().is_some_and(PoolView::is_up)
 }
 
 /// Returns the locations of the clients whose fence has no region up.

@@ -68,6 +68,9 @@ impl<'s> Survivors<'s> {
             for serving in families.iter_mut().flatten() {
                 serving.healthy = serving.healthy.without(removed);
                 serving.up = serving.up.without(removed);
+                if let Some(lead) = &mut serving.lead {
+                    lead.healthy = lead.healthy.without(removed);
+                }
                 serving.down_status.get_mut(position)?.servable = false;
             }
         }

@@ -39,8 +39,13 @@ pub fn new_single_region_pools<'a>(
     now: &RegionLossReply,
     after: &'a RegionLossReply,
 ) -> Vec<&'a str> {
-    let mut redundant: BTreeSet<&str> =
-        state.config.names.values().map(|name| name.pool.as_str()).collect();
+    let mut redundant: BTreeSet<&str> = state
+        .config
+        .names
+        .values()
+        .flat_map(|name| name.pool_ids())
+        .map(|id| id.as_str())
+        .collect();
     for single in &now.single_region_pools {
         redundant.remove(single.pool.as_str());
     }

@@ -86,6 +86,9 @@ fn with_defaults(
     status: &StatusReply,
     filter: &Filter,
 ) -> Result<ChangeForm, Failure> {
+    if form.is_shift() {
+        return Ok(form);
+    }
     let first = super::region::first_match(status, filter)?;
     if form.region.is_empty() {
         form.region.clone_from(&first.id);

@@ -23,7 +23,8 @@ pub(super) fn rows<'r>(names: &'r [NameLine], filter: &Filter) -> Paged<&'r Name
 
 pub(super) fn matches(line: &NameLine, filter: &Filter) -> bool {
     let (name, status) = (line.name.to_string(), &line.status);
-    let fields = [&name, &line.pool].into_iter().chain(&line.policy).chain(&status.regions);
+    let fields =
+        [&name].into_iter().chain(line.pool_ids()).chain(&line.policy).chain(&status.regions);
     let fields =
         fields.chain(&line.unused_regions).chain(&status.answers).chain(status.rcodes.keys());
     filter.matches(fields.map(String::as_str).chain([status.state.as_str()]))

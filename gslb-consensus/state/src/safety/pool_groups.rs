@@ -1,0 +1,106 @@
+//! The safety checks for names with several pools, which judge a group of pools as a whole.
+
+use super::remaining::Remaining;
+use crate::State;
+use crate::traffic::shifts::shares_under;
+use gslb_model::{DnsName, Endpoint, Pool, PoolGroup, PoolId, RegionId, SteeredName};
+use std::collections::BTreeSet;
+
+impl State {
+    /// Returns, for each group in which names use a pool, the other pools of that group. Returns `None` if the pool
+    /// never shares a group.
+    fn peers<'s>(
+        &'s self,
+        pool: &'s PoolId,
+    ) -> Option<impl Iterator<Item = impl Iterator<Item = &'s Pool>>> {
+        let others = move |group: &'s Vec<PoolId>| {
+            let ids = group.iter().filter(move |id| *id != pool);
+            ids.filter_map(|id| self.config.pools.get(id).map(AsRef::as_ref))
+        };
+        Some(self.config.names.index().groups_of(pool)?.iter().map(others))
+    }
+
+    /// Returns whether the clients of a pool have no endpoint outside `region`, in the pool or in a pool beside it.
+    pub(super) fn is_confined_to(&self, pool: &Pool, region: &RegionId) -> bool {
+        let is_inside = |pool: &Pool| pool.endpoints.iter().all(|endpoint| endpoint.is_in(region));
+        is_inside(pool)
+            && self.peers(&pool.id).is_none_or(|mut all| all.any(|mut group| group.all(is_inside)))
+    }
+
+    /// Like `remaining`, but also counts the pools that take over the clients of `pool` in all its groups.
+    pub(crate) fn remaining_with_peers(&self, pool: &Pool, gone: Option<&RegionId>) -> Remaining {
+        let groups = self.peers(&pool.id).into_iter().flatten();
+        let best = groups.map(|group| group.map(|peer| self.remaining(peer, gone)).max());
+        self.remaining(pool, gone).max(best.min().flatten().unwrap_or(Remaining::Nothing))
+    }
+
+    /// Returns the names with a group of several pools that has lost its last region, or has only standbys left.
+    /// Groups in one region are exempt, because their clients stay on that region.
+    pub(super) fn lost_groups(
+        &self,
+        before: &Self,
+        touched: &BTreeSet<&PoolId>,
+    ) -> Vec<(&DnsName, Remaining)> {
+        let index = self.config.names.index();
+        if touched.iter().all(|pool| index.groups_of(pool).is_none()) {
+            return Vec::new();
+        }
+        let mut lost = Vec::new();
+        for name in self.config.names.values().filter(|name| !name.pools.is_empty()) {
+            // A change to the name's own entries is judged by its answers, before it is proposed.
+            if before.config.names.get(&name.name).is_none_or(|old| old.pools != name.pools) {
+                continue;
+            }
+            let worse = name.groups().into_iter().filter_map(|group| {
+                let is_touched = group.pool_ids().any(|pool| touched.contains(pool));
+                if group.entries.len() < 2 || !is_touched || before.is_in_one_region(&group) {
+                    return None;
+                }
+                let left = self.remaining_in_group(name, &group);
+                (left < before.remaining_in_group(name, &group)).then_some(left)
+            });
+            lost.extend(worse.min().map(|left| (&name.name, left)));
+        }
+        lost
+    }
+
+    fn is_in_one_region(&self, group: &PoolGroup<'_>) -> bool {
+        let pools = group.pool_ids().filter_map(|id| self.config.pools.get(id));
+        let mut regions = pools.flat_map(|pool| &pool.endpoints).map(Endpoint::physical_region);
+        regions.next().is_none_or(|first| regions.all(|region| region == first))
+    }
+
+    fn remaining_in_group(&self, name: &SteeredName, group: &PoolGroup<'_>) -> Remaining {
+        let remaining = |(id, share): (&PoolId, f64)| {
+            let best = if share > 0.0 { Remaining::Region } else { Remaining::WithoutWeight };
+            Some(self.remaining(self.config.pools.get(id)?, None).min(best))
+        };
+        let pools = group.pool_ids().zip(self.pool_shares(name, group));
+        pools.filter_map(remaining).fold(Remaining::Down, Ord::max)
+    }
+
+    /// Describes the violation if a shift changes the share of a pool by more than `max_step` percentage points, either
+    /// now or when it expires.
+    pub(super) fn shift_step(&self, before: &Self, max_step: u16) -> Option<String> {
+        let changed = gslb_model::differing(&before.shifts, &self.shifts).into_iter();
+        let names = changed.filter_map(|name| self.config.names.get(name));
+        names.filter(|it| before.config.names.get(&it.name) == Some(it)).find_map(|name| {
+            name.groups().into_iter().find_map(|group| {
+                let step = |from: &[f64], to: &[f64], when: &str| {
+                    let mut steps = group.pool_ids().zip(from.iter().zip(to));
+                    steps.find_map(|(pool, (from, to))| {
+                        let (from, to, name) = (from * 100.0, to * 100.0, &name.name);
+                        // The margin is below the smallest step of a share, and absorbs rounding.
+                        ((from - to).abs() > f64::from(max_step) + 0.001).then(|| {
+                            format!("the share of pool {pool} in {name} would go from {from:.1} to {to:.1} %{when}")
+                        })
+                    })
+                };
+                let now = self.pool_shares(name, &group);
+                let lasting = self.shifts_of(&name.name).iter().filter(|it| it.expires_ms.is_none());
+                step(&before.pool_shares(name, &group), &now, "")
+                    .or_else(|| step(&now, &shares_under(name, &group, lasting), " when it expires"))
+            })
+        })
+    }
+}

@@ -1,0 +1,128 @@
+//! Sets or clears the share of one of a name's pools.
+
+use super::shifts::{Shift, WHOLE_SHARE, shifted_groups};
+use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::config::changed_objects::ChangedObject;
+use crate::{Command, Generation, Reply, Revision, State};
+use gslb_model::document::units::format_ms;
+use gslb_model::limits::OVERRIDE_MS_MAX;
+use gslb_model::percent::format_per_mille;
+use gslb_model::{DnsName, PoolId};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShiftPool {
+    pub name: DnsName,
+    pub pool: PoolId,
+    pub to: ShiftTo,
+    pub reason: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShiftTo {
+    Share {
+        per_mille: u16,
+        for_ms: Option<u64>,
+    },
+    Declared,
+    /// The earlier shifts of the pool, which an undo restores unless they have expired.
+    Earlier(Vec<Shift>),
+}
+
+impl Change for ShiftPool {
+    fn summary(&self, _: Generation) -> String {
+        let to = match &self.to {
+            ShiftTo::Share { per_mille, for_ms } => {
+                let limit =
+                    for_ms.map(|ms| format!(" --for {}", format_ms(ms))).unwrap_or_default();
+                format!("{}{limit}", format_per_mille(*per_mille).replace(' ', ""))
+            }
+            ShiftTo::Declared => "--clear".to_owned(),
+            ShiftTo::Earlier(_) => "to its previous share".to_owned(),
+        };
+        format!("shift {} {} {to}", self.name, self.pool)
+    }
+
+    fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
+        describe_both(before, after, |state| state.describe_shifts(&self.name, &self.pool))
+    }
+
+    fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
+        self.check(state)?;
+        let (now_ms, changed) = (state.time_ms, state.revision());
+        let added = match &self.to {
+            ShiftTo::Share { per_mille, for_ms } => vec![Shift {
+                pool: self.pool.clone(),
+                per_mille: *per_mille,
+                expires_ms: for_ms.map(|ms| now_ms.saturating_add(ms)),
+                actor: by.name.to_owned(),
+                at_ms: now_ms,
+                changed,
+            }],
+            ShiftTo::Declared => Vec::new(),
+            ShiftTo::Earlier(shifts) => shifts.clone(),
+        };
+        let is_temporary = matches!(self.to, ShiftTo::Share { for_ms: Some(_), .. });
+        state.edit_shifts(&self.name, |shifts| {
+            shifts.retain(|it| it.pool != self.pool || (is_temporary && it.expires_ms.is_none()));
+            shifts
+                .extend(added.into_iter().filter(|it| it.expires_ms.is_none_or(|at| at > now_ms)));
+            shifts.sort_by_key(|shift| shift.changed);
+        });
+        Ok(None)
+    }
+}
+
+impl ShiftPool {
+    /// Returns the state after the shift, regardless of safety rules. Returns `None` if the shift is invalid.
+    pub fn result(&self, state: &State) -> Option<State> {
+        let mut after = State { index: state.index + 1, ..state.clone() };
+        self.apply(&mut after, Sender { name: "", caller: None }).ok()?;
+        Some(after)
+    }
+
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        let zone = state.config.zone_of(&self.name).map(|zone| zone.name.clone());
+        Scope::Objects(vec![ChangedObject::Name(self.name.clone(), zone)])
+    }
+
+    pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
+        let own = before.shifts_of(&self.name).iter().filter(|shift| shift.pool == self.pool);
+        let (to, reason) = (ShiftTo::Earlier(own.cloned().collect()), String::new());
+        Some(Command::ShiftPool(Self { to, reason, ..self.clone() }))
+    }
+
+    /// Returns a description of the shift and the revision of its last change.
+    pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
+        let changed = state.shift_of(&self.name, &self.pool).map(|shift| shift.changed);
+        (format!("shift of pool {} in {}", self.pool, self.name), changed)
+    }
+
+    fn check(&self, state: &State) -> Result<(), Reply> {
+        let Self { name, pool, .. } = self;
+        let Some(steered) = state.config.names.get(name) else {
+            refuse!(NotFound, "there is no steered name {name}");
+        };
+        if !steered.uses_pool(pool) {
+            let pools = Vec::from_iter(steered.pool_ids().map(PoolId::as_str)).join(", ");
+            refuse!(NotFound, "{name} has no pool {pool}; it has {pools}");
+        }
+        if shifted_groups(steered, pool).is_empty() {
+            refuse!(
+                Invalid,
+                "no other pool of {name} serves the clients of pool {pool}: add one to `pools` in the traffic file"
+            );
+        }
+        let ShiftTo::Share { per_mille, for_ms } = self.to else { return Ok(()) };
+        if per_mille > WHOLE_SHARE {
+            refuse!(Invalid, "a share is 0% to 100%");
+        }
+        if for_ms.is_some_and(|ms| !(1..=OVERRIDE_MS_MAX).contains(&ms)) {
+            refuse!(
+                Invalid,
+                "a temporary shift lasts more than 0s and at most 72h; omit --for to keep it until it is cleared"
+            );
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,158 @@
+//! Shifts: the shares of a name's pools that operators set at run time.
+//!
+//! The newest shift of a group gets its share first. The pools without a shift divide the rest by their declared weights.
+//! A temporary shift hides an earlier shift of the same pool until it expires.
+
+use crate::expiry::Expired;
+use crate::{Revision, State};
+use gslb_model::percent::format_per_mille;
+use gslb_model::{Config, DnsName, PoolEntry, PoolGroup, PoolId, SteeredName};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The share of a pool that gets all answers of its group, in per mille.
+pub(super) const WHOLE_SHARE: u16 = 1000;
+
+/// The shifts of each name, oldest first.
+pub type Shifts = BTreeMap<DnsName, Vec<Shift>>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shift {
+    pub pool: PoolId,
+    pub per_mille: u16,
+    /// Expiry in cluster time (ms since 1970).
+    pub expires_ms: Option<u64>,
+    pub actor: String,
+    pub at_ms: u64,
+    pub changed: Revision,
+}
+
+impl Shift {
+    /// Creates a shift as an observer knows it.
+    pub(crate) fn minimal((pool, per_mille): (PoolId, u16)) -> Self {
+        let (actor, changed) = (String::new(), Revision::default());
+        Self { pool, per_mille, expires_ms: None, actor, at_ms: 0, changed }
+    }
+
+    /// Returns whether the shift outlasts a change of its name. A shift ends if the pools or weights of its groups change.
+    pub fn survives(&self, old: &SteeredName, new: Option<&SteeredName>) -> bool {
+        new.is_some_and(|new| weights_beside(old, &self.pool) == weights_beside(new, &self.pool))
+    }
+}
+
+/// Returns the groups that a shift of `pool` applies to.
+pub fn shifted_groups<'n>(name: &'n SteeredName, pool: &PoolId) -> Vec<PoolGroup<'n>> {
+    let mut groups = name.groups();
+    groups.retain(|group| group.entries.len() > 1 && position(name, group, pool).is_some());
+    groups
+}
+
+fn weights_beside<'n>(name: &'n SteeredName, pool: &PoolId) -> BTreeMap<&'n PoolId, u16> {
+    let entries = shifted_groups(name, pool).into_iter().flat_map(|group| group.entries);
+    entries.map(|entry| (&entry.pool, entry.weight)).collect()
+}
+
+fn position(name: &SteeredName, group: &PoolGroup<'_>, pool: &PoolId) -> Option<usize> {
+    let wanted: &PoolEntry = name.entry_of(pool)?;
+    group.entries.iter().position(|entry| std::ptr::eq(*entry, wanted))
+}
+
+/// Returns the fraction of a group's answers that each entry gets while all are healthy.
+pub(crate) fn shares_under<'s>(
+    name: &SteeredName,
+    group: &PoolGroup<'_>,
+    shifts: impl DoubleEndedIterator<Item = &'s Shift>,
+) -> Vec<f64> {
+    let mut shifted: BTreeMap<usize, u16> = BTreeMap::new();
+    let (mut rest, mut oldest) = (WHOLE_SHARE, None);
+    for shift in shifts.rev() {
+        let at = position(name, group, &shift.pool).filter(|at| !shifted.contains_key(at));
+        let Some(at) = at else { continue };
+        let share = shift.per_mille.min(rest);
+        shifted.insert(at, share);
+        (rest, oldest) = (rest - share, Some(at));
+    }
+    let by = |weight: &dyn Fn(usize, &PoolEntry) -> u16| -> Option<Vec<f64>> {
+        let weights = group.entries.iter().enumerate().map(|(at, it)| f64::from(weight(at, it)));
+        let sum: f64 = weights.clone().sum();
+        (sum > 0.0).then(|| weights.map(|weight| weight / sum).collect())
+    };
+    // The rest goes to standby pools only if no other pool can take it.
+    let takers = by(&|at, entry| if shifted.contains_key(&at) { 0 } else { entry.weight })
+        .or_else(|| by(&|at, _| u16::from(shifted.len() > 1 && Some(at) == oldest)))
+        .or_else(|| by(&|at, _| u16::from(!shifted.contains_key(&at))))
+        .unwrap_or_else(|| vec![1.0]);
+    let share = |(at, part): (usize, f64)| {
+        let own = shifted.get(&at).copied().unwrap_or(0);
+        (f64::from(own) + f64::from(rest) * part) / f64::from(WHOLE_SHARE)
+    };
+    takers.into_iter().enumerate().map(share).collect()
+}
+
+impl State {
+    pub fn shifts_of(&self, name: &DnsName) -> &[Shift] {
+        self.shifts.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the fraction of a group's answers that each entry gets while all are healthy. A standby has 0.
+    pub fn pool_shares(&self, name: &SteeredName, group: &PoolGroup<'_>) -> Vec<f64> {
+        shares_under(name, group, self.shifts_of(&name.name).iter())
+    }
+
+    /// Returns the shift that is in effect for a pool.
+    pub fn shift_of(&self, name: &DnsName, pool: &PoolId) -> Option<&Shift> {
+        self.shifts_of(name).iter().rfind(|shift| shift.pool == *pool)
+    }
+
+    pub(crate) fn edit_shifts(&mut self, name: &DnsName, edit: impl FnOnce(&mut Vec<Shift>)) {
+        let all = Arc::make_mut(&mut self.shifts);
+        let mut shifts = all.remove(name).unwrap_or_default();
+        edit(&mut shifts);
+        if !shifts.is_empty() {
+            all.insert(name.clone(), shifts);
+        }
+    }
+
+    /// Drops the shifts that do not survive the change from the configuration `old` to the current one.
+    pub(crate) fn reconcile_shifts(&mut self, old: &Config) {
+        let (shifts, config) = (Arc::clone(&self.shifts), Arc::clone(&self.config));
+        for name in shifts.keys() {
+            let (old, new) = (old.names.get(name), config.names.get(name).map(AsRef::as_ref));
+            let survives = |shift: &Shift| old.is_some_and(|old| shift.survives(old, new));
+            self.edit_shifts(name, |shifts| shifts.retain(survives));
+        }
+    }
+
+    /// Describes the shifts of one pool for the audit trail.
+    pub(crate) fn describe_shifts(&self, name: &DnsName, pool: &PoolId) -> String {
+        let describe = |shift: &Shift| {
+            let until = shift.expires_ms.map(|at| format!(" until {at} ms")).unwrap_or_default();
+            format!("{}{until}", format_per_mille(shift.per_mille))
+        };
+        let own = self.shifts_of(name).iter().rev().filter(|shift| shift.pool == *pool);
+        let texts = Vec::from_iter(own.map(describe));
+        if texts.is_empty() { "share as declared".to_owned() } else { texts.join(", then ") }
+    }
+
+    pub(crate) fn next_shift_expiry(&self) -> Option<u64> {
+        self.shifts.values().flatten().filter_map(|shift| shift.expires_ms).min()
+    }
+
+    pub(crate) fn expire_shifts(&mut self) -> Vec<Expired> {
+        let (shifts, now_ms, mut ended) = (Arc::clone(&self.shifts), self.time_ms, Vec::new());
+        for (name, all) in shifts.iter() {
+            for shift in all.iter().filter(|it| it.expires_ms.is_some_and(|at| at <= now_ms)) {
+                let before = self.describe_shifts(name, &shift.pool);
+                self.edit_shifts(name, |shifts| shifts.retain(|other| other != shift));
+                let object = format!("shift of pool {} in {name}", shift.pool);
+                ended.push(Expired {
+                    object,
+                    before,
+                    after: self.describe_shifts(name, &shift.pool),
+                });
+            }
+        }
+        ended
+    }
+}

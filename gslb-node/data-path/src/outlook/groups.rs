@@ -1,0 +1,216 @@
+//! Predicts the answers of a group of names, by combining the predictions for its pools.
+
+use super::prediction::PoolOutlook;
+use super::{Answer, Shares};
+use crate::compile::pool_view::Kind;
+use crate::compile::{AnswerSource, Group};
+use crate::steer::{Preference, Ranks, RegionStatus, Standings};
+use gslb_model::{Client, Filter, Policy, RegionId};
+use gslb_state::State;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// The answers for the names of one group in one state.
+pub struct Outlook {
+    /// The answer source of the main pool. All pools of a group have the same policy.
+    pub source: AnswerSource,
+    members: Vec<Member>,
+}
+
+struct Member {
+    outlook: PoolOutlook,
+    share: f64,
+    /// Empty if the pool is alone in its group.
+    standings: Standings,
+}
+
+/// Joins the ranks of one client in several pools. Empty rows separate the pools.
+pub(crate) fn join_ranks(by_pool: &[Ranks]) -> Ranks {
+    by_pool.join(&Vec::new())
+}
+
+impl Outlook {
+    /// Returns `None` if one of the group's pools does not exist.
+    pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
+        Self::with_policy(state, group, Arc::clone)
+    }
+
+    /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
+    /// could prefer. `SampleClient::by_fence` then covers all clients.
+    pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
+        Self::with_policy(state, group, |policy| {
+            let fences = policy.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
+            let (id, all_down) = (policy.id.clone(), policy.all_down.clone());
+            Arc::new(Policy { id, filters: fences.cloned().collect(), all_down, ..**policy })
+        })
+    }
+
+    fn with_policy(
+        state: &State,
+        group: Group<'_>,
+        adapt: impl Fn(&Arc<Policy>) -> Arc<Policy>,
+    ) -> Option<Self> {
+        let member = |(pool, share)| {
+            let source = AnswerSource::for_pool(state, group, pool)?;
+            let standings = group.split.map(|_| source.view.standings()).unwrap_or_default();
+            let source = AnswerSource { policy: source.policy.as_ref().map(&adapt), ..source };
+            Some(Member { outlook: PoolOutlook::new(state, source), share, standings })
+        };
+        let members: Vec<Member> =
+            group.shares(state).into_iter().map(member).collect::<Option<_>>()?;
+        let mut sources = members.iter().map(|member| &member.outlook.source);
+        let source = sources.find(|source| source.view.pool.id == *group.pool)?.clone();
+        Some(Self { source, members })
+    }
+
+    /// Returns the answer source of each pool.
+    pub fn sources(&self) -> impl Iterator<Item = &AnswerSource> + Clone {
+        self.members.iter().map(|member| &member.outlook.source)
+    }
+
+    /// Returns whether any pool has a region that is up.
+    pub fn is_up(&self) -> bool {
+        self.sources().any(|source| source.view.is_up())
+    }
+
+    /// Ranks the regions for a client. Clients with equal ranks form a class.
+    pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
+        let client = client.into();
+        match self.members.as_slice() {
+            [only] => only.outlook.ranks(client),
+            all => join_ranks(&Vec::from_iter(all.iter().map(|it| it.outlook.ranks(client)))),
+        }
+    }
+
+    /// Returns each pool with its part of the ranks of a class.
+    fn split<'r>(&self, ranks: &'r Ranks) -> Vec<(&Member, Cow<'r, Ranks>)> {
+        if let [only] = self.members.as_slice() {
+            return vec![(only, Cow::Borrowed(ranks))];
+        }
+        let parts = ranks.split(Vec::is_empty).map(|rows| Cow::Owned(rows.to_vec()));
+        self.members.iter().zip(parts).collect()
+    }
+
+    /// Returns the pools that answer a class, each with its ranks and its fraction of the answers.
+    fn chosen<'r>(&self, ranks: &'r Ranks, kind: Kind) -> Vec<(&PoolOutlook, Cow<'r, Ranks>, f64)> {
+        let pools = self.split(ranks);
+        let preference = |(member, ranks): &(&Member, Cow<'_, Ranks>)| {
+            let [a, other] = member.standings.within(member.outlook.source.allowed(&**ranks));
+            Preference::of(if kind == Kind::V4 { a } else { other }, member.share)
+        };
+        let parts = match pools.len() {
+            1 => vec![1.0],
+            _ => Preference::parts(&Vec::from_iter(pools.iter().map(preference))),
+        };
+        let chosen = pools.into_iter().zip(parts).filter(|(_, part)| *part > 0.0);
+        chosen.map(|((member, ranks), part)| (&member.outlook, ranks, part)).collect()
+    }
+
+    /// Returns the regions that no fence forbids for a class, each with its best status in any pool.
+    pub fn allowed(&self, ranks: &Ranks) -> Vec<(&RegionId, &RegionStatus)> {
+        let pools = self.split(ranks).into_iter();
+        let mut all = Vec::from_iter(pools.flat_map(|(it, ranks)| it.outlook.allowed(&ranks)));
+        all.sort_by_key(|(id, status)| (*id, !status.up, !status.servable));
+        all.dedup_by_key(|(id, _)| *id);
+        all
+    }
+
+    /// Returns the shares of the regions in the answers to a class.
+    pub fn shares(&self, ranks: &Ranks) -> Shares {
+        if let [only] = self.members.as_slice() {
+            return only.outlook.shares(ranks);
+        }
+        let mut all: BTreeMap<RegionId, f64> = BTreeMap::new();
+        for (pool, ranks, part) in
+            [Kind::V4, Kind::V6].into_iter().flat_map(|it| self.chosen(ranks, it))
+        {
+            for (region, share) in pool.shares(&ranks).iter() {
+                *all.entry(region.clone()).or_default() += share * part / 2.0;
+            }
+        }
+        all.into_iter().collect()
+    }
+
+    /// Returns the answers to a class, except for an address family that its regions or its fallback lack.
+    pub fn answers(&self, ranks: &Ranks) -> Vec<Answer<'_>> {
+        let is_served = |kind: &Kind| self.members.iter().any(|it| it.outlook.kinds.contains(kind));
+        let kinds = [Kind::V4, Kind::V6, Kind::Alias].into_iter().filter(is_served);
+        let mut all = Vec::from_iter(kinds.map(|kind| self.answer(ranks, kind)));
+        let has_records = |answer: &Answer<'_>| answer.targets().next().is_some();
+        if all.iter().any(has_records) {
+            all.retain(has_records);
+        }
+        all
+    }
+
+    pub fn answer(&self, ranks: &Ranks, kind: Kind) -> Answer<'_> {
+        let chosen = self.chosen(ranks, kind).into_iter();
+        Answer::mixed(kind, chosen.map(|(pool, ranks, part)| (pool.answer(&ranks, kind), part)))
+    }
+}
+
+/// Number of outlooks that are kept, so that later pools can reuse their decisions.
+const RECENT_MAX: usize = 8;
+
+/// Creates the outlooks of one state. A pool reuses the decisions of a recent pool with the same regions, health and
+/// policy.
+pub(crate) struct Outlooks<'s> {
+    state: &'s State,
+    /// The newest outlook is first.
+    recent: VecDeque<Outlook>,
+}
+
+impl<'s> Outlooks<'s> {
+    pub(crate) fn new(state: &'s State) -> Self {
+        Self { state, recent: VecDeque::new() }
+    }
+
+    /// Returns `None` if the group's pool does not exist.
+    pub(crate) fn get(&mut self, group: Group<'_>) -> Option<&Outlook> {
+        let mut outlook = Outlook::for_group(self.state, group)?;
+        for Member { outlook: pool, .. } in &mut outlook.members {
+            let mut recent = self.recent.iter_mut().flat_map(|recent| &mut recent.members);
+            if let Some(alike) = recent.find(|recent| recent.outlook.chooses_same_regions(pool)) {
+                pool.known = std::mem::take(&mut alike.outlook.known);
+            }
+        }
+        self.recent.truncate(RECENT_MAX - 1);
+        self.recent.push_front(outlook);
+        self.recent.front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{state, with_override};
+    use gslb_state::OverrideKind;
+    use gslb_test_traffic::TrafficFile;
+
+    #[test]
+    fn pools_share_decisions_only_with_equal_health() {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        for n in 0..3 {
+            file.pool(format!("p{n}"));
+            file.endpoint(format!("f{n}"), "fra").address(format!("192.0.2.1{n}"));
+            file.endpoint(format!("i{n}"), "iad").address(format!("192.0.2.2{n}"));
+        }
+        let state = with_override(&state(&file.finish()), "f1", OverrideKind::Drain);
+        let (mut deciders, ranks) = (Outlooks::new(&state), Ranks::new());
+        for (pool, inherited, endpoints) in
+            [("p0", 0, "f0 i0"), ("p1", 0, "i1"), ("p2", 1, "f2 i2")]
+        {
+            let id = pool.parse().unwrap();
+            let decider = deciders
+                .get(Group { pool: &id, policy: None, is_resolved: false, split: None })
+                .unwrap();
+            assert_eq!(decider.members[0].outlook.known.borrow().len(), inherited, "{pool}");
+            let of = decider.answer(&ranks, Kind::V4).endpoints;
+            let ids: Vec<&str> = of.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
+            assert_eq!(ids.join(" "), endpoints);
+        }
+    }
+}
