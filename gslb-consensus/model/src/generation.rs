@@ -97,6 +97,8 @@ generations! {
         WholeBalancerPages: "An Envoy with drained listeners has a planned stop, and an incomplete statistics page \
             fails the probe.",
         Acceptance: "Operators can drain a site whose alternatives have weight 0, with `--accept standby-only`.",
+        OwnAliases: "An `alias` or `probe` in your own zones follows dynamic records, wildcards, delegations and \
+            steered names. An alias to a steered name without a healthy endpoint is down. Pools can set `flatten`.",
         Uplinks: "Regions can set `uplink`.",
         BulkTransfers: "Large changes and snapshots travel in compressed pieces, and resume after an interruption.",
         LogHashes: "Members compare hashes of their logs, and report a difference as a split cluster.",

@@ -12,6 +12,12 @@ pub const REGIONS_MAX: usize = 250;
 pub const ENDPOINTS_MAX: usize = 100_000;
 /// Maximum number of endpoints per region in one pool.
 pub const ENDPOINTS_PER_REGION_MAX: usize = 250;
+/// Maximum number of addresses that an alias takes from dynamic records or from a steered name.
+pub const ALIAS_ADDRESSES_MAX: usize = ENDPOINTS_PER_REGION_MAX;
+/// Maximum number of further aliases to steered names behind one such alias, counted along every path.
+pub const NESTED_ALIASES_MAX: usize = 100;
+/// Maximum time for which a pool with `flatten` serves a deleted address, in ms.
+pub const DELETED_ADDRESS_KEPT_MS: u64 = 3_600_000;
 pub const ZONES_MAX: usize = 10_000;
 /// Maximum number of primary servers of a secondary zone.
 pub const PRIMARIES_MAX: usize = 16;

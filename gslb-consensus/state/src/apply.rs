@@ -158,6 +158,10 @@ impl State {
             self.check_rollover_pause(&proposal.command)?;
             let address_inputs = AddressInputs::of(self);
             let id = proposal.apply(self, Sender::from_envelope(envelope))?;
+            if let Some(before) = &before {
+                self.follow_own_hosts(before);
+            }
+            self.release_kept_addresses();
             if address_inputs.is_some_and(|inputs| inputs.differ_from(self)) {
                 self.reconcile_addresses();
             }
@@ -191,6 +195,7 @@ impl State {
         self.follow_sticky_chains(&config, &proposal.command);
         self.advance_drills();
         self.evaluate_drills();
+        self.reconcile_outer_pools();
         reply
     }
 

@@ -46,6 +46,7 @@ impl State {
             .chain(self.next_slow_start_step_ms())
             .chain(self.next_release_ms())
             .chain(self.settling.values().copied().min())
+            .chain(self.next_kept_address_expiry())
             .chain(self.next_rollback_ms())
             .min()
     }
@@ -67,6 +68,9 @@ impl State {
         self.advance_slow_starts();
         self.release_brakes();
         self.finish_settling();
+        if self.release_kept_addresses() {
+            self.reconcile_addresses();
+        }
         // Check the abort conditions of drills here, right after cluster time has advanced. The usual check after a
         // command is skipped if that command is refused or is a retry.
         self.evaluate_drills();

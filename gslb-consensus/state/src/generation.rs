@@ -87,6 +87,7 @@ impl State {
         }
         let recounts_votes = !self.has(Feature::SiteVotes) && to.has(Feature::SiteVotes);
         self.generation = to;
+        self.resolve_own_hosts();
         if recounts_votes {
             self.recount_votes();
         }

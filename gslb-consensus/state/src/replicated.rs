@@ -8,7 +8,7 @@ use crate::emergency::Emergencies;
 use crate::formats::{UnknownFormat, extensible};
 use crate::geoip::GeoIpRollouts;
 use crate::history::{AppliedConfigs, Inverses, PendingRollback};
-use crate::hosts::PreviousTargets;
+use crate::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use crate::latency::Latency;
 use crate::legacy::Legacy;
 use crate::nodes::{Budget, FormerNodes};
@@ -48,6 +48,10 @@ state! {
         6 hosts: Arc<Hosts>, keep;
         /// Endpoints that follow their previous target until their new host name resolves.
         7 previous_targets: Arc<PreviousTargets>, keep;
+        /// The host names of endpoints in the cluster's own zones. Empty below format generation 16.
+        80 own_hosts: Arc<OwnHosts>, keep;
+        /// The deleted addresses that pools with `flatten` still serve.
+        81 kept_addresses: Arc<BTreeMap<EndpointId, KeptAddresses>>, keep;
         /// Dynamic records, which are set outside the traffic file.
         8 dynamic_records: Arc<DynamicRecords>, keep;
         9 secondary_zones: Arc<SecondaryZones>, keep;

@@ -100,7 +100,8 @@ mod tests {
             EndpointCause::KNOWN,
             "by probes, no verdict yet, no monitor, override, override of its region, override of \
              its pool in its region, override of its site, override of its pool in its site, \
-             uplink of its region, weight 0 of its site, drill of its region, frozen by the brake",
+             uplink of its region, weight 0 of its site, drill of its region, frozen by the brake, \
+             its steered name has no healthy endpoint, loop of aliases",
         );
         assert_released(DecisionBasis::KNOWN, "up, all-sick, all-out");
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");

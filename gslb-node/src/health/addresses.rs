@@ -72,7 +72,8 @@ fn warning(state: &State, id: &EndpointId) -> Option<String> {
     }
     let followed = state.followed(endpoint);
     let Target::Alias(host) = &followed.target else { return None };
-    let (addresses, excluded) = (state.addresses_of(host)?, state.excluded_addresses.get(id)?);
+    let (addresses, excluded) =
+        (state.answer_addresses(endpoint)?, state.excluded_addresses.get(id)?);
     let dead_family = [("IPv4", true), ("IPv6", false)].into_iter().find(|(_, is_v4)| {
         let mut own = addresses.iter().filter(|address| address.is_ipv4() == *is_v4).peekable();
         own.peek().is_some() && own.all(|address| excluded.contains_key(address))

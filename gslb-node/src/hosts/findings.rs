@@ -1,6 +1,7 @@
 //! The warnings of `status` about the lookups of host names, from the results of all nodes.
 
 use super::merge::{FamilyLookups, Verdict};
+use super::own_names::own_name_warnings;
 use super::report::{Outcome, Reports, results_for};
 use super::resolver::{NO_ADDRESSES, NO_AGREEMENT, NO_SUCH_NAME};
 use super::warnings::{endpoints_by_name, waiting};
@@ -44,6 +45,7 @@ pub(crate) fn lookup_warnings(reports: &Reports, state: &State) -> Vec<String> {
         findings.examine(name, reports, state);
     }
     let mut lines = waiting(state, &|name| findings.unresolved.get(name).map(String::as_str));
+    lines.extend(own_name_warnings(state));
     if !(findings.unresolved.is_empty()
         && findings.problems.is_empty()
         && findings.by_node.is_empty())

@@ -15,10 +15,10 @@ use tokio::time::{Instant, sleep};
 /// Upper bound on the duration of one lookup, with all its servers, attempts and CNAMEs.
 const LOOKUP_DURATION_MAX: Duration = Duration::from_secs(120);
 
-/// The host names in use, cached for as long as the configuration and the previous targets stay the same.
+/// The host names in use, cached for as long as their inputs stay the same.
 #[derive(Default)]
 pub(super) struct NamesInUse {
-    /// A state that has only the configuration and the previous targets from which `names` was computed.
+    /// A state that has only the inputs from which `names` was computed.
     source: State,
     pub(super) names: BTreeSet<DnsName>,
 }
@@ -27,14 +27,14 @@ impl NamesInUse {
     fn is_current(&self, state: &State) -> bool {
         Arc::ptr_eq(&self.source.config, &state.config)
             && Arc::ptr_eq(&self.source.previous_targets, &state.previous_targets)
+            && Arc::ptr_eq(&self.source.own_hosts, &state.own_hosts)
     }
 
     /// Recomputes the names if necessary. Returns whether they were recomputed.
     pub(super) fn update(&mut self, state: &State) -> bool {
         let is_stale = !self.is_current(state);
         if is_stale {
-            self.source.config = Arc::clone(&state.config);
-            self.source.previous_targets = Arc::clone(&state.previous_targets);
+            self.source = state.host_inputs();
             self.names = state.hosts_in_use();
         }
         is_stale

@@ -17,6 +17,7 @@ mod merge;
 #[cfg(test)]
 mod merge_tests;
 mod new_names;
+pub(crate) mod own_names;
 pub(crate) mod peers;
 mod report;
 mod resolver;

@@ -12,6 +12,7 @@ use gslb_model::{Config, DnsName, Endpoint, Pool, PoolId, Target};
 use gslb_state::hosts::NewHosts;
 use gslb_state::{Hosts, State};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a change waits for the lookups of its new host names.
@@ -41,11 +42,11 @@ impl Lookups {
     /// Returns the host name of an endpoint that did not resolve, if any.
     pub(crate) fn failure_of(
         &self,
-        config: &Config,
+        state: &State,
         endpoint: &Endpoint,
     ) -> Option<(&DnsName, &LookupFailure)> {
         let targets = [endpoint.target.clone(), endpoint.probe_target()];
-        let mut names = targets.iter().filter_map(|target| foreign_name(config, target));
+        let mut names = targets.iter().filter_map(|target| foreign_name(state, target));
         names.find_map(|name| self.failures.get_key_value(&name))
     }
 
@@ -62,7 +63,7 @@ pub(crate) async fn resolve_new(
     context: &Context,
     own: &HostNames,
     before: &State,
-    next: &Config,
+    next: &Arc<Config>,
     within: Duration,
 ) -> Lookups {
     let wanted = NewNames::find(before, next);
@@ -97,7 +98,7 @@ struct NewNames {
 }
 
 impl NewNames {
-    fn find(before: &State, next: &Config) -> Self {
+    fn find(before: &State, next: &Arc<Config>) -> Self {
         let is_alias = |endpoint: &Endpoint| {
             matches!(endpoint.target, Target::Alias(_))
                 || matches!(endpoint.probe_target(), Target::Alias(_))
@@ -105,6 +106,7 @@ impl NewNames {
         if !next.endpoints().any(|(_, endpoint)| is_alias(endpoint)) {
             return Self::default();
         }
+        let after = before.with_hosts_of(next);
         let old_pool =
             |name: &DnsName| before.config.pools.get(&before.config.names.get(name)?.pool);
         let mut replaced: BTreeMap<&PoolId, BTreeMap<&PoolId, &Pool>> = BTreeMap::new();
@@ -119,7 +121,7 @@ impl NewNames {
         let mut seen = before.hosts_in_use();
         let mut hosts = next.hosts_to_resolve();
         hosts.sort_by_key(|(pool, ..)| !replaced.contains_key(&pool.id));
-        let names = hosts.iter().filter_map(|(_, _, host)| next.foreign_name(host));
+        let names = hosts.iter().flat_map(|(_, _, host)| after.foreign_names_behind(host));
         let needed =
             names.filter(|name| seen.insert(name.clone()) && !before.resolves(name)).collect();
         let mut cnames = BTreeMap::new();
@@ -127,9 +129,9 @@ impl NewNames {
             let Some(pool) = next.pools.get(id) else { continue };
             let old_endpoints = old_pools.values().flat_map(|old| &old.endpoints);
             let old_names: BTreeSet<DnsName> = old_endpoints
-                .filter_map(|old| foreign_name(&before.config, &before.followed(old).target))
+                .filter_map(|old| foreign_name(before, &before.followed(old).target))
                 .collect();
-            let names = pool.endpoints.iter().filter_map(|it| foreign_name(next, &it.target));
+            let names = pool.endpoints.iter().filter_map(|it| foreign_name(&after, &it.target));
             let is_new = |name: &DnsName| {
                 !(old_names.contains(name) || seen.contains(name) || before.resolves(name))
             };
@@ -177,9 +179,9 @@ impl NewNames {
     }
 }
 
-fn foreign_name(config: &Config, target: &Target) -> Option<DnsName> {
+fn foreign_name(state: &State, target: &Target) -> Option<DnsName> {
     match target {
-        Target::Alias(host) => config.foreign_name(host),
+        Target::Alias(host) => state.foreign_name(host),
         Target::Address(_) => None,
     }
 }
@@ -245,7 +247,6 @@ mod tests {
     use super::*;
     use crate::probe::parse_config;
     use gslb_test_traffic::TrafficFile;
-    use std::sync::Arc;
 
     /// Returns a configuration whose only name has a pool of these host names, with or without a monitor.
     fn config(labels: &[impl AsRef<str>], is_probed: bool) -> Arc<Config> {

@@ -1,6 +1,7 @@
-//! Warnings about endpoints whose new host names have not resolved.
+//! Warnings about endpoints whose host names have no usable addresses.
 
 use super::Lookups;
+use super::own_names::own_name_warnings;
 use gslb_model::{DnsName, Endpoint, Target};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,11 +13,12 @@ const NOTES_MAX: usize = 10;
 pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<String> {
     let reason = |name: &DnsName| lookups.failures.get(name).map(|it| it.reason.as_str());
     let mut notes = waiting(after, &reason);
+    notes.extend(own_name_warnings(after));
     if !lookups.failures.is_empty() {
         let others = after.config.endpoints().map(|(_, endpoint)| endpoint);
         let others = others.filter(|endpoint| !after.previous_targets.contains_key(&endpoint.id));
         notes.extend(others.filter_map(|endpoint| {
-            let (name, failure) = lookups.failure_of(&after.config, endpoint)?;
+            let (name, failure) = lookups.failure_of(after, endpoint)?;
             let kept = match after.resolves(name) {
                 true => "; until the name resolves, the endpoint keeps its addresses",
                 false => "",
@@ -75,7 +77,7 @@ pub(super) fn endpoints_by_name(state: &State) -> BTreeMap<DnsName, BTreeSet<&st
             true => aliases(&state.followed(endpoint)).collect(),
             false => vec![host],
         };
-        for name in hosts.iter().filter_map(|host| state.config.foreign_name(host)) {
+        for name in hosts.iter().flat_map(|host| state.foreign_names_behind(host)) {
             found.entry(name).or_default().insert(endpoint.id.as_str());
         }
     }

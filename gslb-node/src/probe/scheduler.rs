@@ -1,8 +1,10 @@
 //! Runs the probes of every target at its own interval, and adapts them to configuration changes.
 
-use gslb_model::{Check, Config, EndpointId, Monitor, MonitorId, RegionId};
+use gslb_model::host_name::HostName;
+use gslb_model::{Check, Config, DnsName, EndpointId, Monitor, MonitorId, RegionId};
 use gslb_state::addresses::Exclusions;
-use gslb_state::{Generation, Hosts, ProbePause, ProbingNodes, State, Subject};
+use gslb_state::hosts::{KeptAddresses, OwnHosts};
+use gslb_state::{EndpointState, Generation, Hosts, ProbePause, ProbingNodes, State, Subject};
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
@@ -84,6 +86,12 @@ struct TargetInputs {
     probing_nodes: ProbingNodes,
     pauses: Arc<BTreeMap<RegionId, ProbePause>>,
     hosts: Arc<Hosts>,
+    own_hosts: Arc<OwnHosts>,
+    kept: Arc<BTreeMap<EndpointId, KeptAddresses>>,
+    /// Whether each endpoint in `kept` depends on its kept addresses.
+    depends_on_kept: Vec<bool>,
+    /// The states of the addresses of each host name that is a steered name.
+    nested: Vec<BTreeMap<IpAddr, EndpointState>>,
     excluded: Arc<BTreeMap<EndpointId, Exclusions>>,
 }
 
@@ -96,6 +104,14 @@ impl TargetInputs {
             probing_nodes: ProbingNodes::from_state(state),
             pauses: Arc::clone(&state.probe_pauses),
             hosts: Arc::clone(&state.hosts),
+            own_hosts: Arc::clone(&state.own_hosts),
+            kept: Arc::clone(&state.kept_addresses),
+            depends_on_kept: state
+                .kept_addresses
+                .keys()
+                .map(|id| state.depends_on_kept_addresses(id))
+                .collect(),
+            nested: state.own_hosts.keys().map(|host| state.nested_states(host)).collect(),
             excluded: Arc::clone(&state.excluded_addresses),
         }
     }
@@ -107,6 +123,10 @@ impl TargetInputs {
             && self.probing_nodes == other.probing_nodes
             && self.pauses == other.pauses
             && self.hosts == other.hosts
+            && self.own_hosts == other.own_hosts
+            && self.kept == other.kept
+            && self.depends_on_kept == other.depends_on_kept
+            && self.nested == other.nested
             && self.excluded == other.excluded
     }
 }
@@ -126,6 +146,17 @@ fn tasks(state: &State, targets: impl Iterator<Item = Target>) -> BTreeMap<TaskI
         tasks.insert((endpoint.into(), monitor), target);
     }
     tasks
+}
+
+/// Returns whether the verdict on `old` carries over to `new`. It does not if a DNS update gives a failed endpoint a new
+/// address, because one passed probe must then be enough.
+fn continues(state: &State, old: &Target, new: &Target) -> bool {
+    let has_own_records =
+        |(host, _): &(DnsName, _)| matches!(state.own_hosts.get(host), Some(HostName::Own(_)));
+    let is_replaced = !state.health.is_up(&new.endpoint)
+        && new.host.as_ref().is_some_and(has_own_records)
+        && new.has_new_address(old);
+    old.has_same_check(new) && !is_replaced
 }
 
 /// A target and its probe task. The task receives updates, such as changed thresholds, through the channel.
@@ -220,7 +251,7 @@ impl Scheduler {
             let stays = !restarts(id)
                 && wanted
                     .get(id)
-                    .is_some_and(|target| running.target.borrow().has_same_check(target));
+                    .is_some_and(|new| continues(state, &running.target.borrow(), new));
             if !stays {
                 // Stop the task first, or it could still write a verdict for the old target.
                 running.task.abort();

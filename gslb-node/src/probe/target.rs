@@ -71,11 +71,7 @@ impl Target {
             gslb_model::Target::Address(address) => (address, None),
             gslb_model::Target::Alias(_) if !monitor.check.sends_probes() => (unspecified, None),
             gslb_model::Target::Alias(name) => {
-                let mut addresses = state.addresses_of(&name)?;
-                // Try failed addresses last, so that many of them cannot make the endpoint fail.
-                if let Some(excluded) = state.excluded_addresses.get(&endpoint.id) {
-                    addresses.sort_by_key(|address| excluded.contains_key(address));
-                }
+                let addresses = addresses_to_probe(state, endpoint, &name)?;
                 // Default the Host header to the endpoint's host name, which name-based virtual hosting needs.
                 // With TLS, the certificate of a load balancer is verified for that name too.
                 if let Check::Http(HttpCheck { host: host @ None, .. })
@@ -128,6 +124,12 @@ impl Target {
             && self.monitor.invert == other.monitor.invert
     }
 
+    /// Returns whether the host name has an address that it did not have in `earlier`.
+    pub(super) fn has_new_address(&self, earlier: &Self) -> bool {
+        let both = self.host.as_ref().zip(earlier.host.as_ref());
+        both.is_some_and(|((_, now), (_, old))| now.iter().any(|address| !old.contains(address)))
+    }
+
     /// Returns the time after which a probe counts as failed.
     pub fn timeout(&self) -> Duration {
         Duration::from_millis(self.monitor.timeout_ms)
@@ -142,6 +144,24 @@ impl Target {
     pub fn interval(&self) -> Duration {
         Duration::from_millis(self.monitor.interval_ms)
     }
+}
+
+/// Returns the addresses of the host name that an endpoint is probed at, or `None` if they are not known yet.
+fn addresses_to_probe(state: &State, endpoint: &Endpoint, host: &DnsName) -> Option<Vec<IpAddr>> {
+    let has_kept = state.depends_on_kept_addresses(&endpoint.id);
+    let mut addresses = match has_kept && state.alias_of(endpoint) == Some(host) {
+        true => state.answer_addresses(endpoint)?,
+        false => state.addresses_of(host)?,
+    };
+    // A steered name serves only the addresses with the best state.
+    let nested = state.nested_states(host);
+    let best = addresses.iter().filter_map(|address| nested.get(address)).min();
+    addresses.retain(|address| nested.get(address).is_none_or(|own| Some(own) == best));
+    // Try failed addresses last, so that many of them cannot make the endpoint fail.
+    if let Some(excluded) = state.excluded_addresses.get(&endpoint.id) {
+        addresses.sort_by_key(|address| excluded.contains_key(address));
+    }
+    Some(addresses)
 }
 
 /// A predicate for whether this node is assigned to probe an endpoint with a monitor.

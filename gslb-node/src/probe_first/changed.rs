@@ -111,7 +111,9 @@ pub(super) fn touched_pools(before: &State, next: &Config) -> BTreeSet<PoolId> {
     // The addresses of a host name in the cluster's own zones change with the records of that name.
     let has_other_probe = |endpoint: &Endpoint| match endpoint.probe_target() {
         _ if before.secrets_withheld.contains(&endpoint.id) => true,
-        gslb_model::Target::Alias(host) => old.host_name(&host) != next.host_name(&host),
+        gslb_model::Target::Alias(host) => {
+            before.host_name(&host) != before.host_name_in(next, &host)
+        }
         gslb_model::Target::Address(_) => false,
     };
     for pool in next.pools.values() {

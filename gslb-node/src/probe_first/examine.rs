@@ -61,7 +61,7 @@ impl Plan {
         let mut suspects = touched.clone();
         suspects.extend(fallbacks.iter().map(|(pool, _)| pool.clone()));
         let down = before.health.agreed.iter().filter(|(_, health)| !health.up);
-        let unresolved = unresolved_endpoints(&put, &lookups);
+        let unresolved = unresolved_endpoints(&before, &put, &lookups);
         let failing = down.map(|(id, _)| id).chain(unresolved.keys());
         suspects.extend(failing.filter_map(|id| Some(put.config.endpoint(id)?.0.id.clone())));
         suspects.extend(before.brakes.pools.keys().cloned());
@@ -146,13 +146,18 @@ impl Plan {
     }
 }
 
-fn unresolved_endpoints(put: &PutConfig, lookups: &Lookups) -> BTreeMap<EndpointId, String> {
+fn unresolved_endpoints(
+    before: &State,
+    put: &PutConfig,
+    lookups: &Lookups,
+) -> BTreeMap<EndpointId, String> {
     let mut unresolved = BTreeMap::new();
     if lookups.failures.is_empty() {
         return unresolved;
     }
+    let after = before.with_hosts_of(&put.config);
     for (_, endpoint) in put.config.endpoints() {
-        if let Some((name, failure)) = lookups.failure_of(&put.config, endpoint)
+        if let Some((name, failure)) = lookups.failure_of(&after, endpoint)
             && failure.is_certain
         {
             let reason = format!("{name} does not resolve: {}", failure.reason);

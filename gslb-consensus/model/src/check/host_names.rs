@@ -6,35 +6,38 @@ use crate::dns::name::DnsName;
 use crate::error::Faults;
 use crate::traffic::endpoint::Target;
 use crate::traffic::host_name::HostName;
-use std::collections::BTreeSet;
 
 /// Characters that indicate a URL or a list rather than a single host name.
 const SEPARATORS: &[u8] = b" \t\r\n,;:/@\"";
 
-/// Reports aliases that are not host names, point back to their own pool, or have no address.
+/// Reports aliases that are not host names, point back to their own pool, or would bypass a fence.
 pub(super) fn check_aliases(config: &Config, errors: &mut Faults) {
-    let resolved: BTreeSet<_> =
-        config.resolved_names().into_iter().flat_map(|name| name.pool_ids()).collect();
+    let resolved = config.pools_answered_with_addresses();
     for (pool, endpoint) in config.endpoints() {
         let Target::Alias(alias) = &endpoint.target else { continue };
         let is_self_alias = || config.names.get(alias).is_some_and(|name| name.uses_pool(&pool.id));
-        let has_no_address =
-            || resolved.contains(&pool.id) && config.host_name(alias) == HostName::Own(Vec::new());
         let message = if alias.depth() == 0 || has_separator(alias) {
             "expected a host name without a scheme, port or path, such as lb.example.net".to_owned()
         } else if alias.labels().last().is_some_and(|label| label.iter().all(u8::is_ascii_digit)) {
             "this is an address: use `address` instead of `alias`".to_owned()
         } else if is_self_alias() {
             format!("{alias} is answered from this pool: it would be an alias of itself")
-        } else if has_no_address() {
+        } else if resolved.contains(&pool.id) && has_fence(config, alias) {
             format!(
-                "{alias} has no address in its zone: to answer as a steered name does, use `same_as`"
+                "{alias} has a fence, which flattening would bypass: use `same_as`, or a CNAME answer"
             )
         } else {
             continue;
         };
         errors.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), message);
     }
+}
+
+fn has_fence(config: &Config, host: &DnsName) -> bool {
+    let HostName::Steered(name) = config.host_name(host) else { return false };
+    let policy =
+        config.names.get(&name).and_then(|name| config.policies.get(name.policy.as_ref()?));
+    policy.is_some_and(|policy| policy.has_fence())
 }
 
 /// Reports IPv4-mapped addresses, which would be returned as AAAA records.
@@ -63,6 +66,7 @@ fn has_separator(name: &DnsName) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::document;
+    use gslb_test_traffic::TrafficFile;
 
     fn alias_errors(alias: &str, name: &str) -> String {
         target_errors(&format!("alias = \"{alias}\""), name)
@@ -97,6 +101,26 @@ mod tests {
         ] {
             let errors = alias_errors(alias, "www.a.example");
             assert!(errors.contains(expected) && errors.lines().count() == 1, "{alias}: {errors}");
+        }
+    }
+
+    #[test]
+    fn steered_name_with_a_fence_is_not_flattened() {
+        for (flatten, errors) in [(false, 0), (true, 1)] {
+            let mut file = TrafficFile::default();
+            file.zone("a.example")
+                .records("@ 60 SOA ns1 h 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53");
+            file.region("fra");
+            file.policy("eu");
+            file.filter("fence").value("rules", r#"[{ continent = "EU", regions = ["fra"] }]"#);
+            file.pool("eu");
+            file.endpoint("eu-1", "fra").address("192.0.2.1");
+            file.pool("top").value("flatten", flatten);
+            file.endpoint("top-1", "fra").alias("eu.a.example");
+            file.name("eu.a.example", "eu").policy("eu");
+            file.name("www.a.example", "top");
+            let read = document::read_new(&file.finish(), None, &|_| Err(String::new())).unwrap();
+            assert_eq!(read.strict_errors.len(), errors, "{:?}", read.strict_errors);
         }
     }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 17] = [
+const FEATURES: [(Feature, Find); 18] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -113,6 +113,12 @@ const FEATURES: [(Feature, Find); 17] = [
             let message = "`degrade`, `max_response_time` and `max_errors` are possible after \
                 gslbctl cluster finish-upgrade";
             errors.add(format!("monitors[{}]", monitor.id), message);
+        }
+    }),
+    (Feature::OwnAliases, |config, errors| {
+        for pool in config.pools.values().filter(|pool| pool.flatten) {
+            let message = "`flatten` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("pools[{}].flatten", pool.id), message);
         }
     }),
     (Feature::Uplinks, |config, errors| {

@@ -19,6 +19,7 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
         None => Pool::brake(),
     };
     let slow_start_ms = fields.duration_ms("slow_start", 0, limits::SLOW_START_MS_MAX, 0);
+    let flatten = fields.flag("flatten", false);
     let mut endpoints: Vec<Endpoint> = Vec::new();
     for endpoint in fields.tables("endpoints", "id") {
         endpoints.extend(self::endpoint(&endpoint));
@@ -34,6 +35,7 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
         partial_weight,
         brake,
         slow_start_ms,
+        flatten,
         endpoints,
     })
 }

@@ -165,6 +165,9 @@ fn pool(out: &mut String, pool: &Pool) {
     } else if pool.brake != Pool::brake() {
         let _ = writeln!(out, "brake = \"{}\"", pool.brake);
     }
+    if pool.flatten {
+        out.push_str("flatten = true\n");
+    }
     if pool.slow_start_ms > 0 {
         let _ = writeln!(out, "slow_start = {}", quoted(&format_ms(pool.slow_start_ms)));
     }

@@ -1,7 +1,8 @@
 //! Endpoint host names that must be resolved, either to answer with their addresses or to probe them.
 //!
 //! An alias endpoint is normally returned as a CNAME. A CNAME cannot coexist with other records, so the alias is
-//! resolved to addresses if the steered name has other records or its pools also have address endpoints.
+//! resolved to addresses if the steered name has other records or its pools also have address endpoints or
+//! `flatten`.
 //!
 //! ```text
 //! alias alone below the apex                        answered with a CNAME
@@ -15,34 +16,38 @@ use crate::id::PoolId;
 use crate::traffic::endpoint::{Endpoint, Target};
 use crate::traffic::pool::{Families, Pool};
 use crate::traffic::steered::SteeredName;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Maximum number of CNAME records that a node follows within the cluster's zones.
-const CHAIN_MAX: usize = 10;
+pub const CHAIN_MAX: usize = 10;
 
 /// The result of resolving a host name within the cluster's zones.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HostName {
-    /// The addresses of the name in the cluster's zones. The list is empty for a steered name, whose answer depends on
-    /// the client.
+    /// The addresses of the name in the cluster's zones.
     Own(Vec<IpAddr>),
     /// A name whose addresses are not in the configuration and must be looked up.
     Foreign(DnsName),
+    /// The steered name that answers for the host name.
+    Steered(DnsName),
 }
 
 impl Config {
     /// Returns whether the aliases in a name's pools are resolved to addresses instead of being returned as a CNAME.
     pub fn resolves_aliases(&self, name: &SteeredName) -> bool {
-        self.flattens(&name.name, self.targets_in(name.pool_ids(), None))
+        self.flattens(name, self.targets_in(name.pool_ids(), None))
     }
 
-    fn flattens(&self, name: &DnsName, families: Families) -> bool {
+    fn flattens(&self, name: &SteeredName, families: Families) -> bool {
         let has_records = || {
-            self.names.get(name).is_some_and(|name| !name.records.is_empty())
-                || self.zone_of(name).is_some_and(|zone| zone.records_of(name).next().is_some())
+            let zone = self.zone_of(&name.name);
+            !name.records.is_empty()
+                || zone.is_some_and(|zone| zone.records_of(&name.name).next().is_some())
         };
-        families.alias && (families.v4 || families.v6 || has_records())
+        let is_requested = || self.pools_of(name).any(|pool| pool.flatten);
+        families.alias && (families.v4 || families.v6 || is_requested() || has_records())
     }
 
     /// Returns the record types of a steered name, as far as the configuration determines them.
@@ -62,10 +67,7 @@ impl Config {
             return Vec::new();
         }
         let is_resolved = |name: &&SteeredName| {
-            self.flattens(
-                &name.name,
-                name.pool_ids().filter_map(|id| targets.get(id).copied()).sum(),
-            )
+            self.flattens(name, name.pool_ids().filter_map(|id| targets.get(id).copied()).sum())
         };
         self.names.values().map(AsRef::as_ref).filter(is_resolved).collect()
     }
@@ -107,26 +109,13 @@ impl Config {
         monitor.is_some_and(|it| self.leaves(it).iter().any(|leaf| leaf.check.sends_probes()))
     }
 
-    /// Returns the external host names that must be looked up for answers or probes.
-    pub fn foreign_names(&self) -> BTreeSet<DnsName> {
-        let hosts = self.hosts_to_resolve().into_iter();
-        hosts.filter_map(|(_, _, host)| self.foreign_name(&host)).collect()
-    }
-
-    /// Returns the name to look up for a host name, or `None` if the configuration has its addresses.
-    pub fn foreign_name(&self, host: &DnsName) -> Option<DnsName> {
-        match self.host_name(host) {
-            HostName::Foreign(name) => Some(name),
-            HostName::Own(_) => None,
-        }
-    }
-
-    /// Resolves a host name within the cluster's zones, following CNAME records.
+    /// Resolves a host name with only the exact names and CNAME records of the configuration. From format generation 16
+    /// on, the nodes resolve it from everything that they serve.
     pub fn host_name(&self, host: &DnsName) -> HostName {
         let mut host = host.clone();
         for _ in 0..CHAIN_MAX {
             if self.names.contains_key(&host) {
-                break;
+                return HostName::Steered(host);
             }
             // The records of a secondary zone are not part of the configuration.
             let Some(zone) = self.zone_of(&host).filter(|zone| !zone.is_secondary()) else {
@@ -183,7 +172,8 @@ mod tests {
         let own = ["192.0.2.7", "2001:db8::7"].map(|text| text.parse().unwrap());
         assert_eq!(resolve("lb.a.example"), HostName::Own(own.into()));
         assert_eq!(resolve("out.a.example"), HostName::Foreign("lb.example.net".parse().unwrap()));
-        for nowhere in ["loop.a.example", "www.a.example", "ns9.a.example"] {
+        assert_eq!(resolve("www.a.example"), HostName::Steered("www.a.example".parse().unwrap()));
+        for nowhere in ["loop.a.example", "ns9.a.example"] {
             assert_eq!(resolve(nowhere), HostName::Own(Vec::new()), "{nowhere}");
         }
     }

@@ -33,6 +33,9 @@ pub struct Pool {
     /// Time over which a recovered region ramps up to its full share of answers, in ms. 0 disables slow start.
     #[serde(default, skip_serializing_if = "Pool::is_none")]
     pub slow_start_ms: u64,
+    /// Whether answers contain the addresses behind the aliases even where a CNAME is possible.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub flatten: bool,
     #[serde(deserialize_with = "compact_endpoints")]
     pub endpoints: Vec<Endpoint>,
 }
@@ -85,6 +88,7 @@ impl Pool {
             partial_weight: false,
             brake,
             slow_start_ms: 0,
+            flatten: false,
             endpoints,
         }
     }

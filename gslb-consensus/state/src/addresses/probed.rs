@@ -1,28 +1,23 @@
 //! Determines the addresses that are probed individually, and keeps the stored health in line with them.
 
 use super::verdicts::{AddressHealth, AddressVerdict};
-use crate::hosts::PreviousTargets;
-use crate::{Feature, Hosts, State};
-use gslb_model::{Config, EndpointId, Target};
+use crate::{Feature, State};
+use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The parts of the state that determine the addresses of endpoints.
-pub(crate) struct AddressInputs(Arc<Config>, Arc<Hosts>, Arc<PreviousTargets>);
+/// A state with only the parts that determine the addresses of endpoints.
+pub(crate) struct AddressInputs(State);
 
 impl AddressInputs {
     /// Returns the inputs of `state`, or `None` if the state has no health of addresses that could become outdated.
     pub(crate) fn of(state: &State) -> Option<Self> {
-        let State { config, hosts, previous_targets, .. } = state;
-        (!state.address_health.is_empty())
-            .then(|| Self(Arc::clone(config), Arc::clone(hosts), Arc::clone(previous_targets)))
+        (!state.address_health.is_empty()).then(|| Self(state.host_inputs()))
     }
 
     pub(crate) fn differ_from(&self, state: &State) -> bool {
-        !(Arc::ptr_eq(&self.0, &state.config)
-            && Arc::ptr_eq(&self.1, &state.hosts)
-            && Arc::ptr_eq(&self.2, &state.previous_targets))
+        !(Arc::ptr_eq(&self.0.config, &state.config) && self.0.has_same_hosts(state))
     }
 }
 
@@ -38,16 +33,22 @@ impl State {
         let pools = self.config.pools_answered_with_addresses().into_iter();
         let pools = pools.filter_map(|id| self.config.pools.get(id));
         let endpoints = pools.flat_map(|pool| pool.endpoints.iter().map(move |it| (pool, it)));
-        for (_, endpoint) in endpoints.filter(|(pool, endpoint)| self.is_probed(pool, endpoint)) {
-            let endpoint = self.followed(endpoint);
-            if let Target::Alias(host) = &endpoint.target
-                && endpoint.probe_target() == endpoint.target
-                && let Some(addresses) = self.addresses_of(host).filter(|all| !all.is_empty())
-            {
+        for (_, endpoint) in
+            endpoints.filter(|(pool, endpoint)| self.probes_each_address(pool, endpoint))
+        {
+            if let Some(addresses) = self.answer_addresses(endpoint).filter(|all| !all.is_empty()) {
                 found.insert(endpoint.id.clone(), addresses);
             }
         }
         found
+    }
+
+    /// Returns whether the probes of an endpoint go to the host name that its answers follow.
+    pub(crate) fn probes_each_address(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let followed = self.followed(endpoint);
+        matches!(followed.target, Target::Alias(_))
+            && followed.probe_target() == followed.target
+            && self.is_probed(pool, endpoint)
     }
 
     /// Drops the health of addresses that are no longer probed, and adds the new addresses of known host names.

@@ -11,6 +11,7 @@ use crate::dnssec::SignedZone;
 use crate::emergency::{Emergencies, EmergencyTarget, SettledChanges, TargetHistory};
 use crate::formats::oldest;
 use crate::formats::released::codec::write;
+use crate::hosts::KeptAddresses;
 use crate::legacy::{Legacy, OldSettings};
 use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
@@ -19,6 +20,7 @@ use crate::{
     Drill, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget, SlowStart, State,
     Structure, Traffic,
 };
+use gslb_model::host_name::HostName;
 use gslb_model::latency::Measured;
 use gslb_model::stored;
 use gslb_model::zone::Records;
@@ -106,6 +108,10 @@ pub enum Object {
     ManualShare(RegionId, u16),
     /// The shifted pools of a name with their shares in per mille, oldest first. Requires feed version 7.
     Shifts(DnsName, Vec<(PoolId, u16)>),
+    /// The result for a host name in the cluster's own zones. Requires feed version 7.
+    OwnHost(DnsName, HostName),
+    /// The deleted addresses that an endpoint still serves. Requires feed version 7.
+    KeptAddresses(EndpointId, KeptAddresses),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -146,6 +152,8 @@ pub enum Key {
     Settling(EndpointId),
     ManualShare(RegionId),
     Shifts(DnsName),
+    OwnHost(DnsName),
+    KeptAddresses(EndpointId),
 }
 
 impl Object {
@@ -184,6 +192,8 @@ impl Object {
             Self::SignedZone(zone, _) => Key::SignedZone(zone.clone()),
             Self::Measured(_) => Key::Measured,
             Self::OldSettings(_) => Key::OldSettings,
+            Self::OwnHost(name, _) => Key::OwnHost(name.clone()),
+            Self::KeptAddresses(id, _) => Key::KeptAddresses(id.clone()),
             Self::Host(name, _) => Key::Host(name.clone()),
             Self::ExcludedAddresses(id, _) => Key::ExcludedAddresses(id.clone()),
             Self::ServerShare(id, _) => Key::ServerShare(id.clone()),
@@ -271,9 +281,6 @@ impl Object {
             Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
-            Key::ExcludedAddresses(id) => {
-                Some(Self::ExcludedAddresses(id.clone(), state.excluded_addresses.get(id)?.clone()))
-            }
             Key::ServerShare(id) => {
                 state.server_shares.get(id).map(|share| Self::ServerShare(id.clone(), *share))
             }
@@ -285,10 +292,27 @@ impl Object {
                 .secondary_zones
                 .get(apex)
                 .map(|secondary| Self::secondary_zone(apex, secondary)),
-            Key::Host(name) => Some(Self::Host(name.clone(), state.hosts.get(name)?.clone())),
+            Key::Host(_) | Key::OwnHost(_) | Key::KeptAddresses(_) | Key::ExcludedAddresses(_) => {
+                Self::find_addresses(state, key)
+            }
             Key::SignedZone(zone) => {
                 state.dnssec.get(zone).map(|signed| Self::signed_zone(zone, signed))
             }
+        }
+    }
+
+    /// Like `find`, for the objects about the addresses of host names.
+    fn find_addresses(state: &State, key: &Key) -> Option<Self> {
+        match key {
+            Key::OwnHost(at) => Some(Self::OwnHost(at.clone(), state.own_hosts.get(at)?.clone())),
+            Key::KeptAddresses(id) => {
+                Some(Self::KeptAddresses(id.clone(), state.kept_addresses.get(id)?.clone()))
+            }
+            Key::Host(name) => Some(Self::Host(name.clone(), state.hosts.get(name)?.clone())),
+            Key::ExcludedAddresses(id) => {
+                Some(Self::ExcludedAddresses(id.clone(), state.excluded_addresses.get(id)?.clone()))
+            }
+            _ => None,
         }
     }
 
@@ -357,6 +381,8 @@ impl Object {
                 let secondary = SecondaryZone { zone: Some(zone), dnames, ..Default::default() };
                 Arc::make_mut(&mut state.secondary_zones).insert(apex, secondary);
             }
+            Self::OwnHost(name, found) => put(&mut state.own_hosts, name, found),
+            Self::KeptAddresses(id, kept) => put(&mut state.kept_addresses, id, kept),
             Self::Host(name, addresses) => put(&mut state.hosts, name, addresses),
             Self::ExcludedAddresses(id, all) => put(&mut state.excluded_addresses, id, all),
             Self::ServerShare(id, share) => put(&mut state.server_shares, id, share),
@@ -414,6 +440,8 @@ impl Object {
             Key::SettledEmergencies => emergencies(state).settled = Arc::default(),
             Key::TargetHistory(target) => remove(&mut emergencies(state).targets, target),
             Key::Measured => state.latency = Arc::default(),
+            Key::OwnHost(name) => remove(&mut state.own_hosts, name),
+            Key::KeptAddresses(id) => remove(&mut state.kept_addresses, id),
             Key::Host(name) => remove(&mut state.hosts, name),
             Key::ExcludedAddresses(id) => remove(&mut state.excluded_addresses, id),
             Key::ServerShare(id) => remove(&mut state.server_shares, id),
@@ -431,6 +459,8 @@ pub(super) fn diff_structure(old: &State, new: &State, emit: &mut Emit<'_>) {
         dnssec,
         latency,
         hosts,
+        own_hosts,
+        kept_addresses,
         dynamic_records,
         secondary_zones,
         sticky,
@@ -447,6 +477,15 @@ pub(super) fn diff_structure(old: &State, new: &State, emit: &mut Emit<'_>) {
         emit(Object::measured(old), Object::measured(new));
     }
     diff_arc_maps(&old.hosts, hosts, |name, all| Object::Host(name.clone(), all.clone()), emit);
+    diff_arc_maps(
+        &old.own_hosts,
+        own_hosts,
+        |at, it| Object::OwnHost(at.clone(), it.clone()),
+        emit,
+    );
+    let kept =
+        |id: &EndpointId, all: &KeptAddresses| Object::KeptAddresses(id.clone(), all.clone());
+    diff_arc_maps(&old.kept_addresses, kept_addresses, kept, emit);
     let records = |(zone, name): &(DnsName, DnsName), value: &Arc<Records>| {
         Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(value))
     };

@@ -20,6 +20,8 @@ pub enum CheckResult {
 pub struct Checks {
     failing: BTreeSet<EndpointId>,
     passing: BTreeSet<EndpointId>,
+    /// The aliases that are down with their steered names, whatever their own probes find.
+    nested_failures: BTreeSet<EndpointId>,
 }
 
 impl Checks {
@@ -33,6 +35,7 @@ impl Checks {
         let mut checks = Self {
             failing: agreed().filter_map(up(false)).collect(),
             passing: agreed().filter_map(up(true)).collect(),
+            nested_failures: state.nested_failures(),
         };
         for pool in state.brakes.pools.keys() {
             checks.note(state.held_by_brake(pool).into_iter().map(|id| (id, false)));
@@ -59,11 +62,12 @@ impl Checks {
     }
 
     pub fn have_failures(&self) -> bool {
-        !self.failing.is_empty()
+        !(self.failing.is_empty() && self.nested_failures.is_empty())
     }
 
     pub fn result(&self, pool: &Pool, endpoint: &Endpoint) -> CheckResult {
         match () {
+            () if self.nested_failures.contains(&endpoint.id) => CheckResult::Failing,
             () if !pool.is_monitored(endpoint) => CheckResult::Unchecked,
             () if self.failing.contains(&endpoint.id) => CheckResult::Failing,
             () if self.passing.contains(&endpoint.id) => CheckResult::Passing,

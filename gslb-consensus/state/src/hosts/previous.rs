@@ -46,6 +46,7 @@ impl NewHosts {
     /// Stores the addresses in `state`, which already has the new configuration, and determines the endpoints that keep
     /// their previous targets.
     pub fn apply(&self, before: &State, state: &mut State) {
+        state.resolve_own_hosts();
         for (name, addresses) in &self.addresses {
             // Addresses that the leader has committed since the lookup are newer.
             if !state.resolves(name) {
@@ -55,6 +56,9 @@ impl NewHosts {
         self.keep_own_addresses(before, state);
         let previous = self.previous_targets(before, state);
         state.set_previous_targets(previous);
+        if state.previous_targets != before.previous_targets {
+            state.resolve_own_hosts();
+        }
     }
 
     /// Stores the addresses that host names had in the cluster's own zones, if the names must be looked up from now on.
@@ -67,8 +71,8 @@ impl NewHosts {
         if old.zones.len() == new.zones.len() && new.zones.iter().all(is_same_kind) {
             return;
         }
-        for name in new.foreign_names() {
-            let HostName::Own(mut addresses) = old.host_name(&name) else { continue };
+        for name in state.foreign_names() {
+            let HostName::Own(mut addresses) = before.host_name(&name) else { continue };
             // The leader would remove the addresses of such a name, so its endpoints need previous targets instead.
             let is_gone = self.missing.contains(&name) && new.zone_of(&name).is_none();
             if !addresses.is_empty() && !is_gone && !state.resolves(&name) {
@@ -124,7 +128,7 @@ impl NewHosts {
         let config = &state.config;
         let mut unresolved: BTreeMap<_, BTreeSet<DnsName>> = BTreeMap::new();
         for (_, endpoint, host) in config.hosts_to_resolve() {
-            if let Some(name) = config.foreign_name(&host).filter(|name| !state.resolves(name)) {
+            if let Some(name) = state.foreign_name(&host).filter(|name| !state.resolves(name)) {
                 unresolved.entry(&endpoint.id).or_default().insert(name);
             }
         }
@@ -133,7 +137,7 @@ impl NewHosts {
         }
         for (_, endpoint) in config.endpoints() {
             let Target::Alias(host) = &endpoint.target else { continue };
-            let Some(name) = config.foreign_name(host) else { continue };
+            let Some(name) = state.foreign_name(host) else { continue };
             let previous = before.previous_targets.get(&endpoint.id);
             let is_awaited = previous.is_some_and(|previous| previous.waits_for.contains(&name));
             if (is_awaited || self.missing.contains(&name)) && !state.resolves(&name) {
@@ -228,9 +232,9 @@ impl EndpointChange<'_> {
     /// change edits the records of a host name in the cluster's own zones.
     fn pinned(&self, target: Target) -> Option<Target> {
         let Target::Alias(host) = &target else { return Some(target) };
-        match self.before.config.host_name(host) {
-            old if old == self.state.config.host_name(host) => Some(target),
-            HostName::Foreign(name) => Some(Target::Alias(name)),
+        match self.before.host_name(host) {
+            old if old == self.state.host_name(host) => Some(target),
+            HostName::Foreign(name) | HostName::Steered(name) => Some(Target::Alias(name)),
             HostName::Own(addresses) => addresses.first().copied().map(Target::Address),
         }
     }

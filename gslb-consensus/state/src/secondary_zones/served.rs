@@ -46,6 +46,7 @@ impl State {
             let previous = Arc::make_mut(&mut next.previous_targets);
             previous.retain(|id, _| target(&self.config, id) == target(&config, id));
         }
+        next.resolve_own_hosts();
         if config.pools != self.config.pools || config.monitors != self.config.monitors {
             Arc::make_mut(&mut next.health).reconcile(&self.config, &config);
         }

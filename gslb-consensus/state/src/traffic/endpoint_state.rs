@@ -32,6 +32,10 @@ pub enum StateSource {
     Drill,
     /// The `uplink` of the endpoint's region or site has failed.
     Uplink,
+    /// The endpoint is an alias to a steered name that has no healthy endpoint.
+    SteeredName,
+    /// The endpoint is an alias that returns to its own pool, or has too many aliases behind it.
+    AliasLoop,
 }
 
 impl StateSource {
@@ -72,6 +76,8 @@ impl fmt::Display for StateSource {
             Self::SitePoolOverride => "override of its pool in its site",
             Self::SiteWeight => "weight 0 of its site",
             Self::Uplink => "uplink of its region",
+            Self::SteeredName => "its steered name has no healthy endpoint",
+            Self::AliasLoop => "loop of aliases",
             Self::Drill => "drill of its region",
         })
     }
@@ -101,8 +107,21 @@ impl State {
     /// health.
     ///
     /// A drill that has fully removed the endpoint's region or site takes precedence, unless the endpoint is forced
-    /// down anyway.
+    /// down anyway. An alias to a steered name is down with that name, unless the alias is forced up.
     pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, StateSource) {
+        let own = self.state_without_nesting(pool, endpoint);
+        if own.0 > EndpointState::Sick || own.1.is_override() {
+            return own;
+        }
+        self.nested_failure(pool, endpoint).map_or(own, |source| (EndpointState::Sick, source))
+    }
+
+    /// Like `endpoint_state`, but ignores the steered name behind an alias.
+    pub(crate) fn state_without_nesting(
+        &self,
+        pool: &Pool,
+        endpoint: &Endpoint,
+    ) -> (EndpointState, StateSource) {
         let without = self.state_without_drill(pool, endpoint);
         if without.0 != EndpointState::ForcedDown && self.is_removed_by_drill(pool, endpoint) {
             return (EndpointState::Drained, StateSource::Drill);
@@ -118,6 +137,12 @@ impl State {
             return (EndpointState::Sick, StateSource::Uplink);
         }
         without
+    }
+
+    /// Returns whether an endpoint works, regardless of its overrides.
+    pub(crate) fn is_healthy(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        (!pool.is_monitored(endpoint) || self.health.is_up(&endpoint.id))
+            && self.nested_failure(pool, endpoint).is_none()
     }
 
     pub(crate) fn is_offline(&self, endpoint: &Endpoint) -> bool {
@@ -173,7 +198,7 @@ impl State {
         let is_up = |endpoint: &Endpoint| {
             let own = self.overrides.get(&OverrideTarget::Endpoint(endpoint.id.clone()));
             own.map_or_else(
-                || !pool.is_monitored(endpoint) || self.health.is_up(&endpoint.id),
+                || self.is_healthy(pool, endpoint),
                 |own| own.kind == OverrideKind::ForceUp,
             )
         };

@@ -76,7 +76,7 @@ impl State {
             let region = &endpoint.region;
             let found = regions.entry(region).or_insert_with(|| self.empty_region(pool, region));
             found.up += usize::from(is_up(endpoint));
-            found.healthy += usize::from(self.health.is_up(&endpoint.id));
+            found.healthy += usize::from(self.is_healthy(pool, endpoint));
             found.declared += 1;
         }
         regions
@@ -90,7 +90,7 @@ impl State {
         let mut found = self.empty_region(pool, region);
         for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.region == *region) {
             found.up += usize::from(self.is_endpoint_served(pool, endpoint));
-            found.healthy += usize::from(self.health.is_up(&endpoint.id));
+            found.healthy += usize::from(self.is_healthy(pool, endpoint));
             found.declared += 1;
         }
         found.needs = pool.required_endpoints(found.declared);
@@ -102,7 +102,7 @@ impl State {
         let mut found = RegionInPool { needs: 1, ..self.empty_region(pool, site) };
         for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.has_site(site)) {
             found.up += usize::from(self.is_endpoint_served(pool, endpoint));
-            found.healthy += usize::from(self.health.is_up(&endpoint.id));
+            found.healthy += usize::from(self.is_healthy(pool, endpoint));
             found.declared += 1;
         }
         found

@@ -108,7 +108,9 @@ impl State {
         }
         // Ignore drills, which have their own ramp.
         let is_up = |endpoint: &Endpoint| {
-            self.state_without_drill(pool, endpoint).0 == EndpointState::Up
+            let (state, source) = self.state_without_drill(pool, endpoint);
+            state == EndpointState::Up
+                && (source.is_override() || self.nested_failure(pool, endpoint).is_none())
                 && !avoided.contains_key(&endpoint.id)
         };
         let of_region = |(region, here): (_, RegionInPool)| (region, here.is_up(), was_out(region));

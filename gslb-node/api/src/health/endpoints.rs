@@ -270,6 +270,8 @@ string_enum! {
         SiteWeight = "weight 0 of its site",
         Drill = "drill of its region",
         Frozen = "frozen by the brake",
+        SteeredName = "its steered name has no healthy endpoint",
+        AliasLoop = "loop of aliases",
     }
 }
 
@@ -287,6 +289,8 @@ impl From<StateSource> for EndpointCause {
             StateSource::Uplink => Self::Uplink,
             StateSource::SiteWeight => Self::SiteWeight,
             StateSource::Drill => Self::Drill,
+            StateSource::SteeredName => Self::SteeredName,
+            StateSource::AliasLoop => Self::AliasLoop,
         }
     }
 }

@@ -185,6 +185,7 @@ fn steered_differently(old: &State, new: &State) -> Vec<DnsName> {
         };
         let changed = after.pools.values().filter(|pool| pool.endpoints.iter().any(is_changed));
         pools.extend(changed.map(|pool| pool.id.clone()));
+        new.add_outer_pools(&mut pools);
     }
     if pools.is_empty() && policies.is_empty() {
         return Vec::new();

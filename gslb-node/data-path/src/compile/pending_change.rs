@@ -5,7 +5,7 @@
 //! being built, a node serves the previous structure with the latest traffic state.
 
 use super::pool::changed_pools::keep_removed_objects;
-use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, Target, differing};
+use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, differing};
 use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -77,11 +77,8 @@ fn keep_endpoint_states(state: &mut State, active: &State, pending: &Config) {
 /// Keeps excluding the addresses that `active` still serves and whose health `latest` has dropped with the address.
 fn keep_excluded_addresses(state: &mut State, active: &State, latest: &State) {
     for id in differing(&active.excluded_addresses, &latest.excluded_addresses) {
-        let endpoint = latest.config.endpoint(id).map(|(_, endpoint)| latest.followed(endpoint));
-        let current = match endpoint.as_ref().map(|endpoint| &endpoint.target) {
-            Some(Target::Alias(host)) => latest.addresses_of(host).unwrap_or_default(),
-            _ => Vec::new(),
-        };
+        let alias = latest.config.endpoint(id).filter(|(_, it)| latest.alias_of(it).is_some());
+        let current = alias.and_then(|(_, it)| latest.answer_addresses(it)).unwrap_or_default();
         let excluded = active.excluded_addresses.get(id).into_iter().flatten();
         for (address, exclusion) in excluded.filter(|(address, _)| !current.contains(address)) {
             let all = Arc::make_mut(&mut state.excluded_addresses);

@@ -3,10 +3,12 @@
 use super::Case;
 use crate::context::{ApiError, Result};
 use crate::control::changes::Changes;
+use crate::hosts::own_names::new_flattening_error;
 use crate::hosts::warnings::waiting_notes;
 use crate::hosts::{LOOKUP_TIMEOUT, Lookups, resolve_new};
 use crate::probe_first::{Mode, Proposed};
 use gslb_api::ProbeSummary;
+use gslb_model::Faults;
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_state::health::FirstProbes;
 use gslb_state::hosts::NewHosts;
@@ -45,6 +47,8 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     case.report.notes.extend(waiting_notes(&after, &lookups));
     if case.is_revert() {
         return Ok(());
+    } else if let Some(error) = new_flattening_error(&before, &after) {
+        return Err(ApiError::invalid(error, Faults::default()));
     } else if case.params.no_probe {
         record_skip(case);
         return Ok(());

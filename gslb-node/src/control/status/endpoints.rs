@@ -167,7 +167,8 @@ pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec
             let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
             // While the mass-failure brake keeps the endpoint up, use the time of the first down vote.
             let voted = votes.filter(|(_, vote)| !vote.up).map(|(_, vote)| vote.since_ms).min();
-            let (reason, recovering) = reason(&endpoint.id);
+            let nested = state.nested_failure(pool, endpoint).map(|it| (it.to_string(), false));
+            let (reason, recovering) = nested.unwrap_or_else(|| reason(&endpoint.id));
             down.push(DownEndpoint {
                 id: endpoint.id.to_string(),
                 pool: pool.id.to_string(),

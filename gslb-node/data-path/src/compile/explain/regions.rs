@@ -178,7 +178,7 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
     let region = |(n, (region, status)): (usize, (&Arc<Region>, &RegionStatus))| {
         let served = chosen.endpoints(n);
         let here = || view.endpoints_in(n).map(|(endpoint, _)| endpoint);
-        let endpoints = here().map(|e| {
+        let endpoints = view.endpoints_in(n).map(|(e, in_view)| {
             let (endpoint_state, reason) = state.endpoint_state(&view.pool, e);
             let exclusion = state.exclusion(&view.pool, e);
             let fails = checks.result(&view.pool, e) == CheckResult::Failing;
@@ -196,6 +196,9 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
                     }
                     Some(Exclusion::Down) => "down (by probes of this address)".to_owned(),
                     Some(Exclusion::Waiting) => "down (new address, no verdict yet)".to_owned(),
+                    None if endpoint_state == EndpointState::Up && in_view != endpoint_state => {
+                        format!("{in_view} (in the steered name behind the alias)")
+                    }
                     None => format!("{state_name} ({reason})"),
                 },
                 degraded: state.degraded(&view.pool, e).map(|it| it.cause.into()),

@@ -2,9 +2,10 @@
 //!
 //! In a resolved pool, such an endpoint has one entry for each address. The entries share the endpoint's ID and weight.
 
-use gslb_model::{Endpoint, EndpointId, Pool};
+use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Returns the state of the endpoint of each entry of `resolved`. `states` are those of the endpoints of `pool`.
@@ -31,7 +32,30 @@ pub(super) fn address_states(
         _ => whole,
     };
     let entries = resolved.endpoints.iter().zip(endpoint_states((pool, states), resolved));
-    entries.map(address_state).collect()
+    let nested = nested_states(state, pool);
+    let with_nested = |(entry, whole): (_, EndpointState)| {
+        address_state((entry, whole)).max(nested_state(&nested, entry))
+    };
+    entries.map(with_nested).collect()
+}
+
+/// The states of the addresses behind aliases to steered names, by endpoint.
+type NestedStates<'p> = BTreeMap<&'p EndpointId, BTreeMap<IpAddr, EndpointState>>;
+
+fn nested_states<'p>(state: &State, pool: &'p Pool) -> NestedStates<'p> {
+    let states_of = |endpoint: &'p Endpoint| {
+        let states = state.nested_states(state.alias_of(endpoint)?);
+        (!states.is_empty()).then_some((&endpoint.id, states))
+    };
+    pool.endpoints.iter().filter_map(states_of).collect()
+}
+
+fn nested_state(nested: &NestedStates<'_>, entry: &Endpoint) -> EndpointState {
+    let Target::Address(address) = &entry.target else { return EndpointState::Up };
+    nested
+        .get(&entry.id)
+        .and_then(|states| states.get(address).copied())
+        .unwrap_or(EndpointState::Up)
 }
 
 /// Divides the weight of each endpoint among its addresses of both families, as releases before generation 15 did. The
@@ -97,6 +121,44 @@ mod tests {
         file.name("g.example", "lb");
         file.finish()
     }
+
+    #[test]
+    fn flattened_steered_name_serves_its_healthy_undrained_endpoints() {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "tcp").port(80);
+        file.pool("inner").monitor("m");
+        for n in 1..=3 {
+            file.endpoint(format!("e{n}"), "fra").address(format!("192.0.2.{n}"));
+        }
+        file.pool("outer").value("flatten", true);
+        file.endpoint("o", "fra").alias("inner.g.example");
+        file.name("inner.g.example", "inner");
+        file.name("www.g.example", "outer");
+        let config = tests::state(&file.finish()).config;
+        let empty = State { generation: Generation::NEWEST, ..State::default() };
+        let mut state = empty.with_hosts_of(&config);
+        let served = |state: &State, basis| {
+            let view = PoolView::with_resolution(state, &config.pools["outer"], true);
+            let served = view.served_endpoints(0, basis, Kind::V4).into_iter();
+            (view.is_up(), served.map(|it| it.target.to_string()).collect::<Vec<_>>().join(" "))
+        };
+        let before = state.clone();
+        tests::set_health(&mut state, &["e1"], false);
+        assert!(changed_pools(&before, &state).unwrap().contains("outer"));
+        assert_eq!(served(&state, Basis::Up), (true, "192.0.2.2 192.0.2.3".to_owned()));
+        let drain = Command::SetOverride(gslb_state::command::SetOverride {
+            target: gslb_state::OverrideTarget::Endpoint("e2".parse().unwrap()),
+            kind: OverrideKind::Drain,
+            reason: "test".to_owned(),
+            for_ms: None,
+        });
+        state = state.dry_run(drain).unwrap();
+        assert_eq!(served(&state, Basis::Up), (true, "192.0.2.3".to_owned()));
+        tests::set_health(&mut state, &["e3"], false);
+        assert_eq!(served(&state, Basis::AllSick), (false, "192.0.2.1 192.0.2.3".to_owned()));
+    }
+
     const ALL: [&str; 4] = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "2001:db8::1"];
 
     fn with_host(state: &State, addresses: &[&str], down: &[&str]) -> State {

@@ -79,6 +79,7 @@ pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>
         });
         pools.extend(touched.map(|pool| pool.id.clone()));
     }
+    new.add_outer_pools(&mut pools);
     Some(pools)
 }
 
@@ -88,6 +89,8 @@ fn has_same_pools(old: &State, new: &State) -> bool {
         config,
         latency,
         hosts,
+        own_hosts,
+        kept_addresses,
         previous_targets,
         legacy,
         serials: _,
@@ -102,6 +105,8 @@ fn has_same_pools(old: &State, new: &State) -> bool {
         && old.legacy == *legacy
         && old.steering_generation() == new.steering_generation()
         && old.hosts == *hosts
+        && old.own_hosts == *own_hosts
+        && old.kept_addresses == *kept_addresses
         && old.previous_targets == *previous_targets
 }
 

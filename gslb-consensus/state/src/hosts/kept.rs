@@ -1,0 +1,123 @@
+//! Addresses that a monitored pool with `flatten` still serves after a DNS update has deleted them.
+//!
+//! ```text
+//!                            +-- its replacement has no verdict yet --+
+//! deleted healthy address ---+-- the pool has no other healthy one ---+--> kept, until it fails or for an hour
+//!                            +-- otherwise --> removed
+//! ```
+//!
+//! Controllers such as external-dns have deleted all their records after an API timeout, while the servers still ran.
+
+use crate::addresses::AddressVerdict;
+use crate::{EndpointState, State};
+use gslb_model::limits::DELETED_ADDRESS_KEPT_MS;
+use gslb_model::{Endpoint, EndpointId, Pool};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The deleted addresses of one endpoint, each with the time at which it expires, in ms of cluster time.
+pub type KeptAddresses = BTreeMap<IpAddr, u64>;
+
+impl State {
+    /// Keeps the healthy addresses that the aliases had in `before`. `release_kept_addresses` then drops those that are
+    /// not needed.
+    pub(super) fn keep_deleted_addresses(&mut self, before: &Self) {
+        let expires_ms = self.time_ms.saturating_add(DELETED_ADDRESS_KEPT_MS);
+        for (pool, endpoint) in before.config.endpoints().filter(|(pool, it)| can_keep(pool, it)) {
+            let Some(host) = before.alias_of(endpoint) else { continue };
+            if before.own_hosts.get(host) == self.own_hosts.get(host) || before.is_fenced(host) {
+                continue;
+            }
+            for address in before.addresses_of(host).unwrap_or_default() {
+                if before.verdict_on(pool, endpoint, address) == Some(true) {
+                    let kept = Arc::make_mut(&mut self.kept_addresses);
+                    kept.entry(endpoint.id.clone()).or_default().insert(address, expires_ms);
+                }
+            }
+        }
+    }
+
+    /// Drops the kept addresses of the endpoints that a new configuration removes or changes.
+    pub(super) fn release_changed_endpoints(&mut self, before: &Self) {
+        for id in before.kept_addresses.keys() {
+            let both = before.config.endpoint(id).zip(self.config.endpoint(id));
+            if !both.is_some_and(|((_, old), (pool, new))| {
+                can_keep(pool, new) && old.target == new.target
+            }) {
+                Arc::make_mut(&mut self.kept_addresses).remove(id);
+            }
+        }
+    }
+
+    /// Drops the kept addresses that have failed, have expired or are no longer needed. Returns whether any were dropped.
+    pub(crate) fn release_kept_addresses(&mut self) -> bool {
+        if self.kept_addresses.is_empty() {
+            return false;
+        }
+        let needed = |(id, kept): (&EndpointId, &KeptAddresses)| {
+            let (pool, endpoint) = self.config.endpoint(id)?;
+            let mut kept = self.needs_kept_addresses(pool, endpoint).then(|| kept.clone())?;
+            let current = self.current_addresses(endpoint).unwrap_or_default();
+            kept.retain(|address, expires_ms| {
+                *expires_ms > self.time_ms
+                    && !current.contains(address)
+                    && self.verdict_on(pool, endpoint, *address) != Some(false)
+            });
+            (!kept.is_empty()).then(|| (id.clone(), kept))
+        };
+        let needed: BTreeMap<_, _> = self.kept_addresses.iter().filter_map(needed).collect();
+        let has_changed = needed != *self.kept_addresses;
+        if has_changed {
+            self.kept_addresses = Arc::new(needed);
+        }
+        has_changed
+    }
+
+    pub(crate) fn next_kept_address_expiry(&self) -> Option<u64> {
+        self.kept_addresses.values().flat_map(BTreeMap::values).copied().min()
+    }
+
+    /// Returns whether an endpoint has kept addresses, and its pool has no other healthy address. Only then do the kept
+    /// addresses count for the endpoint's health. Otherwise the endpoint fails with their replacements, which releases
+    /// the kept addresses without a moment in which the failed replacements are served.
+    pub fn depends_on_kept_addresses(&self, id: &EndpointId) -> bool {
+        self.kept_addresses.contains_key(id)
+            && self.config.endpoint(id).is_some_and(|(pool, _)| !self.serves_current_address(pool))
+    }
+
+    fn needs_kept_addresses(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let has_replacement = self.current_addresses(endpoint).is_none_or(|all| !all.is_empty());
+        !self.has_healthy_address(pool, endpoint)
+            && (has_replacement || !self.serves_current_address(pool))
+    }
+
+    fn serves_current_address(&self, pool: &Pool) -> bool {
+        let is_up = |it: &&Endpoint| self.endpoint_state(pool, it).0 == EndpointState::Up;
+        pool.endpoints.iter().filter(is_up).any(|it| self.has_healthy_address(pool, it))
+    }
+
+    fn has_healthy_address(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let mut current = self.current_addresses(endpoint).into_iter().flatten();
+        current.any(|address| self.verdict_on(pool, endpoint, address) == Some(true))
+    }
+
+    /// Returns whether an address of an endpoint is healthy, or `None` if it waits for its first verdict.
+    fn verdict_on(&self, pool: &Pool, endpoint: &Endpoint, address: IpAddr) -> Option<bool> {
+        let is_up = self.health.is_up(&endpoint.id);
+        match self.health_of_address(&endpoint.id, address).map(|health| health.verdict) {
+            Some(AddressVerdict::Down) => Some(false),
+            Some(AddressVerdict::Up) => Some(is_up),
+            _ if self.probes_each_address(pool, endpoint)
+                && !self.is_probe_paused(&endpoint.id) =>
+            {
+                None
+            }
+            _ => Some(is_up),
+        }
+    }
+}
+
+fn can_keep(pool: &Pool, endpoint: &Endpoint) -> bool {
+    pool.flatten && pool.is_monitored(endpoint)
+}
