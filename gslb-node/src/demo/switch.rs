@@ -63,7 +63,10 @@ impl ControlState {
     /// Polling with DNS queries would add to the regions' load, and drains or weights can hide a verdict from them.
     async fn wait_for_verdict(&self, region: &Region, up: bool) -> Vec<EndpointHealth> {
         let is_settled = |endpoint: &EndpointHealth| {
-            endpoint.agreed_up == Some(up) || endpoint.why == EndpointCause::Frozen
+            // A recovered endpoint is degraded until its cooldown ends.
+            let is_cooling_down = up && endpoint.degraded.is_some();
+            endpoint.agreed_up == Some(up) && !is_cooling_down
+                || endpoint.why == EndpointCause::Frozen
         };
         let mut ticks = gslb_clock::ticks(POLL_INTERVAL);
         loop {
