@@ -139,8 +139,11 @@ impl Imported {
         let mut answers: Vec<(String, f64)> = Vec::new();
         for region in regions.iter().filter(|region| region.share > 0.0) {
             let given = region.endpoints.iter().filter(|endpoint| endpoint.given);
-            let mut given: Vec<String> =
-                given.map(|endpoint| shown(&endpoint.target)).filter(matches_family).collect();
+            let mut given: Vec<String> = given
+                .map(|it| it.target.clone())
+                .filter(matches_family)
+                .map(|it| shown(&it))
+                .collect();
             given.sort();
             answers.push((given.join(" "), region.share));
         }

@@ -26,7 +26,8 @@ pub(super) fn target_health(name: &DnsName, target: &DnsName) -> Option<(Probe, 
             (Probe { monitor, host: None }.for_site(name), note)
         }
         _ => {
-            let note = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used instead";
+            let note = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used \
+                 instead";
             (Probe { monitor: Monitor::new("tcp").with("port", 443), host: None }, note)
         }
     })

@@ -67,6 +67,15 @@ fn maintenance_page_gets_no_ipv6_clients_while_the_primary_is_up() {
 }
 
 #[test]
+fn secondary_without_an_ipv6_primary_waits_for_the_ipv4_primary() {
+    let v4 = failover("www", "A", "192.0.2.1 a.example.net", "192.0.2.2");
+    let result = imported(&[&v4[..], &["www AAAA SECONDARY 2001:db8::2".to_owned()]].concat());
+    assert_eq!(result.answer_v6("www.example.com", "DE", &[]), "");
+    assert_eq!(result.answer_v6("www.example.com", "DE", &["192.0.2.1"]), "2001:db8::2");
+    assert!(result.noted_with(Effect::ChangesAnswers).contains("AAAA has a secondary and no"));
+}
+
+#[test]
 fn ipv6_addresses_stay_beside_a_maintenance_page() {
     let v4 = failover("@", "A", "192.0.2.1 a.example.net", CDN);
     let routed = failover("@", "AAAA", "2001:db8::1 b.example.net", CDN);

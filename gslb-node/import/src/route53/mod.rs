@@ -37,6 +37,9 @@ const JOINED_NOTE: &str = "A and AAAA are steered differently: an alias answers 
 const SKEWED_NOTE: &str = "if its CloudFront distribution has IPv6 and its other targets do not, all clients that \
      prefer IPv6 now get the distribution";
 
+const STANDBY_IPV6_NOTE: &str =
+    "AAAA has a secondary and no primary: it is now served only while the primary for A is down";
+
 /// The combined contents of all input files.
 #[derive(Default)]
 struct Account {
@@ -286,7 +289,21 @@ impl Account {
                 draft.harmless_guess(&set.origin, CNAME_NOTE);
             }
         }
+        if self.has_only_standby_ipv6(&set.name) && !self.may_be_cname(&set.name, draft) {
+            steered.families_together = true;
+            if set.rtype == "A" {
+                draft.guess(&set.origin, STANDBY_IPV6_NOTE);
+            }
+        }
         flatten::add(&tree.with_standby_tiers(false), steered, draft);
+    }
+
+    /// Returns whether a name has failover for A, and only a secondary record set for AAAA.
+    fn has_only_standby_ipv6(&self, name: &DnsName) -> bool {
+        let routing = |rtype| self.sets.get(&(name.clone(), String::from(rtype)));
+        let is_secondary = |set: &RecordSet| set.routing == Routing::Failover { is_primary: false };
+        routing("A").is_some_and(|sets| sets.iter().any(is_secondary))
+            && routing("AAAA").is_some_and(|sets| sets.iter().all(is_secondary))
     }
 
     /// Returns whether a name is below the apex, and has only A and AAAA aliases.

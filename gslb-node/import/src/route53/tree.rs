@@ -253,7 +253,8 @@ impl Builder<'_> {
                             && set.check.is_none()
                             && parent_check.is_some_and(|it| it.host.is_some()) =>
                     {
-                        let reason = "the health of each alias target: the check of the alias above them applies to all";
+                        let reason = "the health of each alias target: the check of the alias above them applies \
+                             to all";
                         self.draft.left_out(self.origin, reason);
                     }
                     _ => {}
