@@ -61,7 +61,7 @@ state! {
     }
     traffic {
         12 weights: Arc<Weights>, keep;
-        80 shifts: Arc<Shifts>, keep;
+        73 shifts: Arc<Shifts>, keep;
         13 overrides: Arc<BTreeMap<OverrideTarget, Override>>, keep;
         14 health: Arc<HealthTable>, keep, |a, b| a.agreed == b.agreed;
         15 drills: Arc<Drills>, keep, |a, b| a.running == b.running;

@@ -39,17 +39,29 @@ pub(crate) fn new_flattening_error(before: &State, after: &State) -> Option<Stri
 }
 
 /// Returns a warning for each flattened alias whose answers differ from the records of its host name, or are empty.
+/// Also reports the aliases to names that only some sources get.
 pub(super) fn own_name_warnings(state: &State) -> Vec<String> {
     if state.own_hosts.is_empty() {
         return Vec::new();
     }
-    let mut lines: Vec<_> =
-        flattened(state).filter_map(|(id, at)| warning(state, id, at)).collect();
+    let aliases =
+        state.config.endpoints().filter_map(|(_, it)| Some((&it.id, state.alias_of(it)?)));
+    let private = aliases.filter(|(_, host)| has_only_sources(state, host)).map(|(id, host)| {
+        format!("every pool of {host} has `sources`, which an alias does not see: endpoint {id} is always down")
+    });
+    let others = flattened(state).filter(|(_, host)| !has_only_sources(state, host));
+    let mut lines =
+        Vec::from_iter(private.chain(others.filter_map(|(id, at)| warning(state, id, at))));
     if let Some(more) = lines.len().checked_sub(WARNINGS_MAX).filter(|more| *more > 0) {
         lines.truncate(WARNINGS_MAX);
         lines.push(format!("more warnings about aliases to your own names: {more}"));
     }
     lines
+}
+
+fn has_only_sources(state: &State, host: &DnsName) -> bool {
+    let HostName::Steered(name) = state.host_name(host) else { return false };
+    state.config.names.get(&name).is_some_and(|name| name.public_pools().next().is_none())
 }
 
 fn warning(state: &State, id: &EndpointId, host: &DnsName) -> Option<String> {

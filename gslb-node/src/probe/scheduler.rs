@@ -148,8 +148,8 @@ fn tasks(state: &State, targets: impl Iterator<Item = Target>) -> BTreeMap<TaskI
     tasks
 }
 
-/// Returns whether the verdict on `old` carries over to `new`. It does not if a DNS update gives a failed endpoint a new
-/// address, because one passed probe must then be enough.
+/// Returns whether the verdict on `old` carries over to `new`. It does not if a DNS update gives a failed endpoint a
+/// new address, because one passed probe must then be enough.
 fn continues(state: &State, old: &Target, new: &Target) -> bool {
     let has_own_records =
         |(host, _): &(DnsName, _)| matches!(state.own_hosts.get(host), Some(HostName::Own(_)));

@@ -4,7 +4,7 @@ use super::names::{Dependent, Source};
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::outlook::{Outlook, SampleClient};
-use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId};
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, Target};
 use gslb_state::{Health, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -98,11 +98,17 @@ impl Observed {
         };
         let (ranks, view) = (outlook.ranks(client), &outlook.source.view);
         let allowed = BTreeMap::from_iter(outlook.allowed(&ranks));
-        let has_failures = outlook.sources().map(|source| &source.view.pool).any(|pool| {
-            let mut own = pool.endpoints.iter().filter(|it| allowed.contains_key(&it.region));
-            own.any(|endpoint| of(pool, endpoint) == Service::Failing)
+        let failing = outlook.sources().map(|source| &source.view.pool).flat_map(|pool| {
+            let own = pool.endpoints.iter().filter(|it| allowed.contains_key(&it.region));
+            own.filter(|endpoint| of(pool, endpoint) == Service::Failing)
         });
-        let mut services = [Service::Absent; 2];
+        let failing = Vec::from_iter(failing);
+        let has_failures = !failing.is_empty();
+        // Failed IPv6 endpoints can leave a name without an AAAA answer, which the loop does not visit.
+        let has_failed_v6 =
+            failing.iter().any(|it| matches!(it.target, Target::Address(IpAddr::V6(_))));
+        let mut services =
+            [Service::Absent, if has_failed_v6 { Service::Failing } else { Service::Absent }];
         for answer in outlook.answers(&ranks) {
             let fixed = answer.addresses.iter().map(|at| {
                 match self.failed_fallbacks.contains(&(view.pool.id.clone(), *at)) {

@@ -64,10 +64,10 @@ fn shifts_drains_and_sources_reach_members_observers_and_validators() {
     assert!((plan.out + &plan.err).contains("blue gets 50 % (was 100 %), green gets 50 % (was 0"));
     operator.run(&format!("shift {NAME} green 50% --wait"), &[]);
     expect(&nodes, &public, &[BLUE, GREEN]);
-    operator.run(&format!("shift {NAME} green 100% --for 1h --wait"), &[]);
+    let shifted = operator.json(&format!("shift {NAME} green 100% --for 1h --wait"));
     expect(&nodes, &public, &[GREEN]);
     assert_eq!(list(&operator.json("weights")["shifts"]).len(), 2);
-    operator.run("undo --wait", &[]);
+    operator.run("undo --wait", &[shifted["revision"].as_str().unwrap()]);
     expect(&nodes, &public, &[BLUE, GREEN]);
     let names = operator.json("names");
     assert_eq!(find(&list(&names["names"])[0]["pools"], "pool", "green")["share"], 0.5);

@@ -347,9 +347,7 @@ impl Object {
                 Arc::make_mut(&mut state.drills).running.insert(id, drill);
             }
             Self::LoadShedding(region, kept) => put(&mut state.load_shedding, region, kept),
-            Self::Shifts(name, all) => {
-                put(&mut state.shifts, name, all.into_iter().map(Shift::minimal).collect());
-            }
+            Self::Shifts(name, all) => put(&mut state.shifts, name, Shift::from_feed(all)),
             Self::ManualShare(region, kept) => put(&mut state.manual_shares, region, kept),
             Self::AwaitingFailback(pool, region, since_ms) => {
                 put(&mut state.awaiting_failback, (pool, region), since_ms);

@@ -50,7 +50,7 @@ impl State {
         }
     }
 
-    /// Drops the kept addresses that have failed, have expired or are no longer needed. Returns whether any were dropped.
+    /// Drops the kept addresses that have failed, have expired or are not needed. Returns whether any were dropped.
     pub(crate) fn release_kept_addresses(&mut self) -> bool {
         if self.kept_addresses.is_empty() {
             return false;

@@ -3,6 +3,7 @@
 use super::remaining::Remaining;
 use crate::State;
 use crate::traffic::shifts::shares_under;
+use gslb_model::percent::format_per_mille;
 use gslb_model::{DnsName, Endpoint, Pool, PoolGroup, PoolId, RegionId, SteeredName};
 use std::collections::BTreeSet;
 
@@ -71,11 +72,11 @@ impl State {
     }
 
     fn remaining_in_group(&self, name: &SteeredName, group: &PoolGroup<'_>) -> Remaining {
-        let remaining = |(id, share): (&PoolId, f64)| {
-            let best = if share > 0.0 { Remaining::Region } else { Remaining::WithoutWeight };
+        let remaining = |(id, share): (&PoolId, u32)| {
+            let best = if share > 0 { Remaining::Region } else { Remaining::WithoutWeight };
             Some(self.remaining(self.config.pools.get(id)?, None).min(best))
         };
-        let pools = group.pool_ids().zip(self.pool_shares(name, group));
+        let pools = group.pool_ids().zip(self.pool_millionths(name, group));
         pools.filter_map(remaining).fold(Remaining::Down, Ord::max)
     }
 
@@ -86,19 +87,19 @@ impl State {
         let names = changed.filter_map(|name| self.config.names.get(name));
         names.filter(|it| before.config.names.get(&it.name) == Some(it)).find_map(|name| {
             name.groups().into_iter().find_map(|group| {
-                let step = |from: &[f64], to: &[f64], when: &str| {
+                let step = |from: &[u32], to: &[u32], when: &str| {
                     let mut steps = group.pool_ids().zip(from.iter().zip(to));
                     steps.find_map(|(pool, (from, to))| {
-                        let (from, to, name) = (from * 100.0, to * 100.0, &name.name);
-                        // The margin is below the smallest step of a share, and absorbs rounding.
-                        ((from - to).abs() > f64::from(max_step) + 0.001).then(|| {
-                            format!("the share of pool {pool} in {name} would go from {from:.1} to {to:.1} %{when}")
+                        let [from, to] = [from, to].map(|it| u16::try_from((it + 500) / 1_000).unwrap_or(u16::MAX));
+                        (from.abs_diff(to) > max_step.saturating_mul(10)).then(|| {
+                            let ([from, to], name) = ([from, to].map(format_per_mille), &name.name);
+                            format!("the share of pool {pool} in {name} would go from {from} to {to}{when}")
                         })
                     })
                 };
-                let now = self.pool_shares(name, &group);
+                let now = self.pool_millionths(name, &group);
                 let lasting = self.shifts_of(&name.name).iter().filter(|it| it.expires_ms.is_none());
-                step(&before.pool_shares(name, &group), &now, "")
+                step(&before.pool_millionths(name, &group), &now, "")
                     .or_else(|| step(&now, &shares_under(name, &group, lasting), " when it expires"))
             })
         })

@@ -113,6 +113,9 @@ impl ShiftPool {
                 "no other pool of {name} serves the clients of pool {pool}: add one to `pools` in the traffic file"
             );
         }
+        if self.to == ShiftTo::Declared && state.shift_of(name, pool).is_none() {
+            refuse!(NotFound, "pool {pool} of {name} has no shift");
+        }
         let ShiftTo::Share { per_mille, for_ms } = self.to else { return Ok(()) };
         if per_mille > WHOLE_SHARE {
             refuse!(Invalid, "a share is 0% to 100%");

@@ -52,10 +52,10 @@ fn undo(revision: Revision) -> Command {
 }
 
 /// Returns the shares of blue, green and spare, in per mille.
-fn shares(state: &State) -> Vec<u16> {
+fn shares(state: &State) -> Vec<u32> {
     let name = state.config.names.values().next().unwrap();
-    let shares = state.pool_shares(name, &name.groups()[0]);
-    shares.into_iter().map(|share| (share * 1e3).round() as u16).collect()
+    let shares = state.pool_millionths(name, &name.groups()[0]);
+    shares.into_iter().map(|share| share / 1_000).collect()
 }
 
 #[test]
@@ -117,6 +117,11 @@ fn invalid_shifts_are_refused() {
     bench.refused_because(shift("office", 1), RefusalCode::Invalid, "no other pool");
     bench.refused_because(shift("green", 1001), RefusalCode::Invalid, "0% to 100%");
     bench.refused_because(shift_for("green", 1, OVERRIDE_MS_MAX + 1), RefusalCode::Invalid, "72h");
+    bench.refused_because(
+        command("green", ShiftTo::Declared),
+        RefusalCode::NotFound,
+        "has no shift",
+    );
     bench.done(shift_for("green", 1000, OVERRIDE_MS_MAX));
     assert_eq!(put(FILE).generation(), Generation::SIXTEENTH);
     assert_eq!(shift("green", 1).generation(), Generation::SIXTEENTH);
@@ -126,7 +131,7 @@ fn invalid_shifts_are_refused() {
 fn weight_step_limits_shifts_and_their_expiry() {
     let mut bench = bench();
     bench.done(rule("slow", Some("max-weight-step 20")));
-    bench.refused_because(shift("green", 251), RefusalCode::SafetyRule, "from 95.0 to 74.9 %");
+    bench.refused_because(shift("green", 251), RefusalCode::SafetyRule, "from 95.0 % to 74.9 %");
     bench.done(shift_for("green", 250, 5_000));
     bench.refused_because(
         shift_for("green", 400, 5_000),

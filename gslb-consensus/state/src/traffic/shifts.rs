@@ -29,10 +29,13 @@ pub struct Shift {
 }
 
 impl Shift {
-    /// Creates a shift as an observer knows it.
-    pub(crate) fn minimal((pool, per_mille): (PoolId, u16)) -> Self {
-        let (actor, changed) = (String::new(), Revision::default());
-        Self { pool, per_mille, expires_ms: None, actor, at_ms: 0, changed }
+    /// Creates shifts from their pools and shares, which are all that an observer receives.
+    pub(crate) fn from_feed(shares: Vec<(PoolId, u16)>) -> Vec<Self> {
+        let shift = |(pool, per_mille)| {
+            let (actor, changed) = (String::new(), Revision::default());
+            Self { pool, per_mille, expires_ms: None, actor, at_ms: 0, changed }
+        };
+        shares.into_iter().map(shift).collect()
     }
 
     /// Returns whether the shift outlasts a change of its name. A shift ends if the pools or weights of its groups change.
@@ -58,12 +61,12 @@ fn position(name: &SteeredName, group: &PoolGroup<'_>, pool: &PoolId) -> Option<
     group.entries.iter().position(|entry| std::ptr::eq(*entry, wanted))
 }
 
-/// Returns the fraction of a group's answers that each entry gets while all are healthy.
+/// Returns the millionths of a group's answers that each entry gets while all are healthy.
 pub(crate) fn shares_under<'s>(
     name: &SteeredName,
     group: &PoolGroup<'_>,
     shifts: impl DoubleEndedIterator<Item = &'s Shift>,
-) -> Vec<f64> {
+) -> Vec<u32> {
     let mut shifted: BTreeMap<usize, u16> = BTreeMap::new();
     let (mut rest, mut oldest) = (WHOLE_SHARE, None);
     for shift in shifts.rev() {
@@ -73,21 +76,19 @@ pub(crate) fn shares_under<'s>(
         shifted.insert(at, share);
         (rest, oldest) = (rest - share, Some(at));
     }
-    let by = |weight: &dyn Fn(usize, &PoolEntry) -> u16| -> Option<Vec<f64>> {
-        let weights = group.entries.iter().enumerate().map(|(at, it)| f64::from(weight(at, it)));
-        let sum: f64 = weights.clone().sum();
-        (sum > 0.0).then(|| weights.map(|weight| weight / sum).collect())
+    let by = |weight: &dyn Fn(usize, &PoolEntry) -> u16| -> Option<Vec<u32>> {
+        let weights = group.entries.iter().enumerate().map(|(at, it)| u32::from(weight(at, it)));
+        let sum: u32 = weights.clone().sum();
+        // Round up, because only a standby may have the share 0.
+        (sum > 0).then(|| weights.map(|it| (u32::from(rest) * 1_000 * it).div_ceil(sum)).collect())
     };
     // The rest goes to standby pools only if no other pool can take it.
-    let takers = by(&|at, entry| if shifted.contains_key(&at) { 0 } else { entry.weight })
+    let of_rest = by(&|at, entry| if shifted.contains_key(&at) { 0 } else { entry.weight })
         .or_else(|| by(&|at, _| u16::from(shifted.len() > 1 && Some(at) == oldest)))
         .or_else(|| by(&|at, _| u16::from(!shifted.contains_key(&at))))
-        .unwrap_or_else(|| vec![1.0]);
-    let share = |(at, part): (usize, f64)| {
-        let own = shifted.get(&at).copied().unwrap_or(0);
-        (f64::from(own) + f64::from(rest) * part) / f64::from(WHOLE_SHARE)
-    };
-    takers.into_iter().enumerate().map(share).collect()
+        .unwrap_or_else(|| vec![u32::from(rest) * 1_000]);
+    let own = |at| u32::from(shifted.get(&at).copied().unwrap_or(0)) * 1_000;
+    of_rest.into_iter().enumerate().map(|(at, part)| own(at) + part).collect()
 }
 
 impl State {
@@ -95,8 +96,8 @@ impl State {
         self.shifts.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the fraction of a group's answers that each entry gets while all are healthy. A standby has 0.
-    pub fn pool_shares(&self, name: &SteeredName, group: &PoolGroup<'_>) -> Vec<f64> {
+    /// Returns the millionths of a group's answers that each entry gets while all are healthy. A standby has 0.
+    pub fn pool_millionths(&self, name: &SteeredName, group: &PoolGroup<'_>) -> Vec<u32> {
         shares_under(name, group, self.shifts_of(&name.name).iter())
     }
 

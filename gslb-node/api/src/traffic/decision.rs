@@ -74,6 +74,8 @@ pub struct Explanation {
 pub struct ExplainedPools {
     /// The source address of the query, which `sources` matches.
     pub resolver: IpAddr,
+    /// Whether any entry of the name has `sources`.
+    pub has_sources: bool,
     /// The longest prefix in `sources` that contains the resolver; null if there is none.
     pub source: Option<String>,
     /// The pools for this resolver. If there are none, the client gets NODATA.

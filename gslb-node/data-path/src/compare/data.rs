@@ -75,11 +75,16 @@ impl Data {
                 false => (AnswerEffect::Changed, Some(fractions)),
             });
         }
-        if before != after || (self.outage.is_some() && new.outage.is_none()) {
+        if !self.restricted.is_subset(&new.restricted) {
+            return Some((AnswerEffect::Changed, Some(fractions)));
+        }
+        if before != after
+            || self.restricted != new.restricted
+            || (self.outage.is_some() && new.outage.is_none())
+        {
             return Some((AnswerEffect::Added, None));
         }
-        (self.all != new.all || self.restricted != new.restricted)
-            .then_some((AnswerEffect::Standby, None))
+        (self.all != new.all).then_some((AnswerEffect::Standby, None))
     }
 
     /// Returns a private address that `new` has in place of a public one, or serves next to purely public ones. A

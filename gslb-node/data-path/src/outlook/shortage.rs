@@ -196,6 +196,11 @@ pub fn bypassed_pools(state: &State) -> BTreeMap<&PoolId, BypassedPool<'_>> {
     found
 }
 
+/// Returns the pools that have a region down, but that all their names keep only as a standby.
+pub fn stopped_standbys(state: &State) -> BTreeSet<&PoolId> {
+    bypassed_pools(state).into_iter().filter(|(_, it)| it.is_standby).map(|(id, _)| id).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -150,15 +150,17 @@ mod tests {
         Arc::make_mut(&mut drilled.drills)
             .running
             .insert(1, Drill::minimal(1, fra.clone(), None, 500));
-        let out = "local Region, lone Region, nodata Nodata, v4 RegionV6";
-        let still_up = "local Region, lone Region, nodata Region, sorry Region, v4 RegionV6";
+        let out = "local Region, lone Region, nodata Nodata";
+        let still_up = "local Region, lone Region, nodata Region, sorry Region";
+        let old = State { generation: Generation::FIFTEENTH, ..before.clone() };
         for (state, expected) in [
             (with_override(&before, "fra", OverrideKind::Drain), out),
             (with_override(&before, "fra", OverrideKind::ForceDown), out),
-            (with_override(&before, "v4-fra6", OverrideKind::Drain), "v4 RegionV6"),
+            (with_override(&before, "v4-fra6", OverrideKind::Drain), ""),
+            (with_override(&old, "v4-fra6", OverrideKind::Drain), "v4 RegionV6"),
             (with_override(&before, "fra", OverrideKind::ForceUp), ""),
             (with_override(&before, "iad", OverrideKind::Drain), ""),
-            (weighted, still_up),
+            (weighted, &format!("{still_up}, v4 RegionV6")),
             (drilled, still_up),
         ] {
             let stuck = stuck_names(&state);

@@ -90,14 +90,11 @@ fn denial_omits_only_aaaa_and_expires_with_the_name() {
     let mut zone = zone("fra4 fra6 ams4", ORDER, "");
     zone.fail("fra4 fra6");
     for name in ["www.z.example", "via.z.example"] {
-        let authorities = zone.engine.ask(&ask(name, AAAA).opt(1232, 0, 0x80)).authorities();
-        let denial =
-            authorities.iter().find(|line| line.split(' ').nth(2) == Some("NSEC")).unwrap();
-        let types = Vec::from_iter(denial.split(' ').skip(4));
-        assert!(
-            types.contains(&"A") && types.contains(&"HTTPS") && !types.contains(&"AAAA"),
-            "{denial}"
-        );
+        let reply = zone.engine.ask(&ask(name, AAAA).opt(1232, 0, 0x80));
+        // The bitmap has A (1), RRSIG (46), NSEC (47) and HTTPS (65), but not AAAA (28).
+        let bitmap = [0, 9, 0x40, 0, 0, 0, 0, 0x03, 0, 0, 0x40];
+        let authorities = reply.authorities();
+        assert!(reply.bytes.windows(bitmap.len()).any(|part| part == bitmap), "{authorities:?}");
         assert!(
             authorities.iter().all(|line| line.split(' ').nth(1) == Some("20")),
             "{authorities:?}"

@@ -193,11 +193,11 @@ fn fenced_clients_never_get_other_regions() {
     world.fail(&["f1", "f2", "f6"]);
     let reply = world.engine.ask(&ask("www.g.example", rtype::A).subnet(german));
     assert_eq!(reply.code(), ServFail);
-    // Only the IPv6 endpoint of region `fra` fails. Clients that the `fence` filter restricts to that region still get
-    // the failed endpoint, because they may not use any other IPv6 endpoint.
+    // Only the IPv6 endpoint of region `fra` fails. Clients that the `fence` filter restricts to that region get NODATA,
+    // because they may not use any other IPv6 endpoint.
     let mut world = World::new(fence);
     world.fail(&["f6"]);
-    assert_eq!(world.ask(german, rtype::AAAA).0, set(&["2001:db8::1"]));
+    assert_eq!(world.ask(german, rtype::AAAA).0, set(&[]));
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn fenced_clients_get_a_region_that_has_their_family() {
     let policy = "filters = [{ kind = \"fence\", rules = [{ country = \"DE\", regions = [\"fra\", \"sin\"] }] }, \
                   { kind = \"failover\", order = [\"sin\", \"fra\"] }]";
     let mut world = World::without_endpoints(&["s6"], policy);
-    for down in [&["f6"][..], &["f1", "f2"], &["s1"]] {
+    for down in [&["f1", "f2"][..], &["s1"], &["f1", "f2", "f6", "s1"]] {
         world.fail(down);
         assert_eq!(world.ask("10.1.2.0/24", rtype::AAAA).0, set(&["2001:db8::1"]), "{down:?}");
     }

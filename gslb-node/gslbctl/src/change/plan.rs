@@ -128,7 +128,7 @@ pub(crate) fn moved(forecast: &Forecast) -> String {
     let percent = |part: f64| format!("{:.1} %", 100.0 * part / forecast.queries);
     let all: f64 = forecast.moved.values().sum();
     if all <= 0.0 {
-        return "no client would move".to_owned();
+        return "no client would move to another region".to_owned();
     }
     let mut countries: Vec<(&str, f64)> =
         forecast.moved.iter().map(|(country, part)| (country.as_str(), *part)).collect();
@@ -222,7 +222,10 @@ mod tests {
              C5 5.0 %, 3 others 15.0 %"
         );
         let still = Forecast { moved: BTreeMap::new(), ..forecast() };
-        assert_eq!(movement(&still, Some(&AnswerChanges::default())), "no client would move");
+        assert_eq!(
+            movement(&still, Some(&AnswerChanges::default())),
+            "no client would move to another region"
+        );
         let changed = AnswerChanges { total: 1, ..AnswerChanges::default() };
         assert!(movement(&still, Some(&changed)).ends_with("the answers listed above change"));
         assert_eq!([0.004, 9.99, 10.0, 99.96].map(rate), ["0.00/s", "9.99/s", "10.0/s", "100/s"]);

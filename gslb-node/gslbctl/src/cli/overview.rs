@@ -24,8 +24,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         "Traffic control",
         &[
             ("drain, force", "Drain or force a region, endpoint or address"),
-            ("set-weight", "Change the share of traffic that a region gets"),
-            ("shift", "Move a name's traffic between its pools"),
+            ("set-weight, shift", "Change the share of a region, or of a name's pool"),
             ("clear, failback", "End a drain or forced state; fail back to a region"),
             ("overrides, weights", "List drains and forced states; list runtime weights"),
             ("pause-probes, unfreeze", "Pause health checks; release the mass-failure brake"),

@@ -61,7 +61,9 @@ impl Explain {
             o.paragraph(Tone::Plain, &describe_deciding_address(&reply));
             reply.answering_sites().iter().for_each(|sites| o.paragraph(Tone::Plain, sites));
             reply.records.iter().for_each(|record| o.line(&format!("  {record}")));
-            if let Some(decision) = &reply.decision {
+            let has_pool =
+                |it: &&Explanation| it.pools.as_ref().is_none_or(|all| !all.pools.is_empty());
+            if let Some(decision) = reply.decision.as_ref().filter(has_pool) {
                 print_decision(&reply, decision, o);
             }
         })
@@ -131,6 +133,22 @@ fn steps<'r>(
 
 /// Explains whether the client's or the resolver's address decided the answer. Most resolvers send no ECS option.
 fn describe_deciding_address(reply: &ExplainReply) -> String {
+    let pools = reply.decision.as_ref().and_then(|decision| decision.pools.as_ref());
+    let Some(pools) = pools.filter(|pools| pools.has_sources) else {
+        return describe_locating_address(reply);
+    };
+    let hint = if reply.resolver.is_none() { " (to change it: --resolver IP)" } else { "" };
+    let text = format!(
+        "`sources` matches the query's source {}{hint}, never its client subnet",
+        pools.resolver
+    );
+    match reply.decided_by {
+        DecidedBy::Nobody => text,
+        _ => format!("{text}. The region is {}", describe_locating_address(reply)),
+    }
+}
+
+fn describe_locating_address(reply: &ExplainReply) -> String {
     match reply.decided_by {
         DecidedBy::Nobody => match reply.decision.as_ref().map(|decision| decision.varies) {
             None | Some(Some(false)) => {

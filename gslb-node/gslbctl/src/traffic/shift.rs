@@ -13,13 +13,13 @@ use gslb_model::{DnsName, PoolId};
 The name must list several `pools` for the same clients. The other pools divide the rest by their declared weights. If \
 several pools are shifted, the newest shift gets its share first. A pool with 0% is a standby, and a pool without a \
 healthy endpoint passes its share on. The share stays until you clear it or the traffic file changes the weights of \
-these pools. `gslbctl weights` lists the shifts.
+these pools. `gslbctl weights` lists the shifts, and `gslbctl undo REVISION` reverts one.
 
 Examples:
   gslbctl shift www.shop.example web-green 10% --plan    # preview a canary
-  gslbctl shift www.shop.example web-green 10% --for 1h  # then the previous share returns
+  gslbctl shift www.shop.example web-green 10% --for 1h  # ends by itself
   gslbctl shift www.shop.example web-green 100% --wait   # switch over
-  gslbctl shift www.shop.example web-green --clear       # return to the declared weights")]
+  gslbctl shift www.shop.example web-green --clear       # the file's weights")]
 pub struct Shift {
     /// The steered name.
     pub name: DnsName,

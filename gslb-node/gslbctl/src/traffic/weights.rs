@@ -22,9 +22,12 @@ impl Weights {
         let reply: WeightsReply = session.client()?.get("/v1/weights", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let headings = ["REGION", "POOL", "WEIGHT", "FILE", "ENDS", "SET AT", "SINCE", "WHO"];
-            let mut table = Table::new(&headings)
-                .optional(&["SET AT"])
-                .if_empty("no runtime weights; the declared weights apply");
+            let mut table = Table::new(&headings).optional(&["SET AT"]).if_empty(
+                match reply.shifts.is_empty() {
+                    true => "no runtime weights; the declared weights apply",
+                    false => "no region has a runtime weight",
+                },
+            );
             for WeightLine { region, pool, declared, runtime } in &reply.weights {
                 let RuntimeWeightLine { weight, actor, at_ms, changed, .. } = runtime;
                 let (pool, since) = (pool.as_deref().unwrap_or("all"), ago(*at_ms, reply.now_ms));

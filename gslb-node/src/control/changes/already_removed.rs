@@ -12,7 +12,7 @@ use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settin
 use gslb_consensus::raft::Cluster;
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
-use gslb_state::command::{OverrideAddresses, RemoveNode};
+use gslb_state::command::{OverrideAddresses, RemoveNode, ShiftPool, ShiftTo};
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// Number of recent audit records that are searched for an earlier removal.
@@ -165,8 +165,8 @@ async fn already_removed_note(
     })
 }
 
-/// Returns a note if a command tries to end something that is not active: an override, a probe pause, a drill or the
-/// signing of a zone. Only checks that the command's target exists, and does not search the audit trail.
+/// Returns a note if a command tries to end something that is not active: an override, a shift, a probe pause, a drill
+/// or the signing of a zone. Only checks that the command's target exists, and does not search the audit trail.
 fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
     let unsigned = |zone| {
         let is_unsigned = state.config.zones.contains_key(zone) && !state.dnssec.contains_key(zone);
@@ -186,6 +186,11 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
                 .then(|| format!("there is no override on {target}{}", hint.unwrap_or_default()))
         }
         Command::OverrideAddresses(change) => already_cleared_note(state, change),
+        Command::ShiftPool(ShiftPool { name, pool, to: ShiftTo::Declared, .. }) => {
+            let has_pool = state.config.names.get(name)?.uses_pool(pool);
+            (has_pool && state.shift_of(name, pool).is_none())
+                .then(|| format!("pool {pool} of {name} has no shift"))
+        }
         Command::PauseProbes(pause) if pause.for_ms.is_none() => {
             let (region, regions) = (&pause.region, &state.config.regions);
             regions.contains_key(region).then(|| format!("the probes of {region} are not paused"))

@@ -1,5 +1,6 @@
 //! Notes on a shift: the resulting shares, and the pools that cannot take their share.
 
+use gslb_data_path::compile::pool_shares;
 use gslb_model::percent::Rounding;
 use gslb_model::{PoolId, SteeredName};
 use gslb_state::{Command, State, shifted_groups};
@@ -14,7 +15,7 @@ pub(super) fn shift_notes(state: &State, command: &Command) -> Vec<String> {
     let percent = |share: f64| Rounding::TenthsNearLimits.format((share * 1e3).round() / 10.0);
     for group in shifted_groups(name, &shift.pool) {
         let shares =
-            state.pool_shares(name, &group).into_iter().zip(after.pool_shares(name, &group));
+            pool_shares(state, name, &group).into_iter().zip(pool_shares(&after, name, &group));
         let pools = Vec::from_iter(group.pool_ids().zip(shares));
         let describe = |(pool, (old, new)): &(&PoolId, (f64, f64))| {
             format!("{pool} gets {} (was {})", percent(*new), percent(*old))

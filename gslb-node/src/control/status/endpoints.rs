@@ -11,6 +11,7 @@ use gslb_api::{
     DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
     OverrideLine, OverrideScope, ProbeLine, ProbePhase, ReadParams, Recovery, VantageLine,
 };
+use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -158,8 +159,9 @@ pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec
             }
         }
     };
-    let mut down = Vec::new();
-    for pool in state.config.pools.values() {
+    let (mut down, standbys) = (Vec::new(), stopped_standbys(state));
+    // Omit idle standby pools, because released clients warn about every endpoint in this list. A note reports them.
+    for pool in state.config.pools.values().filter(|pool| !standbys.contains(&pool.id)) {
         let fails =
             |endpoint: &&Endpoint| answers.checks.result(pool, endpoint) == CheckResult::Failing;
         for endpoint in pool.endpoints.iter().filter(fails) {

@@ -236,11 +236,6 @@ fn build_reply(
 fn uses_address(state: &State, decision: &Explanation) -> bool {
     let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
     decision.sticky.is_some()
-        || state
-            .config
-            .names
-            .get(&decision.steered)
-            .is_some_and(|it| it.pools.iter().any(|it| !it.sources.is_empty()))
         || policy.is_some_and(|policy| policy.filters.iter().any(Filter::depends_on_location))
 }
 

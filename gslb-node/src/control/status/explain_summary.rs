@@ -34,7 +34,9 @@ fn families(state: &State, decision: &Explanation, pool: &Pool) -> Families {
 
 pub(super) fn summary(state: &State, decision: &Explanation, rtype: &str) -> String {
     let in_pool = summary_in_pool(state, decision, rtype);
-    let Some(ExplainedPools { resolver, source, pools }) = &decision.pools else { return in_pool };
+    let Some(ExplainedPools { resolver, source, pools, .. }) = &decision.pools else {
+        return in_pool;
+    };
     if pools.is_empty() {
         return format!("NODATA: no entry of the name serves queries from {resolver}");
     }

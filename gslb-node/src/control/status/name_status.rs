@@ -3,6 +3,7 @@
 use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
 use gslb_api::{AnswerState, AnswerStatus, NameLine, NamePool, PoolLine};
+use gslb_data_path::compile::pool_shares;
 use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
 use gslb_data_path::outlook::AnswerQuality;
 use gslb_data_path::wire::code::rcode;
@@ -141,7 +142,7 @@ impl Inputs<'_> {
         let describe = |entry: &PoolEntry| {
             let shares = groups
                 .iter()
-                .flat_map(|it| it.entries.iter().zip(self.state.pool_shares(name, it)));
+                .flat_map(|it| it.entries.iter().zip(pool_shares(self.state, name, it)));
             let own = shares.filter(|(other, _)| **other == entry).map(|(_, share)| share);
             NamePool {
                 pool: entry.pool.to_string(),
@@ -236,12 +237,20 @@ impl PoolSum {
         fence_problems: &HashMap<DnsName, String>,
     ) -> AnswerStatus {
         let fenced = group.names.first().and_then(|first| fence_problems.get(&first.name));
+        let cause = self.base.1.as_ref().map(|cause| {
+            match group.names.iter().any(|it| it.pools.len() > 1) {
+                true => format!("pool {} has {cause}", self.line.pool),
+                false => cause.clone(),
+            }
+        });
         let problem = |state, answer: &str| {
-            let cause = self.base.1.as_ref().map_or_else(String::new, |cause| format!(": {cause}"));
+            let cause = cause.as_ref().map_or_else(String::new, |cause| format!(": {cause}"));
             (state, Some(format!("clients get {answer}{cause}")))
         };
         let (state, problem) = match group.worst {
-            AnswerQuality::Healthy | AnswerQuality::Unchecked => self.base.clone(),
+            AnswerQuality::Healthy | AnswerQuality::Unchecked => {
+                (self.base.0.clone(), cause.clone())
+            }
             AnswerQuality::Fallback => problem(AnswerState::Fallback, "the fallback"),
             AnswerQuality::Failing => problem(AnswerState::Failing, "failing endpoints"),
             AnswerQuality::Nodata => problem(AnswerState::Nodata, "no address"),

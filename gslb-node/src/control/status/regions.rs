@@ -5,7 +5,7 @@ use super::endpoints::override_line;
 use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use crate::context::reports::answers_by_region;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
-use gslb_data_path::outlook::shortage::bypassed_pools;
+use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, Region, RegionId};
 use gslb_state::{
@@ -41,11 +41,9 @@ pub(crate) fn regions(
         sums.get(region.as_str()).copied().unwrap_or_default()
     };
     let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
-    let (mut gathered, bypassed) = (gather(current), bypassed_pools(state));
+    let (mut gathered, standbys) = (gather(current), stopped_standbys(state));
     // A standby pool that is switched off does not count for the state of its regions.
-    let counts = |it: &&RegionPool| {
-        it.is_up || !bypassed.iter().any(|(id, pool)| pool.is_standby && id.as_str() == it.pool)
-    };
+    let counts = |it: &&RegionPool| it.is_up || standbys.iter().all(|id| id.as_str() != it.pool);
     let status = |region: &Region| {
         let RegionTotals { pools, override_kind, is_drilled, is_site_drilled } =
             gathered.remove(&region.id).unwrap_or_else(|| site_totals(current, &region.id));

@@ -1,11 +1,12 @@
 //! Names the recent changes after which answers got worse, each with the command that reverts it.
 
 use crate::context::text::{attribution, first_and_more, format_span};
-use gslb_data_path::outlook::shortage::all_down_names;
+use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::State;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
 use gslb_sync::IgnorePoison;
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use tokio::task::spawn_blocking;
@@ -27,6 +28,7 @@ impl Suspects {
         let (cache, state) = (Arc::clone(cache), Arc::clone(state));
         let work = move || {
             let mut list = cache.lock().ignore_poison().suspects(&state, now_ms);
+            drop_standbys(&mut list, &state);
             add_overrides(&mut list, &state, now_ms);
             list
         };
@@ -81,6 +83,15 @@ impl Suspects {
         let ago = format_span(self.now_ms.saturating_sub(suspect.at_ms) / 1_000);
         format!("change {}, made {ago} ago{by}", suspect.revision)
     }
+}
+
+/// Drops the symptoms in standby pools that are switched off, because no answer got worse.
+fn drop_standbys(list: &mut Vec<Suspect>, state: &State) {
+    let standbys = LazyCell::new(|| stopped_standbys(state));
+    list.retain_mut(|suspect| {
+        suspect.symptoms.retain(|symptom| symptom.pool().is_none_or(|id| !standbys.contains(id)));
+        !suspect.symptoms.is_empty()
+    });
 }
 
 /// Adds the drains and forced states that leave a pool without a region, and sorts the list.

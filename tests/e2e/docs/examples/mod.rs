@@ -101,7 +101,7 @@ fn canary(lab: &mut Lab) {
 
 fn blue_green(lab: &mut Lab) {
     lab.follow("docs/recipes/blue-green.md");
-    lab.gslbctl("undo --wait");
+    lab.gslbctl("shift www.gslb.example.com green --clear --wait");
     lab.expect(&Query::new(NAME, "A"), FRA);
 }
 

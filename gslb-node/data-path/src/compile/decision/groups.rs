@@ -1,6 +1,6 @@
 //! Groups the steered names that are answered alike, so that their answers are computed once.
 
-use gslb_model::{Config, DnsName, PolicyId, PoolId, SteeredName};
+use gslb_model::{Config, DnsName, PolicyId, PoolGroup, PoolId, SteeredName};
 use gslb_state::State;
 use std::collections::{BTreeMap, HashSet};
 
@@ -43,7 +43,7 @@ impl<'s> Group<'s> {
         let listed = self.split.and_then(|(name, at)| {
             let name = state.config.names.get(name)?;
             let group = name.groups().into_iter().nth(at)?;
-            Some(group.pool_ids().zip(state.pool_shares(name, &group)).collect())
+            Some(group.pool_ids().zip(pool_shares(state, name, &group)).collect())
         });
         listed.unwrap_or_else(|| vec![(self.pool, 1.0)])
     }
@@ -86,4 +86,9 @@ pub fn names_by_group(config: &Config) -> BTreeMap<Group<'_>, Vec<&SteeredName>>
         }
     }
     groups
+}
+
+/// Returns the fraction of a group's answers that each of its pools gets while all are healthy. A standby has 0.
+pub fn pool_shares(state: &State, name: &SteeredName, group: &PoolGroup<'_>) -> Vec<f64> {
+    state.pool_millionths(name, group).into_iter().map(|it| f64::from(it) / 1e6).collect()
 }

@@ -7,6 +7,7 @@
 use super::answer_bodies::{AnswerBodies, AnswerId};
 use super::answer_source::AnswerSource;
 use super::decisions::TableAndBodies;
+use super::groups::pool_shares;
 use super::sticky::Candidate;
 use super::table::{Answers, Drawn, Table, TableError};
 use crate::compile::maps::{Classes, Ranker};
@@ -167,7 +168,7 @@ impl CompiledPools {
                     reach: Arc::clone(&pool.reach),
                 })
             };
-            group.pool_ids().zip(state.pool_shares(name, &group)).filter_map(member).collect()
+            group.pool_ids().zip(pool_shares(state, name, &group)).filter_map(member).collect()
         });
         let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
         let choice = PoolChoice {

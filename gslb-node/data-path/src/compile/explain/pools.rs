@@ -4,7 +4,7 @@ use super::client::{Asker, Lookup, classify};
 use crate::compile::client_hash::StickyClient;
 use crate::compile::pool_choice::{Sources, candidate};
 use crate::compile::pool_view::Kind;
-use crate::compile::{AnswerSource, Group};
+use crate::compile::{AnswerSource, Group, pool_shares};
 use crate::steer::{Preference, Standing};
 use geo::PlaceTable;
 use gslb_api::{ExplainedPool, ExplainedPools, PoolStanding};
@@ -42,7 +42,9 @@ impl Question<'_> {
             return Some(chosen);
         }
         let resolver = origin.source().to_canonical();
-        let mut explained = ExplainedPools { resolver, source: None, pools: Vec::new() };
+        let has_sources = name.pools.iter().any(|entry| !entry.sources.is_empty());
+        let mut explained =
+            ExplainedPools { resolver, has_sources, source: None, pools: Vec::new() };
         let groups = name.groups();
         let Some(group) = Sources::new(name).group_of(resolver).and_then(|at| groups.get(at))
         else {
@@ -50,7 +52,7 @@ impl Question<'_> {
         };
         let matching = group.sources.iter().filter(|prefix| prefix.contains(resolver));
         explained.source = matching.max_by_key(|prefix| prefix.length()).map(ToString::to_string);
-        let (shares, mut preferences) = (state.pool_shares(name, group), Vec::new());
+        let (shares, mut preferences) = (pool_shares(state, name, group), Vec::new());
         let (has_peers, policy) = (shares.len() > 1, chosen.source.policy.clone());
         for (pool, share) in group.pool_ids().zip(&shares) {
             let source = source_of(pool)?;
