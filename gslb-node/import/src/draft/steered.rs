@@ -226,7 +226,6 @@ impl Steered {
         self.weights.extend(other.weights);
         self.records.extend(other.records);
         self.ttl = self.ttl.min(other.ttl);
-        self.families_together |= other.families_together;
         Ok(is_guess.then_some(FAMILIES_DIFFER_NOTE))
     }
 

@@ -70,7 +70,11 @@ fn maintenance_page_gets_no_ipv6_clients_while_the_primary_is_up() {
 fn secondary_without_an_ipv6_primary_waits_for_the_ipv4_primary() {
     let v4 = failover("www", "A", "192.0.2.1 a.example.net", "192.0.2.2");
     let result = imported(&[&v4[..], &["www AAAA SECONDARY 2001:db8::2".to_owned()]].concat());
-    assert_eq!(result.answer_v6("www.example.com", "DE", &[]), "");
+    result.assert_written(&[TOGETHER]);
+    let (_, standby) =
+        result.config.endpoints().find(|(_, it)| it.target.to_string().contains(':')).unwrap();
+    let filters = result.files[0].text.split_once("[[policies]]").unwrap().1;
+    assert!(filters.contains(&format!("\"{}\"", standby.region)), "{filters}");
     assert_eq!(result.answer_v6("www.example.com", "DE", &["192.0.2.1"]), "2001:db8::2");
     assert!(result.noted_with(Effect::ChangesAnswers).contains("AAAA has a secondary and no"));
 }

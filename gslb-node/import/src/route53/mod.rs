@@ -204,7 +204,9 @@ impl Account {
         let Some(first) = sets.first() else { return };
         if let Some(Joined { tree, is_exact }) = self.joined_families(first, draft) {
             if first.rtype == "A" {
-                if !is_exact {
+                if self.has_only_standby_ipv6(&first.name) {
+                    draft.guess(&first.origin, STANDBY_IPV6_NOTE);
+                } else if !is_exact {
                     draft.guess(&first.origin, JOINED_NOTE);
                 }
                 self.add_steered(first, tree, draft);
@@ -249,7 +251,8 @@ impl Account {
         }
     }
 
-    /// Returns one tree for the A and AAAA record sets at the name of `set`, if they have both routing and aliases.
+    /// Returns one tree for the A and AAAA record sets at the name of `set`, if they have both routing and aliases,
+    /// or if IPv6 has only a standby.
     fn joined_families(&self, set: &RecordSet, draft: &mut Draft) -> Option<Joined> {
         let other_type = set.other_family()?;
         let other = self.simple(&set.name, other_type)?;
@@ -263,7 +266,8 @@ impl Account {
         let has_routing = trees.iter().any(|tree| matches!(tree, Tree::Choice(_)));
         let has_alias = trees.iter().flat_map(Tree::endpoints).any(Endpoint::is_alias);
         let [v4, v6] = &trees;
-        families::join(v4, v6).filter(|_| has_routing && has_alias)
+        families::join(v4, v6)
+            .filter(|_| has_routing && has_alias || self.has_only_standby_ipv6(&set.name))
     }
 
     fn add_steered(&self, set: &RecordSet, tree: Tree, draft: &mut Draft) {
@@ -289,12 +293,8 @@ impl Account {
                 draft.harmless_guess(&set.origin, CNAME_NOTE);
             }
         }
-        if self.has_only_standby_ipv6(&set.name) && !self.may_be_cname(&set.name, draft) {
-            steered.families_together = true;
-            if set.rtype == "A" {
-                draft.guess(&set.origin, STANDBY_IPV6_NOTE);
-            }
-        }
+        steered.families_together |=
+            self.has_only_standby_ipv6(&set.name) && !self.may_be_cname(&set.name, draft);
         flatten::add(&tree.with_standby_tiers(false), steered, draft);
     }
 
