@@ -1,7 +1,6 @@
 //! Answers a single query.
 
 use super::alias;
-
 use super::parsed_query::ParsedQuery;
 use super::redirect;
 use super::reply::{Content, Reply, Unsigned};
@@ -9,7 +8,6 @@ use super::serial;
 use super::signed;
 use super::steered::steer;
 use super::worker::Worker;
-
 use crate::compile::names::{Redirect, Slot};
 use crate::compile::{AnswerId, Published};
 use crate::wire::code::{class, rcode, rtype};
@@ -19,7 +17,6 @@ use crate::wire::edns::NotEdns;
 use crate::wire::header::{self, Header};
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;
-
 use std::net::IpAddr;
 
 /// The context of a query: every input of the answer other than the message, the worker and the serving set.

@@ -1,5 +1,5 @@
-//! The NODATA response of a steered name that has no records for a client. Resolvers must not cache it for longer than the TTL of the
-//! name's normal records.
+//! The NODATA response of a steered name that has no records for a client. Resolvers must not cache it for longer than
+//! the TTL of the name's normal records.
 
 use super::reply::Tail;
 use crate::compile::bodies::StoredBody;

@@ -123,10 +123,14 @@ impl Table {
     #[inline(always)]
     pub fn draw(&self, class: u16, draw: u64) -> Option<Drawn> {
         let row = self.row(class)?;
-        let answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
+        let mut answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
         let at = (u128::from(draw) * u128::from(row.width)) >> 64;
-        let position = answers.partition_point(|answer| u128::from(answer.end) <= at);
-        answers.get(position).map(|answer| answer.drawn)
+        // The compiler does not inline `partition_point` here, and the call costs more than the search.
+        while answers.len() > 1 {
+            let (low, high) = answers.split_at(answers.len() / 2);
+            answers = if u128::from(low.last()?.end) <= at { high } else { low };
+        }
+        answers.first().filter(|answer| at < u128::from(answer.end)).map(|answer| answer.drawn)
     }
 
     /// Finds the region with the largest share for the client class `class`, and returns that region's most likely
