@@ -37,12 +37,19 @@ pub(crate) async fn lead(context: &Context) {
 
 async fn roll_back(context: &Context) -> Result<()> {
     let state = context.cluster.state();
-    let due = spawn_blocking(move || state.due_rollback()).await.map_err(ApiError::internal)?;
-    let Some(proposal) = due else { return Ok(()) };
-    let change = proposal.summary();
-    let (revision, _) = context.commit(proposal, Origin::new(ACTOR)).await?;
-    tracing::warn!(change, %revision, "rolled back a change that was not confirmed in time");
-    Ok(())
+    let due = spawn_blocking(move || state.due_rollbacks()).await.map_err(ApiError::internal)?;
+    // A rollback that fails must not hold up those of other owners.
+    let mut result = Ok(());
+    for proposal in due {
+        let change = proposal.summary();
+        match context.commit(proposal, Origin::new(ACTOR)).await {
+            Ok((revision, _)) => {
+                tracing::warn!(change, %revision, "rolled back a change that was not confirmed in time")
+            }
+            Err(error) => result = Err(error),
+        }
+    }
+    result
 }
 
 /// Returns the refusal of an `undo` without a revision if the newest configuration is an automatic rollback. The failure
@@ -70,7 +77,7 @@ pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
 /// Returns a warning if a rollback is overdue. A rollback that is not due yet is no warning, so that a pipeline can run
 /// `status --check` before it confirms the change.
 pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let pending = state.pending_rollback.iter();
+    let pending = state.pending_rollbacks().map(|(_, pending)| pending);
     let overdue = pending.filter(|pending| now_ms.saturating_sub(pending.deadline_ms) > OVERDUE_MS);
     let warnings = overdue.map(|pending| {
         let (revision, deadline) = (pending.revision, utc(pending.deadline_ms));
@@ -83,7 +90,8 @@ pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<String> {
 }
 
 pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
-    let pending = state.pending_rollback.as_ref();
+    let pending =
+        state.pending_rollbacks().map(|(_, pending)| pending).min_by_key(|it| it.deadline_ms);
     let left = pending.map(|pending| (pending.deadline_ms as f64 - now_ms(state) as f64) / 1_000.0);
     let help =
         "Time until an unconfirmed configuration is rolled back; negative if that is overdue";
@@ -123,7 +131,7 @@ mod tests {
         let due = State { time_ms: 60_000, ..good.dry_run(unconfirmed).unwrap() };
         assert_eq!(bare_undo_refusal(&due), None);
 
-        let rollback = due.due_rollback().unwrap();
+        let rollback = due.due_rollbacks().pop().unwrap();
         assert_eq!(bare_undo_refusal(&due.dry_run_as("ann", &rollback).unwrap()), None);
         let rolled_back = due.dry_run_as(ACTOR, &rollback).unwrap();
         let refusal = bare_undo_refusal(&rolled_back).unwrap();

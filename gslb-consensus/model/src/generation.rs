@@ -103,6 +103,7 @@ generations! {
         BulkTransfers: "Large changes and snapshots travel in compressed pieces, and resume after an interruption.",
         LogHashes: "Members compare hashes of their logs, and report a difference as a split cluster.",
         RecordedBudgets: "The budgets of stopped members and witnesses count.",
+        Apps: "Teams can own monitors, pools, policies and names as apps, with their own rights and history.",
         SeveralPools: "A name can have several pools, and `gslbctl shift` moves traffic between them.",
         FamilyFailover: "While a name has a healthy IPv4 answer, AAAA queries get NODATA instead of a failed address. \
             Under manual failback, AAAA queries stay in the tier of A queries.",

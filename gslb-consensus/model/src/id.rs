@@ -81,6 +81,10 @@ macro_rules! id {
 }
 
 id!(
+    /// The name of an app.
+    AppId
+);
+id!(
     /// The ID of a region.
     RegionId
 );

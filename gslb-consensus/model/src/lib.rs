@@ -19,6 +19,7 @@
     reason = "numbers are read within their declared bounds"
 )]
 
+pub mod apps;
 pub mod check;
 pub mod config;
 pub mod differing;
@@ -59,7 +60,7 @@ pub use filter::{
     OWN_WEIGHT, Return, Spill, Subnet, SubnetOrder, format_subnet_rule,
 };
 pub use generation::{Feature, Formats, Generation};
-pub use id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
+pub use id::{AppId, EndpointId, MonitorId, PolicyId, PoolId, RegionId};
 pub use load_limits::LoadLimits;
 pub use monitor::{Check, Monitor};
 pub use name::DnsName;

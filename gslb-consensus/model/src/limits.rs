@@ -187,6 +187,22 @@ pub const APPLIED_MAX: usize = 50;
 /// Maximum total size of the rollback data for applied configurations, in bytes. The newest entry is kept regardless of
 /// its size.
 pub const APPLIED_BYTES_MAX: usize = 16 << 20;
+/// Maximum number of applies in the history of one app, and the maximum size of their rollback data in bytes.
+pub const APP_APPLIED_MAX: usize = 20;
+pub const APP_APPLIED_BYTES_MAX: usize = 256 << 10;
+/// Maximum number of applies in the histories of all removed apps together.
+pub const REMOVED_APPS_APPLIED_MAX: usize = 200;
+
+pub const APPS_MAX: usize = 1_000;
+/// Maximum number of monitors, pools, policies and names in one app.
+pub const APP_OBJECTS_MAX: usize = 1_000;
+pub const APP_ENDPOINTS_MAX: usize = 2_000;
+/// Maximum number of probes per second that one app may cause on a node while its endpoints are healthy.
+pub const APP_PROBES_PER_S_MAX: u64 = 500;
+/// Maximum size of an app's document, in bytes.
+pub const APP_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a JSON document that is stored with its app, in bytes.
+pub const APP_SOURCE_BYTES_MAX: usize = 64 << 10;
 /// Maximum time from a change to a failure that `status` attributes to the change, in ms (10 minutes).
 pub const SUSPECT_ONSET_MS: u64 = 600_000;
 /// Time for which `status` names a change after which answers got worse, in ms (1 h).

@@ -1,5 +1,6 @@
 //! The JSON line format of an audit record, and the header line of an audit file.
 
+use gslb_model::AppId;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::{AuditEntry, Caller, Proof, Revision};
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,9 @@ struct Line {
     reason: String,
     before: String,
     after: String,
+    /// Written from format generation 16 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    app: Option<AppId>,
     previous: String,
     hash: String,
 }
@@ -60,6 +64,7 @@ pub(super) fn write(entry: &AuditEntry) -> Result<String, String> {
         reason: entry.reason.clone(),
         before: entry.before.clone(),
         after: entry.after.clone(),
+        app: entry.app.clone(),
         previous: hex(&entry.previous),
         hash: hex(&entry.hash),
     };
@@ -91,6 +96,7 @@ pub(super) fn read(text: &str) -> Result<AuditEntry, String> {
         reason: line.reason,
         before: line.before,
         after: line.after,
+        app: line.app,
         previous: hash("previous", &line.previous)?,
         hash: hash("hash", &line.hash)?,
     })

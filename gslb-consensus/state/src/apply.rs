@@ -60,18 +60,25 @@ impl State {
         self.finish_command(index, envelope, reply)
     }
 
-    /// Converts a staged configuration or a rollback into the change that it stands for. Returns `None` for all other
-    /// commands.
+    /// Converts a staged configuration, a rollback or one owner's objects into the change that they stand for. Returns
+    /// `None` for all other commands.
     pub fn resolved(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
-        let resolved = match &proposal.command {
+        let details = &proposal.details;
+        let mut resolved = match &proposal.command {
             // Do not convert a proposal that has a precondition or a safety override. Staged configurations and
             // rollbacks support neither, so such a proposal is refused when it is applied.
             _ if proposal.expect.is_some() || proposal.override_safety.is_some() => None,
             Command::PutStaged(put) => Some(Command::PutConfig(self.resolve_staged(put)?).into()),
-            Command::Revert(revert) => Some(self.resolve_revert(revert)?),
+            Command::Revert(revert) => Some(self.resolve_revert(revert, details.app.as_ref())?),
+            Command::PutConfig(put) if self.needs_merge(put, details) => Some(proposal.clone()),
             _ => None,
         };
-        Ok(resolved.map(|resolved| Proposal { details: proposal.details.clone(), ..resolved }))
+        if let Some(Proposal { command: Command::PutConfig(put), .. }) = &mut resolved
+            && self.needs_merge(put, details)
+        {
+            *put = self.merged(put, details)?;
+        }
+        Ok(resolved.map(|resolved| Proposal { details: details.clone(), ..resolved }))
     }
 
     /// Returns the state that a command would produce, without modifying this state.
@@ -259,6 +266,7 @@ impl State {
                 _ => proposal.summary_in(self.generation),
             },
             reason: sent.reason().to_owned(),
+            app: before.app_of(&proposal.command),
             ..AuditEntry::default()
         };
         let Some(caller) = &envelope.caller else {

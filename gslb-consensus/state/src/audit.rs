@@ -11,7 +11,9 @@
 use super::State;
 use super::caller::{Caller, Proof};
 use super::revision::Revision;
+use crate::formats::optional;
 use aws_lc_rs::digest::{Context, SHA256};
+use gslb_model::AppId;
 use gslb_model::limits::{AUDIT_MAX, AUDIT_TEXT_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -43,6 +45,9 @@ pub struct AuditEntry {
     /// Hash of the previous record. All zeros for the first record.
     pub previous: AuditHash,
     pub hash: AuditHash,
+    /// The app to which the change was confined, if any.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
 }
 
 /// The newest audit records and the head of the hash chain.
@@ -66,6 +71,9 @@ impl AuditEntry {
         context.update(HASH_PREFIX);
         context.update(&self.previous);
         context.update(&crate::formats::released::codec::append(&body, Vec::new()));
+        if let Some(app) = &self.app {
+            context.update(app.as_str().as_bytes());
+        }
         let mut hash = [0; 32];
         hash.copy_from_slice(context.finish().as_ref());
         hash

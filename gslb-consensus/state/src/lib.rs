@@ -29,6 +29,7 @@ mod sections;
 pub mod access;
 pub mod addresses;
 pub mod anycast;
+pub mod apps;
 pub mod audit;
 pub mod audit_retention;
 pub mod command;

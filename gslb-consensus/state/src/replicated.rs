@@ -2,6 +2,7 @@
 
 use crate::addresses::{Exclusions, HostHealth};
 use crate::anycast::{Anycast, SiteDrills};
+use crate::apps::Apps;
 use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
 use crate::emergency::Emergencies;
@@ -159,6 +160,7 @@ state! {
         71 log_hash: Option<LogHash>, derived;
         /// The budget that each member last reported.
         72 budgets: Arc<BTreeMap<u64, Budget>>, derived;
+        82 apps: Arc<Apps>, keep;
     }
 }
 

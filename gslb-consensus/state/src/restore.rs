@@ -51,7 +51,9 @@ impl State {
         Arc::make_mut(&mut self.health).forget_votes();
         self.forget_address_votes();
         // The change may have been confirmed after the backup, so the restored configuration stays as it was saved.
-        self.cancel_rollback("the cluster was restored from a backup");
+        for owner in Vec::from_iter(self.pending_rollbacks().map(|(owner, _)| owner.cloned())) {
+            self.cancel_rollback(owner.as_ref(), "the cluster was restored from a backup");
+        }
         self.audit_restore(details);
         self
     }

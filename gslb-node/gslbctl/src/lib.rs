@@ -21,6 +21,7 @@ mod commands;
 
 mod access;
 mod anycast;
+mod app;
 mod busy;
 mod change;
 pub mod cli;

@@ -16,6 +16,8 @@ use gslb_state::{Audit, AuditEntry, Drill, State};
 use std::sync::Arc;
 
 const LIMIT_MAX: usize = 10_000;
+/// Number of the newest records that are searched for those of one app.
+const SEARCHED_FOR_APP_MAX: usize = 50_000;
 
 /// `GET /v1/audit`: returns the audit trail, newest records last. Older records are read from this node's files.
 pub(crate) async fn audit(
@@ -29,17 +31,20 @@ pub(crate) async fn audit(
         Some(text) => now_ms.saturating_sub(duration("since", text)?),
     };
     let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX);
+    let searched = if params.app.is_some() { SEARCHED_FOR_APP_MAX } else { limit };
     let newest = |entries: &mut dyn DoubleEndedIterator<Item = AuditLine>| {
-        let selected = entries.rev().take_while(|line| line.at_ms >= since_ms).take(limit);
+        let selected = entries.rev().take_while(|line| line.at_ms >= since_ms);
+        let selected =
+            selected.filter(|line| params.app.is_none() || line.app == params.app).take(limit);
         let mut lines: Vec<AuditLine> = selected.collect();
         lines.reverse();
         lines
     };
     let line = |entry: &AuditEntry| audit_line(entry, &state);
-    let entries = if state_covers_request(&state.audit, since_ms, limit) {
+    let entries = if state_covers_request(&state.audit, since_ms, searched) {
         newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
     } else {
-        let from_files = audit.trail.newest(since_ms, limit).await.map_err(storage_error)?;
+        let from_files = audit.trail.newest(since_ms, searched).await.map_err(storage_error)?;
         // The trail files may briefly lag behind the replicated state, so add the newer records from the state.
         let last = from_files.last().map_or((0, 0, 0), AuditEntry::sort_key);
         let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.sort_key() > last);
@@ -72,6 +77,7 @@ fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
         reason: entry.reason.clone(),
         before: entry.before.clone(),
         after: entry.after.clone(),
+        app: entry.app.clone(),
         hash: if entry.number == 0 { String::new() } else { hex(&entry.hash) },
         emergency: origin.map(|it| EmergencyOrigin { id: it.id.to_string(), at_ms: it.made_ms }),
     }

@@ -37,7 +37,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
     let known = identity.founders.iter().chain(&identity.members);
     let known = known.map(|node| (node.id, node.name.as_str()));
     let others = other_nodes(&identity.name, known, is_same_cluster.then_some(&backup.state));
-    let unconfirmed = backup.state.pending_rollback.as_ref().map(|pending| pending.revision);
+    let unconfirmed = backup.state.pending_rollbacks().map(|(_, pending)| pending.revision).max();
     let record = NodeRecord {
         name: identity.name.clone(),
         raft: config.raft.advertise.clone(),

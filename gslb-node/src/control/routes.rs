@@ -3,7 +3,7 @@
 use super::Control;
 use super::changes::{drill, make, plan, routes, safety_rule};
 use super::cluster::{access, joining, nodes, upgrade};
-use super::config::{apply, export, history};
+use super::config::{apply, apps, export, history};
 use super::state::{ControlSlot, Starting};
 use super::status::{endpoints, explain, flows, names, overview, ready, wait};
 use crate::capacity::Capacity;
@@ -28,7 +28,7 @@ use axum::{Extension, Json, Router};
 use gslb_api::released_text::NO_SUCH_PATH;
 use gslb_api::{ErrorCode, STAYS_PATH};
 use gslb_identity::Peer;
-use gslb_model::limits::DOCUMENT_BYTES_MAX;
+use gslb_model::limits::{APP_BYTES_MAX, DOCUMENT_BYTES_MAX};
 use std::sync::Arc;
 
 /// Maximum size of a request body other than a configuration, in bytes.
@@ -43,6 +43,10 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/v1/config", get(export::export).put(apply::apply))
         .layer(from_fn_with_state(control.clone(), assign_change_id))
         .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
+    let apps = Router::new()
+        .route("/v1/apps/{app}", get(apps::get).put(apps::put).delete(apps::remove))
+        .layer(from_fn_with_state(control.clone(), assign_change_id))
+        .layer(DefaultBodyLimit::max(APP_BYTES_MAX));
     let files = Router::new()
         .route("/v1/place-data/files/{name}", put(geoip::routes::upload))
         .route("/v1/place-data/diff", post(geoip::lookup::diff))
@@ -51,7 +55,7 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .merge(routes::routes())
         .layer(from_fn_with_state(control.clone(), assign_change_id))
         .layer(DefaultBodyLimit::max(BODY_MAX));
-    for_known_callers(large.merge(files).merge(small), &control)
+    for_known_callers(large.merge(apps).merge(files).merge(small), &control)
         .with_state(control.clone())
         .merge(join_route(control.clone()))
         .merge(liveness_routes(control))
@@ -67,6 +71,7 @@ fn small_body_routes() -> Router<Control> {
     Router::new()
         .route("/v1/config/sums", get(apply::sums))
         .route("/v1/config/probing", get(probe_first::progress::list))
+        .route("/v1/apps", get(apps::list))
         .route("/v1/history", get(history::list))
         .route("/v1/history/diff", get(history::compare))
         .route("/v1/history/{revision}/undo", post(history::undo))

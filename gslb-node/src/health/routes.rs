@@ -47,9 +47,11 @@ pub(crate) async fn heartbeat(
     let state = probes.context.cluster.state();
     let unknown = || ApiError::not_found(format!("there is no endpoint {endpoint}"));
     let id: EndpointId = endpoint.parse().map_err(|_| unknown())?;
-    let region = state.config.endpoint(&id).ok_or_else(unknown)?.1.physical_region();
+    let (pool, declared) = state.config.endpoint(&id).ok_or_else(unknown)?;
+    let region = declared.physical_region();
     let grant = &operator.principal.grant;
-    let is_outside = grant.is_limited() && !grant.regions.contains(region);
+    let is_own = state.apps.owner_of_pool(&pool.id).is_some_and(|app| grant.apps.contains(app));
+    let is_outside = grant.is_limited() && !grant.regions.contains(region) && !is_own;
     if grant.role < Role::Operator || (grant.role == Role::Operator && is_outside) {
         let name = &operator.principal.name;
         let message =

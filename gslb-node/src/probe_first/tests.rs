@@ -67,7 +67,7 @@ fn serving(text: &str, down: &[&str]) -> State {
 }
 
 fn plan(before: &State, text: &str, mode: Mode) -> Option<Plan> {
-    let grant = Grant { role: Role::Admin, zones: BTreeSet::new(), regions: BTreeSet::new() };
+    let grant = Grant::new(Role::Admin);
     let (before, put) = (Arc::new(before.clone()), PutConfig::new(parse_config(text)));
     Plan::new(Proposed { before, put, grant, lookups: Lookups::default(), mode })
 }

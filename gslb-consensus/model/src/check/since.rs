@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 18] = [
+const FEATURES: [(Feature, Find); 19] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -113,6 +113,12 @@ const FEATURES: [(Feature, Find); 18] = [
             let message = "`degrade`, `max_response_time` and `max_errors` are possible after \
                 gslbctl cluster finish-upgrade";
             errors.add(format!("monitors[{}]", monitor.id), message);
+        }
+    }),
+    (Feature::Apps, |config, errors| {
+        for monitor in config.monitors.values().filter(|monitor| !monitor.apps.is_empty()) {
+            let message = "`apps` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("monitors[{}].apps", monitor.id), message);
         }
     }),
     (Feature::OwnAliases, |config, errors| {

@@ -28,7 +28,7 @@ mod zone_aliases;
 mod zone_lines;
 
 pub use hidden::{HIDDEN, has_secrets, hide, remove_hidden, reveal, without_secrets};
-pub use read::{Document, Sources, locate, read, read_new, read_one_zone, read_parts};
+pub use read::{Base, Document, Extent, Sources, locate, read, read_into, read_new};
 pub use tolerated_errors::ToleratedErrors;
 pub use write::{write, write_portable};
 

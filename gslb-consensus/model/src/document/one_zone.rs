@@ -63,7 +63,8 @@ pub(super) fn remove_existing(committed: &Config, found: [&mut Vec<Fault>; 2]) {
 
 #[cfg(test)]
 mod tests {
-    use crate::document::{read, read_one_zone};
+    use crate::apps::Owners;
+    use crate::document::{Base, Extent, read, read_into};
     use crate::{Config, DnsName};
     use gslb_test_traffic::TrafficFile;
 
@@ -96,7 +97,9 @@ mod tests {
         let names = [name("old.a.example"), name("www.b.example")].concat();
         let committed: Config = read(&[shared, &both, &names].concat(), None, &no_files).unwrap();
         let apex: DnsName = "a.example".parse().unwrap();
-        let read = |text: &str| read_one_zone(text, None, &no_files, &committed, &apex);
+        let base =
+            Base { config: &committed, owners: &Owners::default(), extent: Extent::OneZone(&apex) };
+        let read = |text: &str| read_into(text, None, &no_files, base);
         let next = read(&(zone("a.example", "new") + &name("www.a.example"))).unwrap().config;
         let names: Vec<String> = next.names.keys().map(ToString::to_string).collect();
         assert_eq!(names, ["www.a.example.", "www.b.example."]);

@@ -169,7 +169,9 @@ pub(super) fn merge(committed: &Config, sent: &BTreeSet<Part>, declared: Config)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::document::{read, read_parts};
+    use crate::Faults;
+    use crate::apps::Owners;
+    use crate::document::{Base, Document, Extent, read, read_into};
     use gslb_test_traffic::TrafficFile;
 
     fn config(large: u32, names: impl IntoIterator<Item = u32>, more: &str) -> Config {
@@ -190,6 +192,11 @@ mod tests {
         }
         file.raw(more);
         read(&file.finish(), None, &|_| Err(String::new())).unwrap()
+    }
+
+    fn read_parts(text: &str, config: &Config, sent: &BTreeSet<Part>) -> Result<Document, Faults> {
+        let base = Base { config, owners: &Owners::default(), extent: Extent::Parts(sent) };
+        read_into(text, None, &|_| Err(String::new()), base)
     }
 
     /// Returns the configuration parts that a client sends to change a node's configuration from `old` to `new`.

@@ -7,7 +7,7 @@ use super::{
     one_zone, read_location, read_monitor, read_names, read_policy, read_pool, zone_aliases,
     zone_lines,
 };
-use crate::DnsName;
+use crate::apps::{Owners, app_errors};
 use crate::check;
 use crate::config::Config;
 use crate::error::{Fault, Faults};
@@ -17,6 +17,7 @@ use crate::traffic::load_limits::LoadLimits;
 use crate::traffic::region::Region;
 use crate::zone::read::{AliasLine, GenerateBudget, ZoneText};
 use crate::zone::{self, Primaries, Zone};
+use crate::{AppId, DnsName};
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,28 +56,51 @@ pub fn read_new(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<
     read_with_base(text, file, sources, None)
 }
 
-/// Parses and validates a document that contains only the configuration parts listed in `sent`. The other parts come
-/// from `committed`.
-pub fn read_parts(
-    text: &str,
-    committed: &Config,
-    sent: &BTreeSet<Part>,
-) -> Result<Document, Faults> {
-    let no_files = |_: &str| Err("parts of a document cannot refer to files".to_owned());
-    read_with_base(text, None, &no_files, Some(Base::Parts(committed, sent)))
+/// The objects that a document replaces.
+#[derive(Clone, Copy, Debug)]
+pub enum Extent<'a> {
+    MainFile,
+    /// These parts of the main file.
+    Parts(&'a BTreeSet<Part>),
+    /// One zone of the main file, and the main file's steered names in it.
+    OneZone(&'a DnsName),
+    App(&'a AppId),
 }
 
-/// Parses and validates a document with one zone and its steered names. Everything else comes from the committed
-/// configuration.
-pub fn read_one_zone(
+impl<'a> Extent<'a> {
+    fn app(self) -> Option<&'a AppId> {
+        if let Self::App(app) = self { Some(app) } else { None }
+    }
+}
+
+/// The committed configuration that supplies the objects outside a document.
+#[derive(Clone, Copy, Debug)]
+pub struct Base<'a> {
+    pub config: &'a Config,
+    pub owners: &'a Owners,
+    pub extent: Extent<'a>,
+}
+
+/// Parses a document, and validates it together with the rest of `base`. The resulting configuration has all objects of
+/// the document's owner, and no others.
+pub fn read_into(
     text: &str,
     file: Option<&str>,
     sources: Sources<'_>,
-    committed: &Config,
-    zone: &DnsName,
+    base: Base<'_>,
 ) -> Result<Document, Faults> {
-    let mut document = read_with_base(text, file, sources, Some(Base::OneZone(committed, zone)))?;
-    one_zone::remove_existing(committed, [&mut document.strict_errors, &mut document.warnings]);
+    let mut document = read_with_base(text, file, sources, Some(base))?;
+    match base.extent {
+        Extent::OneZone(_) => {
+            one_zone::remove_existing(
+                base.config,
+                [&mut document.strict_errors, &mut document.warnings],
+            );
+        }
+        // Only the objects of the document have a line.
+        Extent::App(_) => document.warnings.retain(|warning| warning.line.is_some()),
+        Extent::MainFile | Extent::Parts(_) => {}
+    }
     Ok(document)
 }
 
@@ -97,13 +121,6 @@ pub fn locate(
     let root = parser.fields(&table);
     zone_lines::locate(&mut found, &root.tables("zones", "name"), sources);
     found
-}
-
-/// The committed configuration that supplies the objects missing from a partial document.
-#[derive(Clone, Copy)]
-enum Base<'a> {
-    Parts(&'a Config, &'a BTreeSet<Part>),
-    OneZone(&'a Config, &'a DnsName),
 }
 
 /// Parses a document and validates the resulting configuration. A partial document is first merged with `base`.
@@ -156,17 +173,18 @@ fn read_with_base(
         .collect();
     places.sort_by_key(|p| p.prefix);
     config.places = Arc::new(places);
-    let clashes = match base {
-        Some(Base::OneZone(..)) => one_zone::refuse_aliases(&aliases),
+    let clashes = match base.map(|base| base.extent) {
+        Some(Extent::OneZone(_)) => one_zone::refuse_aliases(&aliases),
         _ => zone_aliases::declare(aliases, &mut config),
     };
     root.finish();
     let (mut errors, mut strict_errors) = parser.finish_both();
-    let (config, mut config_errors) = merge_and_check(config, base);
+    let (own, merged, mut config_errors) = merge_and_check(config, base);
+    let config = merged.as_ref().unwrap_or(&own);
     config_errors.0.extend(clashes);
-    let found = [config_errors.0, check::check_new(&config).0, check::warnings(&config)];
+    let found = [config_errors.0, check::check_new(config).0, check::warnings(config)];
     if found.iter().any(|found| !found.is_empty()) {
-        let locator = ErrorLocator::new(&config, text, file, &table, &errors.0);
+        let locator = ErrorLocator::new(config, text, file, &table, &errors.0);
         let [config_errors, new_file_errors, config_warnings] = found.map(|found| {
             let mut found = locator.locate(found);
             zone_lines::locate(&mut found, &zones, sources);
@@ -177,7 +195,7 @@ fn read_with_base(
         warnings.extend(config_warnings);
     }
     errors.0.truncate(limits::DIAGNOSTICS_MAX);
-    errors.or(Document { config, strict_errors, warnings })
+    errors.or(Document { config: own, strict_errors, warnings })
 }
 
 /// The number and total size of the records in the zones read so far. File sizes would overestimate the size, because
@@ -200,25 +218,33 @@ impl ZonesSize {
     }
 }
 
-/// Merges a partial configuration with its base, if any. Returns the result and its validation errors.
-fn merge_and_check(config: Config, base: Option<Base<'_>>) -> (Config, Faults) {
-    match base {
-        None => {
-            let errors = check::check(&config);
-            (config, errors)
+/// Completes a partial configuration from its base, if any. Returns the objects of its owner, the whole configuration
+/// if there are other owners, and the validation errors.
+fn merge_and_check(declared: Config, base: Option<Base<'_>>) -> (Config, Option<Config>, Faults) {
+    let Some(Base { config: committed, owners, extent }) = base else {
+        let errors = check::check(&declared);
+        return (declared, None, errors);
+    };
+    let (own, others) = match extent {
+        Extent::MainFile | Extent::App(_) => (declared, Vec::new()),
+        Extent::Parts(sent) => {
+            (merge(&owners.declared(committed, None), sent, declared), Vec::new())
         }
-        Some(Base::Parts(committed, sent)) => {
-            let merged = merge(committed, sent, config);
-            let errors = check::check_next(committed, &merged);
-            (merged, errors)
-        }
-        Some(Base::OneZone(committed, zone)) => {
-            let (merged, others) = one_zone::merge(committed, zone, config);
-            let mut errors = check::check_next(committed, &merged);
-            errors.0.extend(others);
-            (merged, errors)
-        }
+        Extent::OneZone(zone) => one_zone::merge(&owners.declared(committed, None), zone, declared),
+    };
+    let app = extent.app();
+    let merged =
+        (app.is_some() || !owners.is_empty()).then(|| owners.overlay(committed, app, &own));
+    let whole = merged.as_ref().unwrap_or(&own);
+    let mut errors =
+        merged.as_ref().map(|_| owners.endpoint_clashes(committed, app, &own)).unwrap_or_default();
+    if errors.0.is_empty() {
+        errors = check::check_next(committed, whole);
+        owners.name_other_owners(app, &mut errors.0);
     }
+    errors.0.extend(others);
+    errors.0.extend(app.into_iter().flat_map(|_| app_errors(&own, whole).0));
+    (own, merged, errors)
 }
 
 /// Adds a parsed object to `map`, and reports an error if its key is already present.

@@ -60,6 +60,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
     let (invert, allow) =
         (fields.flag("invert", false), fields.list("allow").into_iter().collect());
     let quorum = quorum(fields, vantages);
+    let apps = fields.list("apps").into_iter().collect();
     let degrade = DegradeLimits::read(fields, check.as_ref(), timeout_ms);
     Some(Monitor {
         id: id?,
@@ -76,6 +77,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
         vantages,
         quorum,
         degrade,
+        apps,
     })
 }
 

@@ -16,6 +16,9 @@ pub(super) fn monitor(out: &mut String, monitor: &Monitor) {
     if !matches!(monitor.check, Check::Calculated(_)) {
         thresholds(out, monitor);
     }
+    if !monitor.apps.is_empty() {
+        list(out, "apps", monitor.apps.iter());
+    }
     if let Some(vantages) = monitor.vantages {
         let _ = writeln!(out, "vantages = {vantages}");
     }

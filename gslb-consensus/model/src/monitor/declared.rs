@@ -3,6 +3,7 @@
 use super::degrade::DegradeLimits;
 use super::quorum::Quorum;
 use super::table::Check;
+use crate::AppId;
 use crate::document::input::choice;
 use crate::id::MonitorId;
 use serde::{Deserialize, Serialize};
@@ -40,6 +41,9 @@ pub struct Monitor {
     pub quorum: Quorum,
     #[serde(default, skip_serializing_if = "DegradeLimits::is_default")]
     pub degrade: DegradeLimits,
+    /// The apps that may use this monitor of the main file although it has secrets or `allow`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub apps: BTreeSet<AppId>,
 }
 
 /// A class of addresses that a monitor may probe only if it explicitly allows the class. This keeps the author of a
@@ -123,6 +127,7 @@ impl Monitor {
             vantages: None,
             quorum: Quorum::default(),
             degrade: DegradeLimits::default(),
+            apps: BTreeSet::new(),
         }
     }
 

@@ -9,7 +9,7 @@ use super::{Grant, Role};
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
 use crate::{Envelope, Feature, Proof, Proposal, Reply, State};
-use gslb_model::RegionId;
+use gslb_model::{AppId, RegionId};
 
 impl State {
     /// Returns the role and limits of a caller. Nodes are admins, because each node holds the whole state anyway.
@@ -64,9 +64,13 @@ impl State {
         if grant.role > Role::Operator || !grant.is_limited() {
             return Ok(());
         }
-        let Some(OutOfScope { object, needs }) = grant.first_out_of_scope(&command.scope(self))
+        let Some(OutOfScope { object, needs }) =
+            grant.first_out_of_scope(self, &self.scope_in_apps(command))
         else {
-            return Ok(());
+            return match self.app_refusal(grant, proposal).filter(|_| !grant.apps.is_empty()) {
+                Some(reason) => refuse!(Forbidden, "{actor} is {grant}; {reason}"),
+                None => Ok(()),
+            };
         };
         let object = object.unwrap_or_else(|| proposal.summary_in(self.generation));
         // Choose the wording by format generation. The refusal is replicated, so all members must produce the same
@@ -95,7 +99,7 @@ impl State {
     }
 }
 
-/// An object outside the zones and regions that an operator is limited to.
+/// An object outside the zones, regions and apps that an operator is limited to.
 struct OutOfScope {
     /// Description of the object. `None` if the command affects the whole cluster.
     object: Option<String>,
@@ -105,8 +109,10 @@ struct OutOfScope {
 
 impl Grant {
     /// Returns the first object in `scope` that this grant does not cover.
-    fn first_out_of_scope(&self, scope: &Scope) -> Option<OutOfScope> {
-        const UNLIMITED: &str = "without --zone or --region";
+    fn first_out_of_scope(&self, state: &State, scope: &Scope) -> Option<OutOfScope> {
+        let unlimited =
+            if self.apps.is_empty() { "without --zone or --region" } else { "without limits" };
+        let has_app = |owner: Option<&AppId>| owner.is_some_and(|app| self.apps.contains(app));
         let region = |id| {
             let out_of_scope = || OutOfScope {
                 object: Some(format!("region {id}")),
@@ -117,9 +123,33 @@ impl Grant {
         match scope {
             Scope::Traffic(id, _) | Scope::Within(id, _) => region(id),
             Scope::Regions(regions) => regions.iter().find_map(region),
+            Scope::Pools(pools) => pools.iter().find_map(|(pool, id)| {
+                let outside = region(id).filter(|_| !has_app(state.apps.owner_of_pool(pool)))?;
+                if self.apps.is_empty() {
+                    return Some(outside);
+                }
+                let app = state
+                    .apps
+                    .owner_of_pool(pool)
+                    .map_or_else(String::new, |app| format!(" or of app {app}"));
+                Some(OutOfScope {
+                    object: Some(format!("pool {pool}")),
+                    needs: outside.needs + &app,
+                })
+            }),
             Scope::Objects(objects) => {
-                let object = objects.iter().find(|object| !self.covers(object))?;
-                let needs = match object {
+                let object = objects.iter().find(|object| match state.owner_of(object) {
+                    Some(app) => !self.apps.contains(app),
+                    None => !self.covers(object),
+                })?;
+                let needs = match state
+                    .owner_of(object)
+                    .cloned()
+                    .map(ChangedObject::App)
+                    .as_ref()
+                    .unwrap_or(object)
+                {
+                    ChangedObject::App(app) => format!("of app {app}"),
                     ChangedObject::Zone(zone) | ChangedObject::Name(_, Some(zone)) => {
                         format!("of zone {zone}")
                     }
@@ -128,11 +158,11 @@ impl Grant {
                         let ids: Vec<&str> = regions.iter().map(RegionId::as_str).collect();
                         format!("of region {}", ids.join(" and "))
                     }
-                    ChangedObject::Name(_, None) | ChangedObject::Other(_) => UNLIMITED.to_owned(),
+                    ChangedObject::Name(_, None) | ChangedObject::Other(_) => unlimited.to_owned(),
                 };
                 Some(OutOfScope { object: Some(object.path()), needs })
             }
-            Scope::Cluster => Some(OutOfScope { object: None, needs: UNLIMITED.to_owned() }),
+            Scope::Cluster => Some(OutOfScope { object: None, needs: unlimited.to_owned() }),
         }
     }
 
@@ -144,7 +174,7 @@ impl Grant {
             }
             ChangedObject::Region(region) => self.regions.contains(region),
             ChangedObject::Endpoints(_, regions) => regions.is_subset(&self.regions),
-            ChangedObject::Other(_) => false,
+            ChangedObject::Other(_) | ChangedObject::App(_) => false,
         }
     }
 }

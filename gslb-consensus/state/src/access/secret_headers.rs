@@ -51,7 +51,7 @@ impl State {
         // If a user with the right to change monitors applies a whole configuration, all endpoints receive secret
         // headers again. If such a user undoes a change, only the endpoints that the undo changes receive the headers
         // again.
-        let confirms_all = is_for_all && put.past.is_none();
+        let confirms_all = is_for_all && put.past.is_none() && put.app().is_none();
         if confirms_all || !self.has(Feature::WithheldSecrets) {
             return BTreeSet::new();
         }
@@ -65,7 +65,8 @@ impl State {
                 if before.is_some_and(|(_, before)| has_same_probe(before, endpoint)) {
                     continue;
                 }
-                if is_for_all {
+                // An app can only use its own secrets, and those of monitors that list it.
+                if is_for_all || put.app().is_some() {
                     withheld.remove(&endpoint.id);
                 } else {
                     withheld.insert(endpoint.id.clone());

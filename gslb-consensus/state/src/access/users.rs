@@ -1,11 +1,12 @@
-//! Roles, their limits to zones and regions, users and tokens.
+//! Roles, their limits to zones, regions and apps, users and tokens.
 
 use super::{PutUser, RemoveUser};
 use crate::command::change::{Sender, or_none};
 use crate::expiry::Expired;
+use crate::formats::optional;
 use crate::{Command, Feature, Generation, Reply, State};
 use gslb_model::limits::SCOPE_MAX;
-use gslb_model::{DnsName, RegionId};
+use gslb_model::{AppId, DnsName, RegionId};
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,9 +32,14 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
     pub role: Role,
-    /// Zones that the caller may change. If both `zones` and `regions` are empty, the role is unlimited.
+    /// Zones that the caller may change. If `zones`, `regions` and `apps` are all empty, the role is unlimited.
     pub zones: BTreeSet<DnsName>,
     pub regions: BTreeSet<RegionId>,
+    #[serde(with = "optional")]
+    pub apps: BTreeSet<AppId>,
+    /// The new steered names that the caller may add to its apps. A wildcard stands for all names below its parent.
+    #[serde(with = "optional")]
+    pub names: BTreeSet<DnsName>,
 }
 
 /// A person or machine that authenticates with a certificate.
@@ -123,11 +129,12 @@ impl FromStr for Role {
 
 impl Grant {
     pub fn new(role: Role) -> Self {
-        Self { role, zones: BTreeSet::new(), regions: BTreeSet::new() }
+        let (zones, regions, apps, names) = Default::default();
+        Self { role, zones, regions, apps, names }
     }
 
     pub fn is_limited(&self) -> bool {
-        !self.zones.is_empty() || !self.regions.is_empty()
+        !(self.zones.is_empty() && self.regions.is_empty() && self.apps.is_empty())
     }
 
     /// Returns whether the grant allows changing the whole configuration, including monitors.
@@ -136,6 +143,15 @@ impl Grant {
     }
 
     pub(super) fn check(&self) -> Result<(), Reply> {
+        if !self.apps.is_empty() && self.role != Role::Operator {
+            refuse!(Invalid, "only an operator can be limited to apps");
+        }
+        if self.apps.is_empty() && !self.names.is_empty() {
+            refuse!(Invalid, "--name needs --app");
+        }
+        if self.apps.len() + self.names.len() > SCOPE_MAX {
+            refuse!(Limit, "a role is limited to at most {SCOPE_MAX} apps and names");
+        }
         let is_reporter = self.role == Role::Reporter && self.zones.is_empty();
         if self.is_limited() && self.role != Role::Operator && !is_reporter {
             refuse!(Invalid, "only an operator is limited to zones and regions, no {}", self.role);
@@ -152,7 +168,9 @@ impl fmt::Display for Grant {
         self.role.fmt(f)?;
         let zones = self.zones.iter().map(|zone| format!("zone {zone}"));
         let regions = self.regions.iter().map(|region| format!("region {region}"));
-        for (part, text) in zones.chain(regions).enumerate() {
+        let apps = self.apps.iter().map(|app| format!("app {app}"));
+        let names = self.names.iter().map(|name| format!("name {name}"));
+        for (part, text) in zones.chain(regions).chain(apps).chain(names).enumerate() {
             write!(f, "{}{text}", if part == 0 { " of " } else { ", " })?;
         }
         Ok(())

@@ -56,6 +56,8 @@ pub(crate) enum Scope {
     /// The command affects these regions. The list is empty if the command's target does not exist; `apply` then
     /// refuses the command.
     Regions(Vec<RegionId>),
+    /// The command affects these regions in these pools.
+    Pools(Vec<(PoolId, RegionId)>),
     Objects(Vec<ChangedObject>),
     Cluster,
 }
@@ -86,6 +88,7 @@ impl Scope {
                 one.as_ref().is_none_or(|one| *one == pool.id) && has(region)
             }
             Self::Regions(regions) => regions.iter().any(has),
+            Self::Pools(pools) => pools.iter().any(|(id, region)| *id == pool.id && has(region)),
             Self::Objects(_) | Self::Cluster => true,
         }
     }

@@ -4,6 +4,7 @@ use super::change::{Change, Sender};
 use super::{Command, PutConfig};
 use crate::safety::Risk;
 use crate::{ApplyDetails, Feature, Generation, Reply, Revision, State};
+use gslb_model::AppId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -73,6 +74,14 @@ impl Proposal {
         // Check for the newest format generation first. Most clusters use it, and the check avoids scanning a large
         // configuration.
         generation == Generation::NEWEST || generation >= self.generation()
+    }
+
+    /// Returns the app whose objects a configuration change replaces.
+    pub fn app(&self) -> Option<&AppId> {
+        match &self.command {
+            Command::PutConfig(put) if put.ownership.is_some() => put.app(),
+            _ => self.details.app.as_ref(),
+        }
     }
 
     pub fn summary(&self) -> String {
@@ -199,7 +208,7 @@ impl Proposal {
             state.keep_weights_under(&put.config);
         }
         put.apply(state, by)?;
-        state.update_rollback(&before, self, by.name);
+        state.update_rollback(&before, self, by.name)?;
         self.details.apply(&before, state, by)
     }
 

@@ -3,7 +3,7 @@
 use crate::command::change::or_none;
 use crate::{Feature, State};
 use gslb_model::limits::AUDIT_TEXT_MAX;
-use gslb_model::{Config, DnsName, Endpoint, Pool, RegionId, differing, document};
+use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, RegionId, differing, document};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -17,6 +17,8 @@ pub(crate) enum ChangedObject {
     Endpoints(String, BTreeSet<RegionId>),
     /// The path of any other object: a pool, a monitor, a policy or the custom prefixes.
     Other(String),
+    /// Any objects of an app.
+    App(AppId),
 }
 
 impl ChangedObject {
@@ -28,6 +30,7 @@ impl ChangedObject {
             Self::Region(region) => format!("regions[{region}]"),
             Self::Endpoints(pool, _) => format!("pools[{pool}]"),
             Self::Other(path) => path.clone(),
+            Self::App(app) => format!("app {app}"),
         }
     }
 }
@@ -142,6 +145,7 @@ fn describe_object(config: &Config, object: &ChangedObject, redact: bool) -> Opt
         ChangedObject::Region(id) => {
             alone.regions.insert(id.clone(), Arc::clone(config.regions.get(id)?));
         }
+        ChangedObject::App(_) => return None,
         ChangedObject::Other(path) if path == "places" => {
             return Some(format!("places: {}", config.places.len()));
         }

@@ -7,8 +7,10 @@ use crate::history::Rollback;
 use crate::hosts::NewHosts;
 use crate::safety::{LossDetails, Risk};
 use crate::{Reply, State};
+use gslb_model::AppId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The options of an `apply`, and the results of the checks that ran before it was proposed. Any value other than the
 /// default requires format generation 15.
@@ -25,6 +27,15 @@ pub struct ApplyDetails {
     /// The risks that the caller has accepted. Any command can have them, from format generation 16 on.
     #[serde(with = "optional")]
     pub accepted: BTreeSet<Risk>,
+    /// The app whose objects the configuration replaces. `None` for the main file.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
+    /// Whether identical copies of other owners' objects move to this owner.
+    #[serde(with = "optional")]
+    pub adopts: bool,
+    /// The app's document, if it is JSON without secrets.
+    #[serde(with = "optional")]
+    pub source: Option<Arc<str>>,
 }
 
 impl ApplyDetails {
@@ -51,7 +62,7 @@ impl ApplyDetails {
 
     /// Returns the flags that the audit trail adds to the summary of the change, such as `--no-probe`.
     pub(crate) fn flags(&self) -> Vec<String> {
-        let mut flags = Vec::new();
+        let mut flags = Vec::from_iter(self.adopts.then(|| "--adopt".to_owned()));
         flags.extend(self.losses.is_confirmed.then(|| "--confirm-losses".to_owned()));
 
         if self.probes == FirstProbes::Skipped {

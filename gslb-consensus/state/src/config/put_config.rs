@@ -1,8 +1,9 @@
 //! Replaces the whole configuration.
 
-use super::changed_objects::{changed_objects, describe_objects};
+use super::changed_objects::{ChangedObject, changed_objects, describe_objects};
 use super::prepared::Replacement;
 use super::serials::{next_serials, raise_for_moved_records, retain_absent_zones};
+use crate::apps::Ownership;
 use crate::audit::cluster_action;
 use crate::command::change::{Change, Scope, Sender};
 use crate::command::proposal::overriding;
@@ -31,6 +32,9 @@ pub struct PutConfig {
     /// The result of [`State::prepare`], if this node has computed it in advance.
     #[serde(skip)]
     pub prepared: Option<Arc<Replacement>>,
+    /// Set once `config` has been merged with the objects of other owners. The log holds only one owner's objects.
+    #[serde(skip)]
+    pub ownership: Option<Arc<Ownership>>,
 }
 
 impl PutConfig {
@@ -42,6 +46,7 @@ impl PutConfig {
             overrules: false,
             past: None,
             prepared: None,
+            ownership: None,
         }
     }
 }
@@ -80,11 +85,20 @@ impl Change for PutConfig {
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         let replacement = self.check(state)?;
         state.update_withheld_secrets(self, by);
-        if let Some(reverse) = &replacement.reverse {
+        let adoption = state.adoption_deltas(self);
+        let mut deltas =
+            Vec::from_iter(adoption.iter().map(|(owner, delta)| (owner.as_ref(), delta)));
+        if deltas.is_empty() {
+            deltas.extend(replacement.reverse.as_ref().map(|delta| (self.app(), delta)));
+        }
+        state.record_ownership(self, !deltas.is_empty());
+        if !deltas.is_empty() {
             let before = state.clone();
             state.replace_config(&replacement);
             state.restore_dropped_settings(self.past);
-            state.record_applied(&before, self, reverse, by.name);
+            for (owner, delta) in deltas {
+                state.record_applied(&before, self, owner, delta, by.name);
+            }
             state.switch_meanings(&before.config, self.past);
         }
         Ok(None)
@@ -93,7 +107,11 @@ impl Change for PutConfig {
 
 impl PutConfig {
     fn action(&self) -> String {
-        self.past.map_or_else(|| "apply".to_owned(), |past| past.to_string())
+        let action = self.past.map_or_else(|| "apply".to_owned(), |past| past.to_string());
+        match self.app() {
+            Some(app) => format!("{action} --app {app}"),
+            None => action,
+        }
     }
 
     /// Describes what this command has changed, for the audit trail. `after` is the state right after the command.
@@ -105,11 +123,18 @@ impl PutConfig {
     }
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        Scope::Objects(changed_objects(&state.config, &self.config))
+        let owners = self.adopted_from().chain([self.app()]);
+        let apps: Option<Vec<_>> = owners.map(|app| app.cloned().map(ChangedObject::App)).collect();
+        match apps {
+            Some(apps) => Scope::Objects(apps),
+            None if self.adopted_from().next().is_some() => Scope::Cluster,
+            None => Scope::Objects(changed_objects(&state.config, &self.config)),
+        }
     }
 
     fn check(&self, state: &State) -> Result<Arc<Replacement>, Reply> {
-        if let Some(expected) = self.expect.filter(|e| *e != state.config_index) {
+        let unchanged = state.last_change_for(self.app())..=state.config_index;
+        if let Some(expected) = self.expect.filter(|index| !unchanged.contains(index)) {
             let at = |index| Revision { history: state.history, index };
             let (now, expected) = (at(state.config_index), at(expected));
             refuse!(
@@ -129,6 +154,7 @@ impl PutConfig {
         let replacement =
             prepared.unwrap_or_else(|| Arc::new(Replacement::new(&state.config, &self.config)));
         let mut faults = replacement.errors.clone();
+        state.apps.owners.name_other_owners(self.app(), &mut faults);
         if !state.has(Feature::MixedFamilies) {
             faults.extend(
                 check::unsupported_by(Feature::ProtocolChecks.generation(), &self.config).0,

@@ -74,17 +74,19 @@ pub struct ChunkedConfig {
 }
 
 impl State {
-    /// Computes the delta from the current configuration to that of `put` and splits it into chunks.
+    /// Computes the delta from the current main file to that of `put` and splits it into chunks.
     pub fn chunk_config(&self, put: &PutConfig) -> ChunkedConfig {
+        let main = self.declared_by(None);
         let bytes = if !self.has(Feature::RecordDeltas) {
-            delta::delta(&self.config, &put.config)
+            delta::delta(&main, &put.config)
         } else {
-            delta::delta_by_object(&self.config, &put.config)
+            delta::delta_by_object(&main, &put.config)
         };
         let chunks: Vec<ChunkBytes> = CHUNKS.pieces(&bytes).map(ChunkBytes::from).collect();
         let names = chunks.iter().map(ChunkBytes::name).collect();
         let PutConfig { expect, reason, overrules, .. } = put.clone();
-        let put = PutStaged { base: self.config_index, chunks: names, expect, reason, overrules };
+        let put =
+            PutStaged { base: self.last_change_by(None), chunks: names, expect, reason, overrules };
         ChunkedConfig { chunks, put }
     }
 
@@ -116,12 +118,12 @@ impl State {
     pub(crate) fn resolve_staged(&self, put: &PutStaged) -> Result<PutConfig, Reply> {
         let config = Arc::new(self.config_from_chunks(put)?);
         let (expect, reason, overrules) = (put.expect, put.reason.clone(), put.overrules);
-        Ok(PutConfig { config, expect, reason, overrules, past: None, prepared: None })
+        Ok(PutConfig { expect, reason, overrules, ..PutConfig::new(config) })
     }
 
-    /// Applies the delta in the staged chunks to the current configuration and returns the result.
+    /// Applies the delta in the staged chunks to the current main file and returns the result.
     fn config_from_chunks(&self, put: &PutStaged) -> Result<Config, Reply> {
-        if put.base != self.config_index {
+        if put.base != self.last_change_by(None) {
             refuse!(
                 NotStaged,
                 "another configuration was applied meanwhile; nothing was changed: try again"
@@ -137,7 +139,7 @@ impl State {
                 put.chunks.len()
             );
         };
-        match delta::apply_delta(&self.config, pieces.into_iter()) {
+        match delta::apply_delta(&self.declared_by(None), pieces.into_iter()) {
             Ok(config) => Ok(config),
             Err(reason) => refuse!(Invalid, "the staged configuration cannot be read: {reason}"),
         }

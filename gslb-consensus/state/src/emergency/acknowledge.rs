@@ -55,6 +55,9 @@ impl AcknowledgeEmergency {
         for dropped in self.selected(state) {
             match dropped.change.proposal().command.scope(state) {
                 Scope::Traffic(region, _) | Scope::Within(region, _) => regions.push(region),
+                Scope::Pools(pools) if !pools.is_empty() => {
+                    regions.extend(pools.into_iter().map(|(_, region)| region))
+                }
                 Scope::Regions(several) if !several.is_empty() => regions.extend(several),
                 _ => return Scope::Cluster,
             }

@@ -70,6 +70,7 @@ impl CommitEmergency {
             text = format!("{}: {text}: {}", verdict.outcome, verdict.detail);
         }
         let grant = before.grant_for(&change.author, change.caller.proof);
+        let app = before.app_of(&change.proposal().command);
         let (before, after) = self.before_and_after(before, after);
         AuditEntry {
             actor: change.author.clone(),
@@ -79,6 +80,7 @@ impl CommitEmergency {
             reason: change.reason.clone(),
             before,
             after,
+            app,
             ..AuditEntry::default()
         }
     }

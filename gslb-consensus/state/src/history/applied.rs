@@ -4,9 +4,14 @@ use super::reverse_delta::{ReverseDelta, UndoRecord, unpack_summary};
 use super::revert::RevertTarget;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;
+use crate::formats::optional;
 use crate::{ChunkBytes, Feature, Revision, State};
-use gslb_model::limits::{APPLIED_BYTES_MAX, APPLIED_MAX};
-use gslb_model::{Config, Monitor};
+use gslb_model::apps::Owners;
+use gslb_model::limits::{
+    APP_APPLIED_BYTES_MAX, APP_APPLIED_MAX, APPLIED_BYTES_MAX, APPLIED_MAX,
+    REMOVED_APPS_APPLIED_MAX,
+};
+use gslb_model::{AppId, Config, Monitor};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,6 +28,12 @@ pub struct AppliedConfig {
     pub changed: u32,
     pub removed: u32,
     back: ChunkBytes,
+    /// The app whose objects changed. `None` for the main file.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
+    /// Whether objects changed their owner. Each affected owner then has an entry with this revision.
+    #[serde(with = "optional")]
+    pub is_adoption: bool,
 }
 
 impl AppliedConfig {
@@ -44,19 +55,32 @@ impl AppliedConfig {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppliedConfigs {
-    /// Revision of the configuration that preceded the oldest entry.
+    /// Revision of the configuration that preceded the oldest entry of the main file.
     since: Revision,
     entries: VecDeque<Arc<AppliedConfig>>,
 }
 
 impl AppliedConfigs {
     /// Iterates over the entries, oldest first.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &AppliedConfig> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &AppliedConfig> + Clone {
         self.entries.iter().map(AsRef::as_ref)
     }
 
     pub fn at(&self, revision: Revision) -> Option<&AppliedConfig> {
-        self.iter().find(|applied| applied.revision == revision)
+        self.iter().rfind(|applied| applied.revision == revision)
+    }
+
+    /// Returns the history of one owner.
+    pub fn of(&self, owner: Option<&AppId>) -> Self {
+        let own = self.entries.iter().filter(|applied| applied.app.as_ref() == owner);
+        let entries: VecDeque<_> = own.cloned().collect();
+        let since = match entries.front().filter(|_| owner.is_some()) {
+            Some(oldest) => {
+                Revision { index: oldest.revision.index.saturating_sub(1), ..oldest.revision }
+            }
+            None => self.since,
+        };
+        Self { since, entries }
     }
 
     /// Returns the oldest revision whose configuration can be reconstructed.
@@ -96,21 +120,44 @@ impl AppliedConfigs {
         self.iter().rev().take_while(move |applied| applied.revision > revision)
     }
 
-    /// Adds an entry and evicts the oldest entries beyond the limits. The new entry is always kept, so that the last
-    /// apply can be undone. So are the entries from `unconfirmed` on, which its rollback needs.
+    /// Adds an entry and evicts the oldest entries of its owner beyond the limits. The new entry is always kept, so that
+    /// the last apply can be undone. So are the entries from `unconfirmed` on, which its rollback needs.
     fn push(&mut self, applied: AppliedConfig, unconfirmed: Option<Revision>) {
+        let owner = applied.app.clone();
+        let (count_max, bytes_max) = match owner {
+            Some(_) => (APP_APPLIED_MAX, APP_APPLIED_BYTES_MAX),
+            None => (APPLIED_MAX, APPLIED_BYTES_MAX),
+        };
         self.entries.push_back(Arc::new(applied));
-        let mut bytes: usize = self.iter().map(|entry| entry.back.as_slice().len()).sum();
-        while self.entries.len() > APPLIED_MAX
-            || (bytes > APPLIED_BYTES_MAX && self.entries.len() > 1)
-        {
-            if self.entries.front().map(|oldest| oldest.revision) == unconfirmed {
-                return;
+        let sizes =
+            self.iter().filter(|entry| entry.app == owner).map(|it| it.back.as_slice().len());
+        let (mut count, mut bytes) = (sizes.clone().count(), sizes.sum::<usize>());
+        self.entries.retain(|entry| {
+            let is_over = count > count_max || (bytes > bytes_max && count > 1);
+            if entry.app != owner || !is_over || unconfirmed.is_some_and(|at| entry.revision >= at)
+            {
+                return true;
             }
-            let Some(oldest) = self.entries.pop_front() else { return };
-            bytes -= oldest.back.as_slice().len();
-            self.since = oldest.revision;
-        }
+            (count, bytes) = (count - 1, bytes - entry.back.as_slice().len());
+            if owner.is_none() {
+                self.since = entry.revision;
+            }
+            false
+        });
+    }
+
+    /// Evicts the oldest entries of removed apps beyond their shared limit.
+    fn forget_removed_apps(&mut self, owners: &Owners, awaits_rollback: impl Fn(&AppId) -> bool) {
+        let apps = owners.apps();
+        let is_removed = |entry: &AppliedConfig| {
+            entry.app.as_ref().is_some_and(|app| !apps.contains(app) && !awaits_rollback(app))
+        };
+        let mut count = self.iter().filter(|entry| is_removed(entry)).count();
+        self.entries.retain(|entry| {
+            let is_evicted = count > REMOVED_APPS_APPLIED_MAX && is_removed(entry);
+            count -= usize::from(is_evicted);
+            !is_evicted
+        });
     }
 }
 
@@ -127,6 +174,7 @@ impl State {
         &mut self,
         before: &Self,
         put: &PutConfig,
+        owner: Option<&AppId>,
         reverse: &ReverseDelta,
         actor: &str,
     ) {
@@ -145,13 +193,21 @@ impl State {
             changed: count(&reverse.changes.changed),
             removed: count(&reverse.changes.removed),
             back: reverse.pack(before, self),
+            app: owner.cloned(),
+            is_adoption: put.adopted_from().next().is_some(),
         };
         self.note_replaced(&before.config, &reverse.changes);
+        let unconfirmed = self.pending_rollback_of(owner).map(|pending| pending.revision);
         let history = Arc::make_mut(&mut self.applied);
         if history.entries.is_empty() {
             history.since = Revision { history: self.history, index: before.config_index };
         }
-        history.push(applied, self.pending_rollback.as_ref().map(|pending| pending.revision));
+        history.push(applied, unconfirmed);
+        if owner.is_some_and(|app| !self.apps.owners.has(app)) {
+            history.forget_removed_apps(&self.apps.owners, |app| {
+                self.apps.rollbacks.contains_key(app)
+            });
+        }
     }
 
     pub fn config_at(&self, revision: Revision) -> Result<Config, String> {
@@ -226,6 +282,8 @@ mod tests {
             changed: 0,
             removed: 0,
             back: vec![0; bytes].as_slice().into(),
+            app: None,
+            is_adoption: false,
         };
         history.push(applied, None);
         (history.iter().map(|entry| entry.revision.index).collect(), history.since.index)

@@ -6,6 +6,7 @@ use crate::tsig::KEY_ACTOR;
 use crate::{
     ChunkBytes, Command, Feature, Generation, Proposal, Reply, Revision, State, UnknownFormat,
 };
+use gslb_model::AppId;
 use gslb_model::limits::{
     INVERSES_MAX, REASON_LEN_MAX, UPDATE_INVERSE_BYTES_MAX, UPDATE_INVERSES_MAX,
 };
@@ -116,6 +117,11 @@ impl State {
                     | Command::OverrideAddresses(_)
             )
         )
+    }
+
+    /// Returns the app to which a change that can be undone was confined, if any.
+    pub fn app_of_change(&self, inverse: &Inverse) -> Option<AppId> {
+        self.app_of(&inverse.command().ok()?)
     }
 
     /// Returns whether a command undoes a change other than a configuration.

@@ -150,7 +150,9 @@ impl RecentChanges {
         let is_touched = later
             .filter_map(|later| self.get(later.revision))
             .any(|later| own.iter().any(|objects| later.changes.touch(objects)));
-        match is_touched {
+        // A refused undo in an app prints the command that restores that app.
+        match is_touched && state.applied.at(revision).is_some_and(|applied| applied.app.is_none())
+        {
             true => RevertTarget::At(state.applied.before(revision)),
             false => RevertTarget::Undo(revision),
         }

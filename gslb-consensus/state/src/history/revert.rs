@@ -11,8 +11,8 @@ use crate::{
     RuntimeWeight, State,
 };
 use crate::{Feature, Generation};
-use gslb_model::Config;
 use gslb_model::limits::OVERRIDES_MAX;
+use gslb_model::{AppId, Config};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -71,22 +71,27 @@ impl State {
     }
 
     /// Resolves a [`Revert`] to the proposal that it stands for in this state.
-    pub(crate) fn resolve_revert(&self, revert: &Revert) -> Result<Proposal, Reply> {
+    pub(crate) fn resolve_revert(
+        &self,
+        revert: &Revert,
+        owner: Option<&AppId>,
+    ) -> Result<Proposal, Reply> {
         if let RevertTarget::Undo(revision) = revert.to
             && let Some(inverse) = self.inverses.at(revision)
         {
             return self.resolve_inverse(inverse, revert);
         }
+        let view = self.view_of(owner);
         let config = match revert.to {
-            RevertTarget::Undo(revision) => self.config_without(revision)?,
-            RevertTarget::At(revision) => match self.config_at(revision) {
+            RevertTarget::Undo(revision) => view.config_without(revision)?,
+            RevertTarget::At(revision) => match view.config_at(revision) {
                 Ok(config) => config,
                 Err(reason) => refuse!(NotFound, reason),
             },
         };
         let Revert { to, expect, reason, overrules } = revert.clone();
         let (config, past) = (Arc::new(config), Some(to));
-        let put = PutConfig { config, expect, reason, overrules, past, prepared: None };
+        let put = PutConfig { expect, reason, overrules, past, ..PutConfig::new(config) };
         Ok(Command::PutConfig(put).into())
     }
 
@@ -96,6 +101,12 @@ impl State {
         let Some(applied) = self.applied.at(revision) else {
             refuse!(NotFound, "{revision} cannot be undone: gslbctl history lists what can");
         };
+        if applied.is_adoption {
+            refuse!(
+                Conflict,
+                "{revision} moved objects to another owner: move them back with gslbctl apply --adopt"
+            );
+        }
         if let Some(by) = self.applied.undone_by(revision) {
             let (at, actor) = (by.revision, &by.actor);
             refuse!(Conflict, "{revision} was undone already, at {at} by {actor}");
@@ -125,8 +136,9 @@ impl State {
             let by = by.map_or_else(String::new, |by| {
                 let reason = if by.reason.is_empty() { String::new() } else { format!(": {}", by.reason) };
                 let (at, actor, before) = (by.revision, &by.actor, self.applied.before(revision));
+                let app = by.app.as_ref().map_or_else(String::new, |app| format!(" --app {app}"));
                 format!(" at {at} by {actor}{reason}. Undo that first (gslbctl undo {at}), or restore the whole \
-                     configuration as it was before (gslbctl apply --from-revision {before})")
+                     configuration as it was before (gslbctl apply --from-revision {before}{app})")
             });
             refuse!(Conflict, "{revision} cannot be undone alone: {path} was changed since{by}");
         }

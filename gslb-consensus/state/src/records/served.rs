@@ -66,7 +66,7 @@ impl State {
         merge_records(zone, self.served_zone(zone).additions().records)
     }
 
-    fn served_zone<'s>(&'s self, zone: &'s Zone) -> ServedZone<'s> {
+    pub(crate) fn served_zone<'s>(&'s self, zone: &'s Zone) -> ServedZone<'s> {
         ServedZone {
             config: &self.config,
             zone,

@@ -88,10 +88,13 @@ impl LossDetails {
     pub(crate) fn apply(&self, state: &mut State, actor: &str) {
         let (revision, at_ms) = (state.revision(), state.time_ms);
         let reverted = state.applied.at(revision).and_then(|applied| applied.past);
+        let owner = |revision| state.applied.at(revision).and_then(|applied| applied.app.as_ref());
         let continues = |loss: &&Arc<UnconfirmedLoss>| {
             loss.is_recent(at_ms)
                 && !self.repaired.contains(&loss.revision)
-                && !reverted.is_some_and(|target| loss.is_reverted_by(target))
+                && !reverted.is_some_and(|target| {
+                    loss.is_reverted_by(target) && owner(loss.revision) == owner(revision)
+                })
         };
         let mut losses: Vec<_> =
             state.unconfirmed_losses.iter().filter(continues).cloned().collect();

@@ -1,22 +1,30 @@
 //! Users, tokens and roles.
 
 use crate::{ReadLabel, revision};
+use gslb_model::DnsName;
 use gslb_state::{Grant, Revision, Role};
 use serde::{Deserialize, Serialize};
 
-/// A role, and the zones and regions that it is limited to.
+/// A role, and the zones, regions and apps that it is limited to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantShape {
     /// The role: `viewer`, `operator`, `admin` or `reporter`. A reporter may only submit RTT reports.
     pub role: String,
-    /// The zones that an operator may change. If `zones` and `regions` are both empty, the operator may change all of
-    /// them.
+    /// The zones that an operator may change. If `zones`, `regions` and `apps` are all empty, the operator may
+    /// change everything.
     #[serde(default)]
     pub zones: Vec<String>,
     /// The regions that an operator may change.
     #[serde(default)]
     pub regions: Vec<String>,
+    /// The apps that an operator may change. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<String>,
+    /// The new steered names that the operator may add to its apps. `*.shop.example` matches all names below
+    /// `shop.example`. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
 }
 
 impl GrantShape {
@@ -32,6 +40,8 @@ impl From<&Grant> for GrantShape {
             role: grant.role.to_string(),
             zones: grant.zones.iter().map(ToString::to_string).collect(),
             regions: grant.regions.iter().map(ToString::to_string).collect(),
+            apps: grant.apps.iter().map(ToString::to_string).collect(),
+            names: grant.names.iter().map(ToString::to_string).collect(),
         }
     }
 }
@@ -49,6 +59,18 @@ impl TryFrom<GrantShape> for Grant {
         for region in &shape.regions {
             let id = region.parse().map_err(|error| format!("`regions`: {region:?}: {error}"))?;
             grant.regions.insert(id);
+        }
+        for app in &shape.apps {
+            grant.apps.insert(app.parse().map_err(|error| format!("`apps`: {app:?}: {error}"))?);
+        }
+        for text in &shape.names {
+            let name: DnsName =
+                text.parse().map_err(|error| format!("`names`: {text:?}: {error}"))?;
+            let skipped = usize::from(name.is_wildcard());
+            if name.labels().skip(skipped).any(|label| label.contains(&b'*')) {
+                return Err(format!("`names`: {text:?}: `*` can only be the whole first label"));
+            }
+            grant.names.insert(name);
         }
         Ok(grant)
     }

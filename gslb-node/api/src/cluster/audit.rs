@@ -1,6 +1,7 @@
 //! The audit trail, which records every accepted change.
 
 use crate::{Consistency, ReadLabel, TrailVerification, revision};
+use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +15,9 @@ pub struct AuditParams {
     /// The maximum number of records to return, at most 10000. The newest records are returned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<usize>,
+    /// Returns only the changes to this app's objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The consistency level of the read.
     #[serde(default)]
     pub consistency: Consistency,
@@ -66,6 +70,9 @@ pub struct AuditLine {
     /// The origin of the change, if it was an emergency change. `at_ms` is then the time of its commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub emergency: Option<EmergencyOrigin>,
+    /// The app to which the change was confined. Absent for all other changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
 }
 
 /// The origin of an audited emergency change.

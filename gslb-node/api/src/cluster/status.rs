@@ -61,6 +61,9 @@ pub struct StatusReply {
     /// The configuration change that is rolled back unless it is confirmed. Absent if there is none, and on observers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<RollbackLine>,
+    /// The changes to apps that are rolled back unless they are confirmed. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub app_rollbacks: Vec<RollbackLine>,
     /// All running drills.
     #[serde(default)]
     pub drills: Vec<DrillReport>,

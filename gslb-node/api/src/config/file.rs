@@ -4,6 +4,7 @@ use crate::{
     AnswerChanges, PlanReply, ProbeSummary, Removal, RollbackLine, SafetyFinding, StayingNames,
     revision,
 };
+use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -65,6 +66,13 @@ pub struct ConfigParams {
     /// from this revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parts_of: Option<String>,
+    /// Only for an undo or a restore: the app whose history is meant, instead of that of the main file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
+    /// Moves the objects in the document that belong to the main file or to another app to this owner. They must be
+    /// unchanged, and the caller needs the rights to both owners.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub adopt: bool,
 }
 
 /// The response to `GET /v1/config/sums`. Callers use the hashes to find the parts of a large document that differ.

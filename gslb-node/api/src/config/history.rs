@@ -1,8 +1,22 @@
 //! The history of recent changes, which can be undone.
 
+use crate::Consistency;
 use crate::{ObjectChange, ReadLabel, revision};
+use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
+
+/// The parameters of `GET /v1/history`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HistoryParams {
+    /// The consistency level of the read.
+    #[serde(default)]
+    pub consistency: Consistency,
+    /// Returns the changes of this app. If omitted, `applied` has the changes of the main file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
+}
 
 /// The response to `GET /v1/history`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,6 +100,9 @@ pub struct HistoryDiffParams {
     pub from: String,
     /// The revision whose configuration is compared with the base.
     pub to: String,
+    /// Compares the files of this app instead of the main file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
 }
 
 /// The response to `GET /v1/history/diff`.

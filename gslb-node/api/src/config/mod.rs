@@ -4,6 +4,7 @@
 //! (`removal`) and the answers that it changes (`answer_changes`). Applied changes appear in the `history`.
 
 mod answer_changes;
+mod apps;
 mod file;
 mod history;
 mod plan;
@@ -13,6 +14,7 @@ mod rollback;
 mod rule;
 
 pub use answer_changes::*;
+pub use apps::*;
 pub use file::*;
 pub use history::*;
 pub use plan::*;

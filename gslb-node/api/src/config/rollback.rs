@@ -1,6 +1,7 @@
 //! The automatic rollback of a configuration that is not confirmed.
 
 use crate::revision;
+use gslb_model::AppId;
 use gslb_model::moment::utc;
 use gslb_state::{Revision, State};
 use serde::{Deserialize, Serialize};
@@ -17,16 +18,20 @@ pub struct RollbackLine {
     pub since_ms: u64,
     /// The time of the rollback, in ms since 1970.
     pub deadline_ms: u64,
+    /// The app that the change was for. Absent for the main file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
 }
 
 impl RollbackLine {
-    /// Returns the pending rollback of a state, if any.
-    pub fn from_state(state: &State) -> Option<Self> {
-        state.pending_rollback.as_ref().map(|pending| Self {
+    /// Returns the pending rollback of an app, or of the main file for `None`.
+    pub fn from_state(state: &State, owner: Option<&AppId>) -> Option<Self> {
+        state.pending_rollback_of(owner).map(|pending| Self {
             revision: pending.revision,
             actor: pending.actor.clone(),
             since_ms: pending.since_ms,
             deadline_ms: pending.deadline_ms,
+            app: owner.cloned(),
         })
     }
 

@@ -1,6 +1,7 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
 use crate::{Consistency, DegradedCause, HealthState, ReadLabel, released_text, revision};
+use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -25,11 +26,15 @@ pub struct HealthParams {
     /// overrides.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub state: String,
+    /// Returns only the endpoints of this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
 }
 
 impl HealthParams {
     pub fn has_filter(&self) -> bool {
-        [&self.region, &self.pool, &self.state].iter().any(|list| !list.is_empty())
+        self.app.is_some()
+            || [&self.region, &self.pool, &self.state].iter().any(|list| !list.is_empty())
     }
 }
 

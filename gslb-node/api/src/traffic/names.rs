@@ -1,6 +1,7 @@
 //! The status of each steered name and pool, and the names that answer SERVFAIL.
 
 use crate::{Consistency, ReadLabel, revision};
+use gslb_model::AppId;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,9 @@ pub struct NamesParams {
     /// Whether to omit the entries whose state is `ok`.
     #[serde(default)]
     pub problems: bool,
+    /// Returns only the names or pools of this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
 }
 
 /// The response to `GET /v1/names`.

@@ -25,6 +25,12 @@ pub(super) struct GrantArgs {
     /// Limit an operator or reporter to this region; repeatable.
     #[arg(long, value_name = "REGION")]
     pub region: Vec<String>,
+    /// Limit an operator to this app; repeatable.
+    #[arg(long, value_name = "APP")]
+    pub app: Vec<String>,
+    /// Let the operator add this new name to its apps; `*.shop.example` covers all names below. Repeatable.
+    #[arg(long = "name", value_name = "PATTERN", requires = "app")]
+    pub patterns: Vec<String>,
     #[command(flatten)]
     pub setting: SettingArgs,
 }
@@ -32,16 +38,23 @@ pub(super) struct GrantArgs {
 impl GrantArgs {
     /// Splits the arguments into the grant for the API request and the common settings arguments.
     pub(super) fn into_parts(self) -> (GrantShape, SettingArgs) {
-        let Self { role, zone: zones, region: regions, setting } = self;
-        (GrantShape { role, zones, regions }, setting)
+        let Self { role, zone: zones, region: regions, app: apps, patterns: names, setting } = self;
+        (GrantShape { role, zones, regions, apps, names }, setting)
     }
 }
 
 /// Formats a grant for display, such as "operator of region fra".
 pub(super) fn describe_grant(grant: &GrantShape) -> String {
-    let zones = grant.zones.iter().map(|zone| format!("zone {zone}"));
-    let parts: Vec<String> =
-        zones.chain(grant.regions.iter().map(|region| format!("region {region}"))).collect();
+    let limits = [
+        ("zone", &grant.zones),
+        ("region", &grant.regions),
+        ("app", &grant.apps),
+        ("name", &grant.names),
+    ];
+    let parts = limits
+        .into_iter()
+        .flat_map(|(kind, all)| all.iter().map(move |one| format!("{kind} {one}")));
+    let parts = Vec::from_iter(parts);
     if parts.is_empty() {
         return grant.role.clone();
     }

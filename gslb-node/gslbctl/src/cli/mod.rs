@@ -13,6 +13,7 @@ mod tips;
 
 use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;
+use crate::app::AppCommand;
 use crate::cluster::ClusterCommand;
 use crate::compare::Compare;
 use crate::config::{TrafficCommand, apply, export, history, rollback, undo, validate};
@@ -104,6 +105,8 @@ commands! {
         #[command(subcommand)]
         Anycast(AnycastCommand),
         #[command(subcommand)]
+        App(AppCommand),
+ #[command(subcommand)]
         Rule(RuleCommand),
         Overrides(overrides::Overrides),
         Weights(weights::Weights),

@@ -37,7 +37,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         &[
             ("validate, apply", "Check a traffic file offline; apply it to the cluster"),
             ("undo, confirm", "Roll back a change; cancel an automatic rollback"),
-            ("history", "List recent changes, and compare revisions"),
+            ("history, app", "List and compare revisions; list and remove apps"),
             ("export, traffic", "Print the current traffic file; create a first one"),
             ("rule", "Manage the safety rules that refuse risky changes"),
         ],

@@ -244,6 +244,15 @@ impl Client {
         json(self.send(Method::POST, path, params, &None, LARGE_CHANGE_TIMEOUT).await?).await
     }
 
+    /// Sends a DELETE request for a part of the configuration.
+    pub async fn delete_params<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        params: &impl Serialize,
+    ) -> Result<T> {
+        json(self.send(Method::DELETE, path, params, &None, APPLY_TIMEOUT).await?).await
+    }
+
     pub async fn put<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
         json(self.send(Method::PUT, path, &(), &json_payload(body)?, REQUEST_TIMEOUT).await?).await
     }

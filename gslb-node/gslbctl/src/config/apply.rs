@@ -1,5 +1,6 @@
 //! The `gslbctl apply` command.
 
+use super::app_file::AppFile;
 use super::probing::ProbeArgs;
 use super::send::{SendArgs, Source};
 use super::traffic_file::{TrafficFile, exported_revision, parse_apex};
@@ -7,13 +8,16 @@ use crate::client::Client;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::{ErrorCode, ExportParams};
+use gslb_model::AppId;
+use gslb_model::document::Extent;
 use gslb_model::{Config, document};
 use std::path::PathBuf;
 
 /// Apply a traffic file to the cluster, as one atomic change.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The file replaces the whole configuration. The traffic file and its zone files are checked first, and every error \
+The file replaces the whole configuration, except for apps. The traffic file and its zone files are checked first, and every error \
 shows the file, the line and the field.
 
 On a terminal, the command prompts for confirmation before a risky change. Scripts confirm the change with an option \
@@ -30,6 +34,7 @@ Examples:
   gslbctl apply -f traffic.toml --wait
   gslbctl apply -f traffic.toml --expect 0.42     # only if unchanged since 0.42
   gslbctl apply -f traffic.toml --rollback-after 10m
+  gslbctl apply --app shop -f shop.toml
   gslbctl apply --zone shop.example -f shop.toml
   gslbctl apply --from-revision 0.42 --plan       # preview a rollback to 0.42")]
 pub struct Apply {
@@ -40,6 +45,13 @@ pub struct Apply {
     /// unchanged.
     #[arg(long, requires = "file", conflicts_with = "expect")]
     zone: Option<String>,
+    /// Apply the file as this app, which has only monitors, pools, policies and names. The main file and other apps
+    /// stay unchanged.
+    #[arg(long, conflicts_with = "zone")]
+    app: Option<AppId>,
+    /// Move the file's objects here from the main file or other apps. They must be unchanged.
+    #[arg(long, requires = "file", conflicts_with_all = ["zone", "rollback_after"])]
+    adopt: bool,
     /// Apply the configuration of this revision instead of a file (see `gslbctl history`).
     #[arg(long, value_name = "REV", conflicts_with = "file")]
     from_revision: Option<String>,
@@ -56,17 +68,24 @@ pub struct Apply {
 }
 
 impl Apply {
-    /// Runs the command. Without `--zone`, the file is read and validated before any node is contacted.
+    /// Runs the command. Without `--zone` and `--app`, the file is read and validated before any node is contacted.
     pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
         self.sending.rollback_after = self.rollback_after;
         self.sending.probing = self.probing;
+        self.sending.adopt = self.adopt;
         let source = match (&self.file, &self.zone, self.from_revision) {
-            (_, _, Some(revision)) => Source::At(revision),
-            (Some(file), None, None) => Source::File(TrafficFile::read(file, None)?),
+            (_, _, Some(revision)) => {
+                self.sending.app = self.app;
+                Source::At(revision)
+            }
+            (Some(file), None, None) => match self.app {
+                Some(app) => Source::App(AppFile::read(&session.client()?, app, file).await?),
+                None => Source::File(TrafficFile::read(file, None)?),
+            },
             (Some(file), Some(zone), None) => {
-                let (current, revision) = fetch_config(&session.client()?).await?;
+                let (current, revision) = fetch_main_file(&session.client()?).await?;
                 let apex = parse_apex(zone)?;
-                let mut file = TrafficFile::read(file, Some((&current, &apex)))?;
+                let mut file = TrafficFile::read(file, Some((&current, Extent::OneZone(&apex))))?;
                 file.zone = Some((apex, revision));
                 Source::File(file)
             }
@@ -78,10 +97,27 @@ impl Apply {
     }
 }
 
-/// Fetches the committed configuration and the revision at which it last changed.
+/// Fetches the whole configuration with all apps, and the revision at which it last changed.
 pub(crate) async fn fetch_config(client: &Client) -> Result<(Config, Option<String>)> {
-    let text = client.get_text("/v1/config", &()).await?;
+    match client
+        .get_text("/v1/config", &ExportParams { all: true, ..ExportParams::default() })
+        .await
+    {
+        // An older node rejects the parameter, and has no apps.
+        Err(CtlError::Refused { body, .. }) if body.code == ErrorCode::BadRequest => {
+            fetch_main_file(client).await
+        }
+        text => parse_export(&text?),
+    }
+}
+
+/// Fetches the main file, and the revision at which the configuration last changed.
+pub(super) async fn fetch_main_file(client: &Client) -> Result<(Config, Option<String>)> {
+    parse_export(&client.get_text("/v1/config", &()).await?)
+}
+
+fn parse_export(text: &str) -> Result<(Config, Option<String>)> {
     let no_files = |_: &str| Err("the node's configuration refers to a file".to_owned());
-    let config = document::read(&text, None, &no_files);
-    Ok((config.map_err(|errors| CtlError::InvalidConfig(errors.0))?, exported_revision(&text)))
+    let config = document::read(text, None, &no_files);
+    Ok((config.map_err(|errors| CtlError::InvalidConfig(errors.0))?, exported_revision(text)))
 }

@@ -5,7 +5,9 @@ use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::HistoryParams;
 use gslb_api::{AppliedLine, ChangeLine, HistoryDiff, HistoryDiffParams, HistoryReply};
+use gslb_model::AppId;
 use std::cmp::Reverse;
 
 /// List the changes that can be rolled back, and compare revisions.
@@ -13,8 +15,8 @@ use std::cmp::Reverse;
 #[command(
     args_conflicts_with_subcommands = true,
     after_help = "\
-The cluster keeps the newest 50 configurations, or fewer if they are very large. It also keeps the newest 200 other \
-changes.
+The cluster keeps the newest 50 configurations, or fewer if they are very large. It also keeps the newest 20 of each \
+app, and the newest 200 other changes.
 
 Examples:
   gslbctl history
@@ -24,6 +26,9 @@ Examples:
 pub struct History {
     #[command(subcommand)]
     command: Option<HistoryCommand>,
+    /// List the changes of this app instead of those of the main file.
+    #[arg(long)]
+    app: Option<AppId>,
     #[command(flatten)]
     read: Read,
 }
@@ -46,6 +51,9 @@ pub(super) struct Diff {
     from: String,
     /// The newer revision.
     to: String,
+    /// Compare the files of this app.
+    #[arg(long)]
+    app: Option<AppId>,
 }
 
 impl History {
@@ -53,14 +61,15 @@ impl History {
         if let Some(command) = self.command {
             return command.run(session).await;
         }
-        let reply: HistoryReply = session.client()?.get("/v1/history", &self.read.params()).await?;
+        let params = HistoryParams { consistency: self.read.params().consistency, app: self.app };
+        let reply: HistoryReply = session.client()?.get("/v1/history", &params).await?;
         session.output.show(&reply, |o| print_history(&reply, o))
     }
 }
 
 impl Diff {
     async fn run(self, session: &Session) -> Result<()> {
-        let params = HistoryDiffParams { from: self.from, to: self.to };
+        let params = HistoryDiffParams { from: self.from, to: self.to, app: self.app };
         let diff: HistoryDiff = session.client()?.get("/v1/history/diff", &params).await?;
         session.output.show(&diff, |o| {
             print_changes(&diff.changes, o);

@@ -1,5 +1,6 @@
 //! Commands for the traffic file: create, apply, export and roll back.
 
+mod app_file;
 pub(crate) mod apply;
 pub(crate) mod export;
 pub(crate) mod history;
@@ -7,7 +8,7 @@ mod new;
 mod probing;
 mod result;
 pub(crate) mod rollback;
-mod send;
+pub(crate) mod send;
 mod traffic_file;
 pub mod traffic_parts;
 pub(crate) mod undo;

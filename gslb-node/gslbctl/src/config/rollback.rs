@@ -42,7 +42,9 @@ pub(crate) fn time_left(rollback: &RollbackLine, now_ms: u64) -> String {
 pub(crate) fn print_pending(rollback: &RollbackLine, now_ms: u64, output: Output) {
     let RollbackLine { revision, actor, .. } = rollback;
     let (left, deadline) = (time_left(rollback, now_ms), utc(rollback.deadline_ms));
-    let text = format!("the apply of {revision} (by {actor}) is rolled back {left} ({deadline})");
+    let app = rollback.app.as_ref().map_or_else(String::new, |app| format!(" to app {app}"));
+    let text =
+        format!("the apply of {revision}{app} (by {actor}) is rolled back {left} ({deadline})");
     output.paragraph(Tone::Warn, &text);
     output.line(&format!("  to keep it:      gslbctl confirm {revision}"));
     output.line(&format!("  to go back now:  gslbctl undo {revision}"));

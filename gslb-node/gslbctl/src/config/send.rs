@@ -1,5 +1,6 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
+use super::app_file::AppFile;
 use super::probing::{ProbeArgs, with_progress};
 use super::result::{describe_reverted, print_result};
 use super::traffic_file::TrafficFile;
@@ -10,10 +11,14 @@ use crate::unsupported::{explain, new_flag};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams, ErrorCode};
+use gslb_model::AppId;
 use gslb_state::safety::Risk;
 
-pub(super) enum Source {
+pub(crate) enum Source {
     File(TrafficFile),
+    App(AppFile),
+    /// The removal of an app.
+    Removal(AppId),
     /// The whole configuration as it was at the given revision.
     At(String),
     /// The current configuration with the effect of one `gslbctl apply` reverted. Holds the revision of that apply, or
@@ -43,6 +48,10 @@ impl Source {
     async fn request(&self, client: &Client, params: &ConfigParams) -> Result<ConfigApplied> {
         let path = match self {
             Self::File(file) => return file.send(client, params).await,
+            Self::App(file) => return file.send(client, params).await,
+            Self::Removal(app) => {
+                return client.delete_params(&format!("/v1/apps/{app}"), params).await;
+            }
             Self::At(revision) => format!("/v1/history/{revision}/restore"),
             Self::Undo(revision) => {
                 format!("/v1/history/{}/undo", revision.as_deref().unwrap_or("newest"))
@@ -53,7 +62,7 @@ impl Source {
 
     /// Returns whether lost answers need confirmation. The way back to an earlier configuration needs none.
     fn is_guarded(&self) -> bool {
-        matches!(self, Self::File(_))
+        matches!(self, Self::File(_) | Self::App(_) | Self::Removal(_))
     }
 
     /// Previews the change, and sets the confirmations in `params`. A removal of exactly `confirm_removal` names is
@@ -112,7 +121,7 @@ impl Source {
 /// Options shared by all commands that send a configuration.
 #[derive(Debug, Args)]
 #[group(skip)]
-pub(super) struct SendArgs {
+pub(crate) struct SendArgs {
     /// List the configuration changes, without changing anything.
     #[arg(long)]
     dry_run: bool,
@@ -143,6 +152,12 @@ pub(super) struct SendArgs {
     /// The values of `apply --probe` and `apply --no-probe`.
     #[arg(skip)]
     pub(super) probing: ProbeArgs,
+    /// The app whose history an undo or a restore refers to.
+    #[arg(skip)]
+    pub(super) app: Option<AppId>,
+    /// The value of `apply --adopt`.
+    #[arg(skip)]
+    pub(super) adopt: bool,
 }
 
 impl SendArgs {
@@ -153,7 +168,7 @@ impl SendArgs {
 
     /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation if the configuration
     /// would remove many names, break answers in use or revert changes by other users.
-    pub(super) async fn send(
+    pub(crate) async fn send(
         self,
         session: &Session,
         source: &Source,
@@ -169,6 +184,8 @@ impl SendArgs {
             reason,
             override_safety,
             rollback_after: self.rollback_after,
+            app: self.app,
+            adopt: self.adopt,
             probe: self.probing.probe && dry_run,
             no_probe: self.probing.no_probe,
             ..ConfigParams::default()

@@ -5,8 +5,10 @@ use crate::client::Client;
 use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
 use gslb_api::{ConfigApplied, ConfigParams, EXPORT_HEADER_PREFIX, ErrorCode};
+use gslb_model::apps::Owners;
 use gslb_model::document::input::decode_text;
 use gslb_model::document::{self, Document, write_portable};
+use gslb_model::document::{Base, Extent};
 use gslb_model::error::{is_summary_line, lines};
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use gslb_model::{Config, DnsName, Fault, Faults};
@@ -24,7 +26,7 @@ const ENCODED_BYTES_MAX: u64 = 4 * DOCUMENT_BYTES_MAX as u64;
 const NAMED_FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug)]
-pub(super) struct TrafficFile {
+pub(crate) struct TrafficFile {
     /// The revision from which the file was exported, if its header has one.
     exported: Option<String>,
     /// The parsed configuration, including the contents of referenced files.
@@ -40,7 +42,7 @@ pub(super) struct TrafficFile {
 impl TrafficFile {
     /// Reads and validates a traffic file and the files that it refers to. For a single-zone file, `zone` holds the
     /// current configuration and the name of the zone to replace.
-    pub(super) fn read(file: &Path, zone: Option<(&Config, &DnsName)>) -> Result<Self> {
+    pub(super) fn read(file: &Path, zone: Option<(&Config, Extent<'_>)>) -> Result<Self> {
         let shown = shown_name(file);
         let text = read_text(file)
             .map_err(|reason| CtlError::Usage(format!("cannot read {shown}: {reason}")))?;
@@ -160,18 +162,22 @@ pub(crate) fn read_text(file: &Path) -> Result<String, String> {
     Ok(unwrap_json_export(&text).unwrap_or(text))
 }
 
-/// Parses and checks the text of a traffic file. The files that it refers to are relative to `file`.
+/// Parses and checks the text of a traffic file. The files that it refers to are relative to `file`. For the file
+/// of a zone or an app, `within` has the main file.
 pub(super) fn parse(
     file: &Path,
     text: &str,
-    zone: Option<(&Config, &DnsName)>,
+    within: Option<(&Config, Extent<'_>)>,
 ) -> Result<Document, Faults> {
     let shown = shown_name(file);
     let source = |name: &str| read_named(file, name);
-    match zone {
-        Some((current, zone)) => {
-            document::read_one_zone(text, Some(&shown), &source, current, zone)
-        }
+    match within {
+        Some((config, extent)) => document::read_into(
+            text,
+            Some(&shown),
+            &source,
+            Base { config, owners: &Owners::default(), extent },
+        ),
         None => document::read_new(text, Some(&shown), &source),
     }
 }

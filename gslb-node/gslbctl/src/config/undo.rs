@@ -7,8 +7,9 @@ use crate::print::{ago, format_timestamps};
 use crate::{Result, Session, confirm};
 use clap::Args;
 use gslb_api::{
-    AppliedLine, AuditLine, AuditParams, AuditReply, Consistency, HistoryReply, ReadParams,
+    AppliedLine, AuditLine, AuditParams, AuditReply, Consistency, HistoryParams, HistoryReply,
 };
+use gslb_model::AppId;
 use gslb_model::text::sanitize;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
@@ -34,11 +35,15 @@ rollback, a script must give the revision.
 Examples:
   gslbctl undo --plan  # preview the rollback
   gslbctl undo --wait
+  gslbctl undo --app shop
   gslbctl undo 0.57    # the change made at revision 0.57
   gslbctl undo 0.42 --reason \"INC-7: wrong file\"")]
 pub struct Undo {
     /// The revision of the change (see `gslbctl history`) [default: the newest apply that has not been undone].
     revision: Option<String>,
+    /// Roll back the newest apply of this app.
+    #[arg(long)]
+    app: Option<AppId>,
     /// Fail unless the configuration was last changed at this revision.
     #[arg(long, value_name = "REV")]
     expect: Option<String>,
@@ -47,22 +52,26 @@ pub struct Undo {
 }
 
 impl Undo {
-    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
         let revision = match self.revision {
-            None if self.sending.is_attended() => confirm_older(&session.client()?).await?,
+            None if self.sending.is_attended() => {
+                confirm_older(&session.client()?, self.app.clone()).await?
+            }
             given => given,
         };
+        self.sending.app = self.app;
         self.sending.send(session, &Source::Undo(revision), self.expect).await
     }
 }
 
 /// Prompts for confirmation if other changes followed the newest apply. Returns the revision that the user agreed to
 /// undo, or `None` if there was no prompt.
-async fn confirm_older(client: &Client) -> Result<Option<String>> {
+async fn confirm_older(client: &Client, app: Option<AppId>) -> Result<Option<String>> {
     // A node that lags behind could miss the change that the user has just made.
     let consistency = Consistency::Linearizable;
-    let history: HistoryReply = client.get("/v1/history", &ReadParams { consistency }).await?;
-    let newest = AuditParams { limit: Some(AUDIT_SEARCHED), consistency, since: None };
+    let history: HistoryReply =
+        client.get("/v1/history", &HistoryParams { consistency, app: app.clone() }).await?;
+    let newest = AuditParams { limit: Some(AUDIT_SEARCHED), consistency, since: None, app };
     // The audit trail only adds the changes that cannot be undone, so continue if it is unavailable.
     let audit = client.get::<AuditReply>("/v1/audit", &newest).await;
     let records = audit.map(|audit| audit.entries).unwrap_or_default();

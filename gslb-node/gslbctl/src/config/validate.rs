@@ -5,6 +5,9 @@ use crate::print::{Output, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_data_path::compare::broken_targets;
+use gslb_model::AppId;
+use gslb_model::apps::Owners;
+use gslb_model::document::Extent;
 use gslb_model::document::{self, Document, ToleratedErrors};
 use gslb_model::error::lines;
 use gslb_model::{Config, DnsName, Fault, check};
@@ -24,6 +27,7 @@ Examples:
   gslbctl validate -f traffic.toml
   gslbctl validate --strict -f prod.toml staging.toml
   gslbctl validate -f traffic.toml --against exported.toml
+  gslbctl validate -f shop.toml --app shop --against traffic.toml
   gslbctl validate -f shop.toml --zone shop.example --against traffic.toml
 
 Exit codes: 0 valid, 2 invalid or unreadable.")]
@@ -39,6 +43,9 @@ pub struct Validate {
     /// from --against.
     #[arg(long, requires = "against")]
     zone: Option<String>,
+    /// Check the file as this app. The main file comes from --against; other apps are not compared.
+    #[arg(long, requires = "against", conflicts_with = "zone")]
+    app: Option<AppId>,
     /// Treat warnings as errors.
     #[arg(long)]
     strict: bool,
@@ -75,7 +82,7 @@ impl Validate {
         let mut found = Diagnostics::default();
         for file in &self.files {
             let Diagnostics { mut errors, mut warnings } =
-                check_file(file, &current, zone.as_ref());
+                check_file(file, &current, zone.as_ref(), self.app.as_ref());
             errors.sort();
             warnings.sort();
             found.errors.extend(errors.into_iter().map(|error| with_path(error, file)));
@@ -110,14 +117,20 @@ impl Validate {
 
 /// Checks a file as `apply` would on a cluster with the configuration `current`, and also checks the targets of its
 /// records.
-fn check_file(file: &Path, current: &Config, zone: Option<&DnsName>) -> Diagnostics {
+fn check_file(
+    file: &Path,
+    current: &Config,
+    zone: Option<&DnsName>,
+    app: Option<&AppId>,
+) -> Diagnostics {
     let failed = |errors| Diagnostics { errors, warnings: Vec::new() };
     let text = match read_text(file) {
         Ok(text) => text,
         Err(reason) => return failed(vec![Fault::new("", format!("cannot be read: {reason}"))]),
     };
-    let Document { config, strict_errors, mut warnings } =
-        match parse(file, &text, zone.map(|zone| (current, zone))) {
+    let extent = zone.map(Extent::OneZone).or(app.map(Extent::App));
+    let Document { mut config, strict_errors, mut warnings } =
+        match parse(file, &text, extent.map(|extent| (current, extent))) {
             Ok(document) => document,
             Err(errors) => return failed(errors.0),
         };
@@ -128,13 +141,33 @@ fn check_file(file: &Path, current: &Config, zone: Option<&DnsName>) -> Diagnost
     let (known, errors): (Vec<Fault>, Vec<Fault>) =
         strict_errors.into_iter().partition(|error| existing.contains(error));
     warnings.extend(known);
+    let sources = |name: &str| read_named(file, name);
+    if app.is_some() {
+        // The main file may still have the objects that the app is about to adopt.
+        let mut main = current.clone();
+        main.monitors.retain(|id, _| !config.monitors.contains_key(id));
+        main.pools.retain(|id, _| !config.pools.contains_key(id));
+        main.policies.retain(|id, _| !config.policies.contains_key(id));
+        main.names.retain(|name, _| !config.names.contains_key(name));
+        match Owners::default().merge(&main, app, &config, false) {
+            Ok(merged) => config = merged.config,
+            Err(errors) => {
+                return failed(document::locate(
+                    &text,
+                    Some(&shown_name(file)),
+                    &sources,
+                    &config,
+                    errors.0,
+                ));
+            }
+        }
+    }
     let config = Arc::new(config);
-    let mut found = broken_targets(&config, zone);
+    let mut found = if app.is_some() { Vec::new() } else { broken_targets(&config, zone) };
     // The parser has a more specific message for some of these records, such as a missing final dot.
     let reported: HashSet<&String> = errors.iter().chain(&warnings).map(|one| &one.path).collect();
     found.retain(|warning| !reported.contains(&warning.path));
     found.extend(check::risks(current, &config));
-    let sources = |name: &str| read_named(file, name);
     warnings.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, found));
     Diagnostics { errors, warnings }
 }
@@ -177,7 +210,7 @@ endpoints = [
             std::fs::write(dir.path().join(name), text).unwrap();
         }
         let files = vec![dir.path().join("new.toml")];
-        (dir, Validate { files, against: None, zone: None, strict: false })
+        (dir, Validate { app: None, files, against: None, zone: None, strict: false })
     }
 
     fn positions(dir: &TempDir, found: &[Fault]) -> Vec<String> {

@@ -1,9 +1,10 @@
 //! The zones, keys and status of the cluster, fetched once for checking all zones.
 
 use crate::client::Client;
+use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
 use gslb_api::{DnssecReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
-use gslb_model::{Config, DnsName, document};
+use gslb_model::{Config, DnsName};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -18,11 +19,7 @@ pub(crate) struct Served {
 
 impl Served {
     pub(crate) async fn read(client: &Client) -> Result<Self> {
-        let text = client.get_text("/v1/config", &()).await?;
-        let config = document::read(&text, None, &|_| Err("no files".to_owned()));
-        let config = config.map_err(|reason| {
-            CtlError::Response(format!("cannot read the configuration: {reason}"))
-        })?;
+        let (config, _) = fetch_config(client).await?;
         // Older nodes have neither secondary zones nor the `/v1/zones` route.
         let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
             true => Some(client.get::<ZonesReply>("/v1/zones", &()).await?.zones),

@@ -8,6 +8,7 @@ use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AuditLine, AuditParams, AuditReply};
+use gslb_model::AppId;
 
 /// Maximum length of the BEFORE and AFTER columns on a terminal, in characters.
 const TEXT_MAX: usize = 32;
@@ -32,6 +33,9 @@ pub struct Audit {
     /// Show only changes within this period, such as 2h or 7d.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     since: Option<String>,
+    /// Show only the changes to this app's objects.
+    #[arg(long)]
+    app: Option<AppId>,
     /// Show the newest N changes; at most 10000.
     #[arg(long, alias = "last", value_name = "N", default_value_t = 20)]
     limit: usize,
@@ -55,7 +59,8 @@ impl Audit {
             return command.run(session).await;
         }
         let consistency = self.read.params().consistency;
-        let params = AuditParams { since: self.since, limit: Some(self.limit), consistency };
+        let params =
+            AuditParams { since: self.since, limit: Some(self.limit), consistency, app: self.app };
         let reply: AuditReply = session.client()?.get("/v1/audit", &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.entries));
@@ -109,6 +114,7 @@ mod tests {
     #[test]
     fn long_texts_are_truncated_only_on_terminals() {
         let line = AuditLine {
+            app: None,
             number: 7,
             revision: "1.42".parse().unwrap(),
             at_ms: 0,

@@ -10,6 +10,7 @@ use crate::{Result, Session};
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use gslb_api::{HealthParams, HealthReply};
+use gslb_model::AppId;
 
 /// Show the state of every endpoint and the reason, with problems first.
 #[derive(Debug, Args)]
@@ -28,7 +29,7 @@ pub struct Health {
     #[arg(long, conflicts_with = "history")]
     probes: bool,
     /// List health transitions and their reasons, newest first.
-    #[arg(long, conflicts_with_all = ["region", "pool", "state"])]
+    #[arg(long, conflicts_with_all = ["region", "pool", "app", "state"])]
     history: bool,
     #[command(flatten)]
     only: Only,
@@ -48,7 +49,7 @@ impl Health {
         if self.history {
             return history(client, self.read.params(), output).await;
         }
-        let Only { region, pool, state } = &self.only;
+        let Only { region, pool, app, state } = &self.only;
         // The API uses the same state names as the command line.
         let words: Vec<PossibleValue> =
             state.iter().filter_map(ValueEnum::to_possible_value).collect();
@@ -57,6 +58,7 @@ impl Health {
             probes: true,
             region: region.join(","),
             pool: pool.join(","),
+            app: app.clone(),
             state: words.iter().map(PossibleValue::get_name).collect::<Vec<_>>().join(","),
         };
         let reply: HealthReply = client.get("/v1/health", &params).await?;
@@ -81,6 +83,9 @@ struct Only {
     /// Show only the endpoints of this pool; repeatable.
     #[arg(long, value_name = "POOL", value_delimiter = ',')]
     pool: Vec<String>,
+    /// Show only the endpoints of this app.
+    #[arg(long)]
+    app: Option<AppId>,
     /// Show only the endpoints in this state; repeatable.
     #[arg(long, value_enum, ignore_case = true, value_delimiter = ',')]
     state: Vec<StateArg>,

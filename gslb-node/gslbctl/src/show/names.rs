@@ -8,6 +8,7 @@ use crate::unsupported::explained;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
+use gslb_model::AppId;
 use std::collections::BTreeMap;
 
 /// Number of answers that a table cell shows on a terminal.
@@ -57,6 +58,9 @@ struct ListOptions {
     /// Show only this pool; repeatable, or as `web,api`.
     #[arg(long, value_name = "POOL", value_delimiter = ',')]
     pool: Vec<String>,
+    /// Show only the rows of this app.
+    #[arg(long)]
+    app: Option<AppId>,
     /// Omit the rows whose state is ok.
     #[arg(long)]
     problems: bool,
@@ -73,6 +77,7 @@ impl ListOptions {
             contains: contains.unwrap_or_default(),
             pool: self.pool.join(","),
             problems: self.problems,
+            app: self.app.clone(),
         }
     }
 }

@@ -85,7 +85,7 @@ fn print_status(reply: &StatusReply, o: Output) {
     if let Some(gain) = reply.latency.as_ref().and_then(latency::gain) {
         o.paragraph(Tone::Faint, &format!("Latency: {gain} (gslbctl latency status)."));
     }
-    if let Some(rollback) = &reply.rollback {
+    for rollback in reply.rollback.iter().chain(&reply.app_rollbacks) {
         o.line("");
         match has_quorum(reply) {
             true => print_pending(rollback, reply.now_ms, o),

@@ -47,7 +47,10 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         () if is_waived || case.before.config.zones.is_empty() => |_, _| Comparison::default(),
         () => compare_answers,
     };
-    let Impact { comparison, rates, answers, removal } = compare(changes, case, how).await?;
+    let Impact { comparison, rates, answers, mut removal } = compare(changes, case, how).await?;
+    if let (Some(removal), Some(app)) = (&mut removal, case.proposal.app()) {
+        removal.of = case.before.apps.owners.names.values().filter(|owner| *owner == app).count();
+    }
     case.report.notes.extend(unnamed_nodes_note(&comparison));
     case.report.removal.clone_from(&removal);
     let may_remove = case.accepts(Risk::Removal) || is_free_revert(changes, case);

@@ -245,7 +245,7 @@ impl Case {
             Err(refusal) if self.is_preview() => self.block(refusal.into()),
             checked => return Ok(checked?),
         }
-        Arc::make_mut(&mut self.before).pending_rollback = None;
+        Arc::make_mut(&mut self.before).set_pending_rollback(self.proposal.app(), None);
         self.proposal.details.rollback = None;
         Ok(())
     }

@@ -9,15 +9,15 @@ use crate::geoip::rule_check::unknown_location_notes;
 use axum::Json;
 use gslb_api::{ConfigApplied, ConfigParams, ConfigSums};
 use gslb_model::document::parts::Part;
-use gslb_model::document::{self, Document};
+use gslb_model::document::{self, Base, Document, Extent};
 use gslb_model::error::lines;
-use gslb_model::{Config, DnsName, Faults};
+use gslb_model::{Config, DnsName, Fault, Faults};
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// `PUT /v1/config`: replaces the configuration. The body is a traffic file that refers to no other file. Every role
+/// `PUT /v1/config`: replaces the main file, and leaves apps alone. The body is a traffic file that refers to no other file. Every role
 /// may request a dry run, which changes nothing.
 pub(crate) async fn apply(
     changes: Arc<Changes>,
@@ -25,6 +25,9 @@ pub(crate) async fn apply(
     Params(params): Params<ConfigParams>,
     Text(text): Text,
 ) -> Result<Json<ConfigApplied>> {
+    if params.app.is_some() {
+        return Err(ApiError::bad_request("`app`: send an app to /v1/apps/NAME"));
+    }
     if changes.context.cluster.state().pending_rollback.is_some() {
         // This node may not have applied the confirmation yet. Without a quorum, the change fails later anyway.
         let _ = changes.context.cluster.linearizable().await;
@@ -32,7 +35,7 @@ pub(crate) async fn apply(
     replace(&changes, operator, Source::File(Arc::new(text)), &params).await
 }
 
-/// Returns the configuration that a request puts in place of that in `before`, and the warnings about it.
+/// Returns the objects that a request puts in place of its owner's objects in `before`, and the warnings about them.
 pub(super) async fn read(
     changes: &Changes,
     operator: &Operator,
@@ -60,20 +63,26 @@ pub(super) async fn read(
     let sent = sent_parts(params, before)?;
     let (current, text, geoip_table) =
         (Arc::clone(before), Arc::clone(text), changes.features.geoip.table());
+    let app = params.app.clone();
     let parse = move || -> Result<_, Faults> {
-        let parsed = match (&zone, &sent) {
-            (Some(apex), _) => {
-                document::read_one_zone(&text, None, &no_files, &current.config, apex)
-            }
-            (None, None) => document::read_new(&text, None, &no_files),
-            (None, Some(parts)) => document::read_parts(&text, &current.config, parts),
+        let extent = match (&app, &zone, &sent) {
+            (Some(app), _, _) => Extent::App(app),
+            (None, Some(apex), _) => Extent::OneZone(apex),
+            (None, None, Some(parts)) => Extent::Parts(parts),
+            (None, None, None) => Extent::MainFile,
         };
+        let base = Base { config: &current.config, owners: &current.apps.owners, extent };
+        let parsed = document::read_into(&text, None, &no_files, base);
         let Document { mut config, strict_errors: diagnostics, warnings } = parsed?;
         document::reveal(&mut config, &current.config)?;
         if !current.keeps_letter_case() {
             config.lowercase_rdata();
         }
-        let mut notes = existing_problem_notes(diagnostics, &current.config)?;
+        let mut notes = existing_problem_notes(diagnostics, &current.config, app.is_some())?;
+        if app.is_some() && config == Config::default() {
+            let message = "the file declares nothing; to remove the app: gslbctl app remove";
+            return Err(Faults(vec![Fault::new("", message)]));
+        }
         notes.extend(lines(&warnings));
         notes.extend(unknown_location_notes(&config, &geoip_table));
         Ok((Arc::new(config), notes))
@@ -107,14 +116,14 @@ fn sent_parts(params: &ConfigParams, state: &State) -> Result<Option<BTreeSet<Pa
     parts.collect::<Result<_, String>>().map(Some).map_err(ApiError::bad_request)
 }
 
-/// `GET /v1/config/sums`: returns a hash of each part of the configuration, so that a client can send only the parts
+/// `GET /v1/config/sums`: returns a hash of each part of the main file, so that a client can send only the parts
 /// that differ.
 pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
     let config = state.config_revision().to_string();
     let work = move || {
         let mut cached = changes.sums.lock().ignore_poison();
-        *cached = cached.updated_for(&state.config);
+        *cached = cached.updated_for(&state.declared_by(None));
         cached.to_text_map()
     };
     let sums = run_low_priority("cannot compute the checksums", work).await?;

@@ -1,14 +1,14 @@
 //! API handlers that export the configuration, or one policy, as a traffic file.
 
-use super::dynamic_records;
 use super::notes::runtime_notes;
-use crate::context::{ApiError, Read, Result};
+use super::{apps, dynamic_records};
+use crate::context::{ApiError, Context, Params, Read, Result};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use gslb_api::{EXPORT_HEADER_PREFIX, PolicyReply};
+use gslb_api::{EXPORT_HEADER_PREFIX, ExportParams, PolicyReply};
 use gslb_model::text::sanitize;
 use gslb_model::{Config, document};
 use std::fmt::Write as _;
@@ -17,22 +17,39 @@ use std::sync::Arc;
 /// Response header with the revision of the last configuration change. Clients pass its value as `expect`.
 const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
 
-/// `GET /v1/config`: returns the configuration as a traffic file. Runtime weights appear as comments at the top.
-pub(crate) async fn export(Read { state, .. }: Read) -> impl IntoResponse {
+/// `GET /v1/config`: returns the main file, an app or everything as a traffic file. Runtime weights appear as comments
+/// at the top.
+pub(crate) async fn export(
+    context: Arc<Context>,
+    Params(ExportParams { consistency, app, all }): Params<ExportParams>,
+) -> Result<impl IntoResponse> {
+    let (state, _) = context.read(consistency).await?;
     let at = state.config_revision();
+    let mut notes = runtime_notes(&state, &state.config, app.as_ref());
+    match &app {
+        Some(_) if all => return Err(ApiError::bad_request("`app` and `all` exclude each other")),
+        Some(app) => apps::check_exists(&state, app)?,
+        None => {
+            notes.extend(dynamic_records::export_comments(&state));
+            let apps = state.apps.owners.apps().into_iter().filter(|_| !all);
+            notes.extend(
+                apps.map(|app| {
+                    format!("app {app} is not in this file: gslbctl export --app {app}")
+                }),
+            );
+        }
+    }
     let mut text = format!("{EXPORT_HEADER_PREFIX}{at}\n");
-    for note in runtime_notes(&state, &state.config)
-        .into_iter()
-        .chain(dynamic_records::export_comments(&state))
-    {
+    for note in notes {
         let _ = writeln!(text, "# {}", sanitize(&note, &[]));
     }
-    let mut redacted = (*state.config).clone();
+    let declared = if all { Arc::clone(&state.config) } else { state.declared_by(app.as_ref()) };
+    let mut redacted = Arc::unwrap_or_clone(declared);
     document::hide(&mut redacted);
     text.push_str(&document::write(&redacted));
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
-    (headers, text)
+    Ok((headers, text))
 }
 
 /// `GET /v1/policies/{policy}`: returns the declaration of one policy.

@@ -1,11 +1,12 @@
 //! API handlers that list, compare and undo recent changes.
 
+use super::apps;
 use super::diff::diff;
 use super::replace::{Source, replace};
 use super::revision::parse_revision;
 use crate::context::budget::run_low_priority;
 use crate::context::text::format_span;
-use crate::context::{ApiError, Context, Operator, Params, Principal, Read, Result, now_ms};
+use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
 use crate::control::changes::Changes;
 use crate::rollback::bare_undo_refusal;
 use crate::trial::runner::rollback_warning;
@@ -13,24 +14,41 @@ use axum::extract::Path;
 use axum::{Extension, Json};
 use gslb_api::{
     AppliedLine, ChangeLine, ConfigApplied, ConfigParams, HistoryDiff, HistoryDiffParams,
-    HistoryReply,
+    HistoryParams, HistoryReply,
 };
-use gslb_state::history::{AppliedConfig, Inverse, RevertTarget};
+use gslb_model::AppId;
+use gslb_state::history::{AppliedConfig, AppliedConfigs, Inverse, RevertTarget};
 use gslb_state::{RefusalCode, Revision, State};
 use std::sync::Arc;
 
 /// `GET /v1/history`: lists the changes that can be undone.
-pub(crate) async fn list(Read { state, read }: Read) -> Result<Json<HistoryReply>> {
+pub(crate) async fn list(
+    context: Arc<Context>,
+    Params(HistoryParams { consistency, app }): Params<HistoryParams>,
+) -> Result<Json<HistoryReply>> {
+    let (state, read) = context.read(consistency).await?;
     check_history_supported(&state)?;
-    let applied = state.applied.iter().rev().map(|applied| applied_line(&state, applied)).collect();
+    let own = history_of(&state, app.as_ref())?;
+    let applied = own.iter().rev().map(|applied| applied_line(&state, applied)).collect();
+    let changes =
+        state.inverses.iter().rev().filter(|it| app.is_none() || state.app_of_change(it) == app);
     Ok(Json(HistoryReply {
         revision: state.revision(),
         read,
         now_ms: now_ms(&state),
-        since: state.applied.since(),
+        since: own.since(),
         applied,
-        changes: state.inverses.iter().rev().map(|inverse| change_line(&state, inverse)).collect(),
+        changes: changes.map(|inverse| change_line(&state, inverse)).collect(),
     }))
+}
+
+/// Returns the applies of one owner. A removed app still has its history.
+fn history_of(state: &State, owner: Option<&AppId>) -> Result<AppliedConfigs> {
+    let own = state.applied.of(owner);
+    if let Some(app) = owner.filter(|_| own.iter().next().is_none()) {
+        apps::check_exists(state, app)?;
+    }
+    Ok(own)
 }
 
 fn change_line(state: &State, inverse: &Inverse) -> ChangeLine {
@@ -40,7 +58,7 @@ fn change_line(state: &State, inverse: &Inverse) -> ChangeLine {
     ChangeLine { revision, at_ms, actor, change, reason }
 }
 
-fn applied_line(state: &State, applied: &AppliedConfig) -> AppliedLine {
+pub(super) fn applied_line(state: &State, applied: &AppliedConfig) -> AppliedLine {
     AppliedLine {
         revision: applied.revision,
         at_ms: applied.at_ms,
@@ -65,8 +83,11 @@ pub(crate) async fn compare(
     let state = context.cluster.state();
     check_history_supported(&state)?;
     let (from, to) = (revision(&params.from, &state)?, revision(&params.to, &state)?);
-    let work =
-        move || -> Result<_, String> { Ok(diff(&state.config_at(from)?, &state.config_at(to)?)) };
+    history_of(&state, params.app.as_ref())?;
+    let work = move || -> Result<_, String> {
+        let view = state.view_of(params.app.as_ref());
+        Ok(diff(&view.config_at(from)?, &view.config_at(to)?))
+    };
     let changes =
         run_low_priority("see the node's log", work).await?.map_err(ApiError::not_found)?;
     Ok(Json(HistoryDiff { from, to, changes }))
@@ -82,21 +103,38 @@ pub(crate) async fn undo(
 ) -> Result<Json<ConfigApplied>> {
     let state = latest_state(&changes.context).await?;
     let to = if target == "newest" {
-        if let Some(refusal) = bare_undo_refusal(&state) {
+        let own = State {
+            applied: Arc::new(history_of(&state, params.app.as_ref())?),
+            ..State::clone(&state)
+        };
+        if let Some(refusal) = bare_undo_refusal(&own) {
             return Err(ApiError::conflict(refusal));
         }
         // Set `expect`, so that the undo fails if another configuration is applied in the meantime.
         params.expect.get_or_insert_with(|| state.config_index.to_string());
         let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
-        let newest = state.applied.newest_in_effect();
+        let newest = own.applied.newest_in_effect();
         newest.ok_or_else(|| ApiError::not_found(none_left))?.revision
     } else {
         revision(&target, &state)?
     };
+    // A revision identifies its app, so the parameter only guards against a wrong revision.
+    let owner = match state.inverses.at(to) {
+        Some(inverse) => Some(state.app_of_change(inverse)),
+        None => state.applied.at(to).map(|applied| applied.app.clone()),
+    };
+    if let (Some(app), Some(owner)) = (&params.app, &owner)
+        && owner.as_ref() != Some(app)
+    {
+        return Err(ApiError::conflict(format!(
+            "{to} is not a change of app {app}; nothing was changed"
+        )));
+    }
+    params.app = state.applied.at(to).and_then(|applied| applied.app.clone());
     replace(&changes, operator, Source::Revert(RevertTarget::Undo(to)), &params).await
 }
 
-/// `POST /v1/history/{revision}/restore`: rolls back to the whole configuration of a revision. Parameters and reply are
+/// `POST /v1/history/{revision}/restore`: rolls the main file or an app back to a revision. Parameters and reply are
 /// the same as for `PUT /v1/config`.
 pub(crate) async fn restore(
     changes: Arc<Changes>,
@@ -105,6 +143,7 @@ pub(crate) async fn restore(
     Params(params): Params<ConfigParams>,
 ) -> Result<Json<ConfigApplied>> {
     let state = latest_state(&changes.context).await?;
+    history_of(&state, params.app.as_ref())?;
     let to = RevertTarget::At(revision(&target, &state)?);
     replace(&changes, operator, Source::Revert(to), &params).await
 }

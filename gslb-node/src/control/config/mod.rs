@@ -7,6 +7,7 @@
 //! ```
 
 pub(crate) mod apply;
+pub(crate) mod apps;
 mod diff;
 mod dynamic_records;
 pub(crate) mod export;

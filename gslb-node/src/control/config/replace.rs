@@ -6,7 +6,7 @@ use super::notes::runtime_notes;
 use super::old_meaning::meaning_notes;
 use super::revision::parse_expect;
 use super::taken_back::reverted_changes;
-use super::{apply, history, rollback};
+use super::{apply, apps, history, rollback};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::{ApiError, Operator, Result, now_ms};
@@ -38,11 +38,13 @@ const ATTEMPTS_MAX: usize = 100;
 
 pub(super) enum Source {
     File(Arc<String>),
+    /// The removal of an app.
+    NoObjects,
     Revert(RevertTarget),
 }
 
 /// Commits or previews a change. A configuration replaces only the one that it was checked against, so the change
-/// starts again if another one is committed first.
+/// starts again if its owner or the main file is changed first. Changes to other apps do not matter.
 pub(super) async fn replace(
     changes: &Changes,
     mut operator: Operator,
@@ -90,7 +92,10 @@ pub(super) async fn replace(
         let may_be_outdated = result.as_ref().is_err_and(|error| error.status.is_client_error())
             && !(is_preview || has_lost_quorum(&context.cluster.status()));
         if !(may_be_outdated
-            && context.cluster.linearizable().await.is_ok_and(|now| now.config_index != base))
+            && context.cluster.linearizable().await.is_ok_and(|now| {
+                now.last_change_for(params.app.as_ref()) > base
+                    || (queued.is_none() && now.config_index != base)
+            }))
         {
             return result.map(Json);
         }
@@ -111,18 +116,27 @@ async fn open_case(
 ) -> Result<Case> {
     let (expect, reason, overrules) =
         (Some(before.config_index), params.reason.clone(), params.override_safety);
+    let (owner, mut sent) = (params.app.as_ref(), None);
+    let put = |config| {
+        Command::PutConfig(PutConfig {
+            expect,
+            reason: reason.clone(),
+            overrules,
+            ..PutConfig::new(config)
+        })
+    };
     let (command, notes) = match source {
+        Source::NoObjects => {
+            // A repeated request gets its first reply.
+            if before.sessions.cached_reply(operator.origin.client, operator.origin.seq).is_none() {
+                owner.map_or(Ok(()), |app| apps::check_exists(&before, app))?;
+            }
+            (put(Arc::default()), Vec::new())
+        }
         Source::File(text) => {
             let (config, notes) = apply::read(changes, &operator, &before, text, params).await?;
-            (
-                Command::PutConfig(PutConfig {
-                    expect,
-                    reason,
-                    overrules,
-                    ..PutConfig::new(config)
-                }),
-                notes,
-            )
+            sent = owner.and_then(|_| apps::source(text, &config));
+            (put(config), notes)
         }
         &Source::Revert(to) => {
             (Command::Revert(Revert { to, expect, reason, overrules }), history::notes(&before, to))
@@ -130,6 +144,10 @@ async fn open_case(
     };
     let mut case = Case::new(Arc::clone(&before), command.into(), operator);
     case.proposal.details.rollback = rollback::requested(&before, &case.proposal, params)?;
+    let details = &mut case.proposal.details;
+    // Without apps there is nothing to adopt, and older members could not read the flag.
+    details.adopts = params.adopt && (owner.is_some() || !before.apps.owners.is_empty());
+    (details.app, details.source) = (owner.cloned(), sent);
     (case.params, case.report.notes) = (params.clone(), notes);
     // Rolling back to an old revision is slow, so use the blocking pool.
     let (state, proposal) = (Arc::clone(&before), case.proposal.clone());
@@ -138,10 +156,11 @@ async fn open_case(
     {
         case.command = resolved.command;
     }
+    let unchanged = before.last_change_by(owner)..=before.config_index;
     let expected =
-        parse_expect(params.expect.as_deref(), &before)?.filter(|at| Some(*at) != expect);
+        parse_expect(params.expect.as_deref(), &before)?.filter(|at| !unchanged.contains(at));
     if let Some(index) = expected.filter(|_| case.put().is_some() && !case.is_repeated()) {
-        let (now, expected) = (before.config_revision(), before.revision_at(index));
+        let (now, expected) = (before.revision_at(*unchanged.start()), before.revision_at(index));
         return Err(ApiError::conflict(format!(
             "the configuration changed at {now}, not at {expected}: export it and apply again"
         )));
@@ -159,7 +178,9 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
         // A safety rule does not refuse a file that changes nothing.
         Err(error)
             if error.is_safety_refusal()
-                && case.put().is_some_and(|put| put.config == case.before.config) =>
+                && case.put().is_some_and(|put| {
+                    put.config == case.before.config && put.adopted_from().next().is_none()
+                }) =>
         {
             case.before.revision()
         }
@@ -172,7 +193,8 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     let is_config = case.put().is_some();
     let mut reply =
         ConfigApplied { revision: committed, removal: None, ..summary.unwrap_or(case.report) };
-    let earlier = RollbackLine::from_state(&case.before).filter(|_| is_config);
+    let earlier =
+        RollbackLine::from_state(&case.before, case.params.app.as_ref()).filter(|_| is_config);
     rollback::report(&changes.context, earlier, &case.params, &mut reply).await;
     Ok(reply)
 }
@@ -183,7 +205,9 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
     let (before, refused) = (&case.before, case.refused());
     match case.put() {
-        Some(put) => reply.notes.extend(remaining_note(before, &put.config)),
+        Some(put) => {
+            reply.notes.extend(remaining_note(before, &put.config).filter(|_| put.app().is_none()))
+        }
         None => case.refuse_if(|finding| finding.fails_plan())?,
     }
     if case.params.plan {
@@ -231,10 +255,10 @@ async fn describe(case: &mut Case) -> Result<()> {
             site_loss_notes(&state, next),
             memory_notes(&state, next),
             meaning_notes(&state, next, put.past),
-            runtime_notes(&state, next),
+            runtime_notes(&state, next, put.app()),
             record_notes(&state, next),
         ];
-        (diff(&state.config, next), notes.concat())
+        ([apps::adoptions(&state, &put), diff(&state.config, next)].concat(), notes.concat())
     };
     let (changes, notes) = run_low_priority("cannot compare the configurations", work).await?;
     case.report.notes.extend(notes);
@@ -249,7 +273,7 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
     let (before, after, command) =
         (Arc::clone(&case.before), case.after.clone(), case.command.clone());
     let (actor, exported) = (case.operator.principal.name.clone(), case.params.exported.clone());
-    let mut reply = case.report.clone();
+    let (mut reply, app) = (case.report.clone(), case.params.app.clone());
     move || {
         let after = after.or_else(|| before.dry_run_as(&actor, &command).ok());
         let after = after.as_ref().unwrap_or(&before);
@@ -261,7 +285,8 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
         reply.stays = staying_after(&before, after, affected_region(&before, &command).as_ref());
         reply.notes.extend(StayingNames::describe(&reply.stays));
         let changed = reply.changes.iter().map(|change| change.path.clone()).collect();
-        match reverted_changes(&before, &actor, exported.as_deref(), &changed) {
+        match reverted_changes(&before.view_of(app.as_ref()), &actor, exported.as_deref(), &changed)
+        {
             Ok(takes_back) => reply.takes_back = takes_back,
             Err(error) => reply.notes.push(error.to_string()),
         }

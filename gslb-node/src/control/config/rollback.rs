@@ -23,7 +23,8 @@ pub(super) fn requested(
     };
     let Some(text) = &params.rollback_after else {
         // An undo of the unconfirmed change is an early rollback, with the same exemptions.
-        let pending = state.pending_rollback.as_ref().map(|pending| pending.revision);
+        let pending =
+            state.pending_rollback_of(params.app.as_ref()).map(|pending| pending.revision);
         return Ok(pending.filter(|revision| Some(*revision) == undone).map(Rollback::Now));
     };
     if undone.is_some() {
@@ -52,7 +53,8 @@ pub(super) async fn report(
     let (mut states, revision) = (context.cluster.watch(), reply.revision);
     let applied = timeout(APPLIED_TIMEOUT, states.wait_for(|state| state.revision() >= revision));
     let is_applied = applied.await.is_ok();
-    let now = is_applied.then(|| RollbackLine::from_state(&context.cluster.state()));
+    let now =
+        is_applied.then(|| RollbackLine::from_state(&context.cluster.state(), params.app.as_ref()));
     let note = match (now, earlier) {
         (Some(Some(own)), _) if own.revision == revision => {
             reply.rollback = Some(own);

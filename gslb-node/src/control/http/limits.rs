@@ -35,6 +35,7 @@ pub(crate) fn cost(method: &Method, path: &str) -> f64 {
         "/v1/config" => method == Method::PUT,
         "/v1/plan" | "/v1/history/diff" | "/v1/queries" | "/v1/place-data/diff" => true,
         "/v1/drills" => method == Method::POST,
+        _ if path.starts_with("/v1/apps/") => method != Method::GET,
         _ => path.starts_with("/v1/history/"),
     };
     if is_large { LARGE_COST } else { 1.0 }

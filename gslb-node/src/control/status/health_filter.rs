@@ -1,22 +1,26 @@
 //! Filters the endpoints of a health request by region, pool and state.
 
 use crate::context::{ApiError, Result};
+use crate::control::config::apps::check_exists;
 use gslb_api::{HealthParams, HealthState};
-use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
+use gslb_model::{AppId, Endpoint, Pool, PoolId, RegionId};
+use gslb_state::State;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Filter for the endpoints of a health request. An empty set matches all endpoints.
 pub(crate) struct EndpointFilter {
     regions: BTreeSet<RegionId>,
-    pools: BTreeSet<PoolId>,
+    pools: Option<BTreeSet<PoolId>>,
     states: BTreeSet<HealthState>,
 }
 
 impl EndpointFilter {
     /// Parses the filter parameters, ignoring letter case. An unknown name is an error, because an empty reply would
     /// look as if all endpoints were healthy.
-    pub(crate) fn new(config: &Config, params: &HealthParams) -> Result<Self> {
+    pub(crate) fn new(state: &State, params: &HealthParams) -> Result<Self> {
+        let pools = selected_pools(state, &params.pool, params.app.as_ref())?;
+        let regions = parse_ids("region", &params.region, &state.config.regions)?;
         let state = |word: String| {
             let word = word.replace(['-', '_'], " ");
             let states = HealthState::ENDPOINT_STATES;
@@ -26,15 +30,15 @@ impl EndpointFilter {
             })
         };
         Ok(Self {
-            regions: parse_ids("region", &params.region, &config.regions)?,
-            pools: parse_ids("pool", &params.pool, &config.pools)?,
+            regions,
+            pools,
             states: split_list(&params.state).map(state).collect::<Result<_, _>>()?,
         })
     }
 
     /// Returns whether an endpoint matches the region and pool filters.
     pub(crate) fn matches(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        (self.pools.is_empty() || self.pools.contains(&pool.id))
+        self.pools.as_ref().is_none_or(|pools| pools.contains(&pool.id))
             && (self.regions.is_empty()
                 || endpoint.regions().any(|region| self.regions.contains(region)))
     }
@@ -48,15 +52,24 @@ impl EndpointFilter {
     }
 }
 
+/// Returns the pools that are both in `list` and in `app`, or `None` if neither is given.
+pub(super) fn selected_pools(
+    state: &State,
+    list: &str,
+    app: Option<&AppId>,
+) -> Result<Option<BTreeSet<PoolId>>> {
+    let listed = parse_ids("pool", list, &state.config.pools)?;
+    let Some(app) = app else { return Ok(Some(listed).filter(|pools| !pools.is_empty())) };
+    check_exists(state, app)?;
+    let own = state.apps.pools_of(app).filter(|pool| listed.is_empty() || listed.contains(*pool));
+    Ok(Some(own.cloned().collect()))
+}
+
 fn split_list(list: &str) -> impl Iterator<Item = String> {
     list.split(',').map(|word| word.trim().to_ascii_lowercase()).filter(|word| !word.is_empty())
 }
 
-pub(super) fn parse_ids<K, V>(
-    kind: &str,
-    list: &str,
-    declared: &BTreeMap<K, V>,
-) -> Result<BTreeSet<K>>
+fn parse_ids<K, V>(kind: &str, list: &str, declared: &BTreeMap<K, V>) -> Result<BTreeSet<K>>
 where
     K: Ord + Clone + Borrow<str>,
 {

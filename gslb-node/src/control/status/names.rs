@@ -1,7 +1,7 @@
 //! API handlers for the status of each steered name and pool.
 
 use super::clients::Clients;
-use super::health_filter::parse_ids;
+use super::health_filter::selected_pools;
 use super::name_status::{Inputs, Statuses};
 use crate::context::budget::run_low_priority;
 use crate::context::reports::{Reports, known_nodes};
@@ -70,7 +70,7 @@ impl Listing {
         let (effective, read) = features.context.read_effective(params.consistency).await?;
         let filter = Filter {
             text: params.contains.trim().to_ascii_lowercase(),
-            pools: parse_ids("pool", &params.pool, &effective.config.pools)?,
+            pools: selected_pools(&effective, &params.pool, params.app.as_ref())?,
             only_problems: params.problems,
         };
         let raft = features.context.cluster.status();
@@ -101,8 +101,8 @@ impl Listing {
 
 struct Filter {
     text: String,
-    /// An empty set matches all pools.
-    pools: BTreeSet<PoolId>,
+    /// `None` matches all pools. The names of an app are those that use its pools.
+    pools: Option<BTreeSet<PoolId>>,
     only_problems: bool,
 }
 
@@ -114,7 +114,10 @@ impl Filter {
         status: &AnswerStatus,
     ) -> bool {
         name.contains(&self.text)
-            && (self.pools.is_empty() || pools.any(|pool| self.pools.contains(pool.as_str())))
+            && self
+                .pools
+                .as_ref()
+                .is_none_or(|selected| pools.any(|pool| selected.contains(pool.as_str())))
             && !(self.only_problems && status.state == AnswerState::Ok)
     }
 }

@@ -119,7 +119,11 @@ fn status_reply(
         down,
         overrides: override_lines(state),
         emergency: view.emergency.to_vec(),
-        rollback: RollbackLine::from_state(state),
+        rollback: RollbackLine::from_state(state, None),
+        app_rollbacks: state
+            .pending_rollbacks()
+            .filter_map(|(owner, _)| RollbackLine::from_state(state, Some(owner?)))
+            .collect(),
         drills: drills::reports::running(state),
         latency: (!state.latency.measured.is_empty())
             .then(|| latency::routes::summarize(&state.latency.measured)),

@@ -66,7 +66,7 @@ impl SummaryInputs<'_> {
     /// Returns the summary line: the impact on clients if there is any, and otherwise the number of warnings.
     /// The deadline of a pending rollback follows.
     pub(crate) fn summary(&self) -> String {
-        match RollbackLine::from_state(&self.answers.state) {
+        match RollbackLine::from_state(&self.answers.state, None) {
             Some(rollback) => format!("{} {}", self.condition(), rollback.describe()),
             None => self.condition(),
         }

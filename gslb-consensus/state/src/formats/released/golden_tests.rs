@@ -165,6 +165,8 @@ fn commands() -> BTreeMap<u16, Proposal> {
 fn commands_on_rights() -> BTreeMap<u16, Proposal> {
     let (name, reason) = ("bo".to_owned(), "CHG-1".to_owned());
     let grant = Grant {
+        apps: Default::default(),
+        names: Default::default(),
         role: Role::Operator,
         zones: BTreeSet::from(["gslb.example".parse().unwrap()]),
         regions: BTreeSet::from(["fra".parse().unwrap()]),

@@ -31,7 +31,8 @@ impl PutConfigV1 {
     /// Converts the command to the first binary encoding (layout 1), or returns `None` if that encoding cannot
     /// represent it.
     pub(crate) fn from_current(put: &PutConfig) -> Option<Self> {
-        let PutConfig { config, expect, reason, overrules, past: _, prepared: _ } = put;
+        let PutConfig { config, expect, reason, overrules, past: _, prepared: _, ownership: _ } =
+            put;
         let is_plain = reason.is_empty() && !overrules;
         Some(Self { config: ConfigV1::from_current(config).filter(|_| is_plain)?, expect: *expect })
     }

@@ -1,10 +1,11 @@
 //! Confirms a configuration change, which cancels its automatic rollback.
 
+use super::PendingRollback;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::config::changed_objects::{ChangedObject, changed_objects};
 use crate::{Command, Generation, Reply, Revision, State};
 use gslb_model::limits::REASON_LEN_MAX;
-use gslb_model::{Config, DnsName, RegionId};
+use gslb_model::{AppId, Config, DnsName, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -21,7 +22,8 @@ impl Change for ConfirmConfig {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        describe_both(before, after, State::describe_rollback)
+        let owner = self.pending(before).and_then(|(owner, _)| owner);
+        describe_both(before, after, |state| state.describe_rollback(owner))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -29,7 +31,8 @@ impl Change for ConfirmConfig {
             refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
         }
         let revision = self.revision;
-        if state.pending_rollback.take_if(|pending| pending.revision == revision).is_some() {
+        if let Some(owner) = self.pending(state).map(|(owner, _)| owner.cloned()) {
+            state.set_pending_rollback(owner.as_ref(), None);
             return Ok(None);
         }
         if let Some(undo) = state.applied.undone_by(revision) {
@@ -39,7 +42,8 @@ impl Change for ConfirmConfig {
                 "{revision} was rolled back at {at} by {actor}. To apply it again: gslbctl undo {at}"
             );
         }
-        let hint = match &state.pending_rollback {
+        let owner = state.applied.at(revision).and_then(|applied| applied.app.as_ref());
+        let hint = match state.pending_rollback_of(owner) {
             Some(pending) => format!("the unconfirmed change is {}", pending.revision),
             None => "no rollback is pending".to_owned(),
         };
@@ -50,12 +54,15 @@ impl Change for ConfirmConfig {
 impl ConfirmConfig {
     /// Returns the scope of the confirmed change. The scope is empty if `apply` refuses the command anyway.
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        Scope::Objects(self.rights(state).map(Rights::objects).unwrap_or_default())
+        Scope::Objects(match self.pending(state) {
+            Some((Some(app), _)) => vec![ChangedObject::App(app.clone())],
+            Some((None, pending)) => pending.rights.objects(),
+            None => Vec::new(),
+        })
     }
 
-    fn rights<'s>(&self, state: &'s State) -> Option<&'s Rights> {
-        let pending = state.pending_rollback.as_deref();
-        pending.filter(|pending| pending.revision == self.revision).map(|pending| &pending.rights)
+    fn pending<'s>(&self, state: &'s State) -> Option<(Option<&'s AppId>, &'s PendingRollback)> {
+        state.pending_rollbacks().find(|(_, pending)| pending.revision == self.revision)
     }
 }
 
@@ -63,7 +70,7 @@ impl State {
     /// Returns whether a command confirms a change that only an admin could apply.
     pub(crate) fn confirms_override(&self, command: &Command) -> bool {
         let Command::ConfirmConfig(confirm) = command else { return false };
-        confirm.rights(self).is_some_and(|rights| rights.overrode_safety)
+        confirm.pending(self).is_some_and(|(_, pending)| pending.rights.overrode_safety)
     }
 }
 
@@ -89,7 +96,7 @@ impl Rights {
                     rights.regions.insert(region);
                 }
                 ChangedObject::Endpoints(_, regions) => rights.regions.extend(regions),
-                ChangedObject::Name(_, None) | ChangedObject::Other(_) => {
+                ChangedObject::Name(_, None) | ChangedObject::Other(_) | ChangedObject::App(_) => {
                     rights.other.get_or_insert_with(|| object.path());
                 }
             }

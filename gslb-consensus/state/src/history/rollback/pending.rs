@@ -3,10 +3,10 @@
 use super::confirm::Rights;
 use crate::audit::cluster_action;
 use crate::command::change::or_none;
-use crate::{Command, Proposal, Reply, Revision, State};
-use gslb_model::EndpointId;
+use crate::{AuditEntry, Command, Proposal, Reply, Revision, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::{ROLLBACK_MS_MAX, ROLLBACK_MS_MIN};
+use gslb_model::{AppId, EndpointId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -58,9 +58,38 @@ impl Proposal {
 }
 
 impl State {
-    /// Refuses a proposal that conflicts with the change that waits for confirmation, or has an invalid deadline.
+    /// Returns the unconfirmed change of an app, or of the main file for `None`.
+    pub fn pending_rollback_of(&self, owner: Option<&AppId>) -> Option<&PendingRollback> {
+        owner.map_or(self.pending_rollback.as_deref(), |app| {
+            self.apps.rollbacks.get(app).map(AsRef::as_ref)
+        })
+    }
+
+    /// Returns all unconfirmed changes with their owners.
+    pub fn pending_rollbacks(&self) -> impl Iterator<Item = (Option<&AppId>, &PendingRollback)> {
+        let apps = self.apps.rollbacks.iter().map(|(app, pending)| (Some(app), &**pending));
+        self.pending_rollback.iter().map(|pending| (None, &**pending)).chain(apps)
+    }
+
+    /// Replaces the unconfirmed change of an owner, and returns the previous one.
+    pub fn set_pending_rollback(
+        &mut self,
+        owner: Option<&AppId>,
+        pending: Option<Arc<PendingRollback>>,
+    ) -> Option<Arc<PendingRollback>> {
+        match (owner, pending) {
+            (None, pending) => std::mem::replace(&mut self.pending_rollback, pending),
+            (Some(app), Some(pending)) => {
+                Arc::make_mut(&mut self.apps).rollbacks.insert(app.clone(), pending)
+            }
+            (Some(app), None) => Arc::make_mut(&mut self.apps).rollbacks.remove(app),
+        }
+    }
+
+    /// Refuses a proposal that conflicts with its owner's unconfirmed change, or has an invalid deadline.
     pub fn check_rollback(&self, proposal: &Proposal) -> Result<(), Reply> {
-        let pending = self.pending_rollback.as_deref();
+        let owner = proposal.app();
+        let pending = self.pending_rollback_of(owner);
         match proposal.details.rollback {
             Some(Rollback::After(ms)) if !(ROLLBACK_MS_MIN..=ROLLBACK_MS_MAX).contains(&ms) => {
                 let [min, given] = [ROLLBACK_MS_MIN, ms].map(format_ms);
@@ -73,9 +102,14 @@ impl State {
                     "{revision} was just confirmed or rolled back: see gslbctl history"
                 );
             }
-            _ => {}
+            _ if proposal.must_await_confirmation() => self.check_confirmed(owner),
+            _ => Ok(()),
         }
-        match pending.filter(|_| proposal.must_await_confirmation()) {
+    }
+
+    /// Refuses a change while its owner has an unconfirmed change.
+    pub(crate) fn check_confirmed(&self, owner: Option<&AppId>) -> Result<(), Reply> {
+        match self.pending_rollback_of(owner) {
             Some(PendingRollback { revision, actor, deadline_ms, .. }) => refuse!(
                 Conflict,
                 "the apply of {revision} (by {actor}) is rolled back at {deadline_ms} ms unless it is confirmed. \
@@ -86,30 +120,43 @@ impl State {
     }
 
     /// Updates the pending rollback after a configuration was applied. `before` is the state before that command.
-    pub(crate) fn update_rollback(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
+    /// Refuses a configuration that the rollback of another owner could not be applied to.
+    pub(crate) fn update_rollback(
+        &mut self,
+        before: &Self,
+        proposal: &Proposal,
+        actor: &str,
+    ) -> Result<(), Reply> {
+        let owner = proposal.app();
         match proposal.details.rollback {
-            Some(Rollback::Now(_)) => self.finish_rollback(),
-            _ if Arc::ptr_eq(&before.config, &self.config) => {}
+            Some(Rollback::Now(_)) => {
+                self.finish_rollback(owner);
+                return Ok(());
+            }
+            _ if Arc::ptr_eq(&before.config, &self.config) => return Ok(()),
             Some(Rollback::After(ms)) => {
-                self.pending_rollback = Some(Arc::new(PendingRollback {
+                let pending = PendingRollback {
                     revision: self.revision(),
                     actor: actor.to_owned(),
                     since_ms: self.time_ms,
                     deadline_ms: self.time_ms.saturating_add(ms),
                     rights: Rights::new(&before.config, &self.config, proposal.needs_admin()),
                     secrets_withheld: Arc::clone(&before.secrets_withheld),
-                }));
+                };
+                self.set_pending_rollback(owner, Some(Arc::new(pending)));
             }
-            None if self.has_replaced_pending_change(before) => {
-                self.cancel_rollback("the change was replaced");
+            None if self.has_replaced_pending_change(before, owner) => {
+                self.cancel_rollback(owner, "the change was replaced");
             }
             None => {}
         }
+        let mut others = self.pending_rollbacks().filter(|(other, _)| *other != owner);
+        others.try_for_each(|(other, pending)| self.check_can_roll_back(before, other, pending))
     }
 
     /// Returns whether an object of the unconfirmed change differs from its version in `before`.
-    fn has_replaced_pending_change(&self, before: &Self) -> bool {
-        let pending = self.pending_rollback.as_ref();
+    fn has_replaced_pending_change(&self, before: &Self, owner: Option<&AppId>) -> bool {
+        let pending = self.pending_rollback_of(owner);
         let applied = pending.and_then(|pending| self.applied.at(pending.revision));
         applied.and_then(|applied| applied.undo_record().ok()).is_some_and(|back| {
             let mut groups = back.changes.all().into_iter();
@@ -117,25 +164,25 @@ impl State {
         })
     }
 
-    /// Drops the pending rollback, if any, and adds the reason to the audit trail.
-    pub(crate) fn cancel_rollback(&mut self, reason: &str) {
-        let before = self.describe_rollback();
-        if let Some(pending) = self.pending_rollback.take() {
+    /// Drops an owner's pending rollback, if any, and adds the reason to the audit trail.
+    pub(crate) fn cancel_rollback(&mut self, owner: Option<&AppId>, reason: &str) {
+        let before = self.describe_rollback(owner);
+        if let Some(pending) = self.set_pending_rollback(owner, None) {
             let change = format!("the rollback of {} is cancelled: {reason}", pending.revision);
-            self.audit_action(cluster_action(change, before));
+            self.audit_action(AuditEntry { app: owner.cloned(), ..cluster_action(change, before) });
         }
     }
 
-    /// Describes the pending rollback for the audit trail.
-    pub(super) fn describe_rollback(&self) -> String {
-        or_none(self.pending_rollback.as_ref().map(|pending| {
+    /// Describes an owner's pending rollback for the audit trail.
+    pub(super) fn describe_rollback(&self, owner: Option<&AppId>) -> String {
+        or_none(self.pending_rollback_of(owner).map(|pending| {
             format!("rollback of {} at {} ms", pending.revision, pending.deadline_ms)
         }))
     }
 
-    /// Returns the deadline of the pending rollback, unless cluster time has reached it.
+    /// Returns the next deadline of a pending rollback that cluster time has not reached.
     pub(crate) fn next_rollback_ms(&self) -> Option<u64> {
-        let deadline_ms = self.pending_rollback.as_ref()?.deadline_ms;
-        (deadline_ms > self.time_ms).then_some(deadline_ms)
+        let deadlines = self.pending_rollbacks().map(|(_, pending)| pending.deadline_ms);
+        deadlines.filter(|at_ms| *at_ms > self.time_ms).min()
     }
 }

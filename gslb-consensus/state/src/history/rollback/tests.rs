@@ -46,7 +46,7 @@ fn revert(to: RevertTarget) -> Command {
 /// Lets the deadline pass, and proposes the rollback as the leader does.
 fn roll_back(bench: &mut Bench) {
     bench.pass(WINDOW_MS);
-    let rollback = bench.state.due_rollback().unwrap();
+    let rollback = bench.state.due_rollbacks().pop().unwrap();
     bench.done_as(Proof::Node, "leader", rollback);
     assert_eq!(bench.state.pending_rollback, None);
 }
@@ -64,7 +64,7 @@ fn unconfirmed_change_is_rolled_back_at_the_deadline() {
     assert_eq!(State::decode(&bench.state.encode()).as_ref(), Ok(&bench.state));
     assert_eq!(bench.state.next_expiry(), Some(bench.now_ms + WINDOW_MS));
     bench.pass(WINDOW_MS - 1);
-    assert_eq!(bench.state.due_rollback(), None);
+    assert_eq!(bench.state.due_rollbacks().pop(), None);
     bench.pass(1);
     assert!(bench.state.is_rollback_due() && bench.state.next_expiry().is_none());
     roll_back(&mut bench);
@@ -86,7 +86,7 @@ fn confirmation_wins_against_a_rollback_that_is_committed_later() {
     let hint = format!("the unconfirmed change is {revision}");
     bench.refused_because(confirm(other), RefusalCode::NotFound, &hint);
     bench.pass(WINDOW_MS);
-    let rollback = bench.state.due_rollback().unwrap();
+    let rollback = bench.state.due_rollbacks().pop().unwrap();
     bench.done(confirm(revision));
     assert_eq!(bench.refused_as(Proof::Node, "leader", rollback).0, RefusalCode::Conflict);
     assert_eq!(bench.state.config, read(&renumbered()));

@@ -109,7 +109,7 @@ fn pending_rollback_runs_after_the_takeover() {
     let mut new = taken_over(&old, 7, &[3]);
     for side in [&mut old, &mut new] {
         side.pass(5_000);
-        let rollback = side.state.due_rollback().unwrap();
+        let rollback = side.state.due_rollbacks().pop().unwrap();
         side.done_as(Proof::Node, "leader", rollback);
         assert_eq!(side.state.config, before);
     }

@@ -1,0 +1,79 @@
+//! Finds the apps that a command affects, and the limits of a caller whose rights come from an app.
+
+use crate::command::change::Scope;
+use crate::config::ChangedObject;
+use crate::safety::Risk;
+use crate::{Command, Grant, Proposal, State};
+use gslb_model::{AppId, PoolId, RegionId};
+use std::collections::BTreeSet;
+
+impl State {
+    /// Returns the scope of a command, narrowed to single pools where the command names them.
+    pub(crate) fn scope_in_apps(&self, command: &Command) -> Scope {
+        let in_pool =
+            |pool: &Option<PoolId>, region: &RegionId| Some((pool.clone()?, region.clone()));
+        let pools = match command {
+            Command::StartDrill(start) => in_pool(&start.pool, &start.region).map(|it| vec![it]),
+            Command::Resume(resume) => in_pool(&resume.pool, &resume.region).map(|it| vec![it]),
+            Command::StopDrill(stop) => {
+                let drill = self.drills.running.get(&stop.id);
+                drill.and_then(|drill| in_pool(&drill.pool, &drill.region)).map(|it| vec![it])
+            }
+            Command::SetSchedule(set) => {
+                let old = self.drills.schedules.get(&set.name).map(|schedule| &schedule.plan);
+                set.plan.iter().chain(old).map(|plan| in_pool(&plan.pool, &plan.region)).collect()
+            }
+            _ => None,
+        };
+        match pools.map_or_else(|| command.scope(self), Scope::Pools) {
+            Scope::Traffic(region, Some(pool)) | Scope::Within(region, Some(pool)) => {
+                Scope::Pools(vec![(pool, region)])
+            }
+            other => other,
+        }
+    }
+
+    /// Returns the app to which a command is confined, if any.
+    pub fn app_of(&self, command: &Command) -> Option<AppId> {
+        if let Command::PutConfig(put) = command {
+            return put.app().cloned();
+        } else if self.apps.owners.is_empty() {
+            return None;
+        }
+        let owners: BTreeSet<Option<AppId>> = match self.scope_in_apps(command) {
+            Scope::Pools(pools) => {
+                pools.iter().map(|(pool, _)| self.apps.owner_of_pool(pool).cloned()).collect()
+            }
+            Scope::Objects(objects) => {
+                objects.iter().map(|object| self.owner_of(object).cloned()).collect()
+            }
+            _ => return None,
+        };
+        owners.first().filter(|_| owners.len() == 1)?.clone()
+    }
+
+    pub(crate) fn owner_of<'s>(&'s self, object: &'s ChangedObject) -> Option<&'s AppId> {
+        match object {
+            ChangedObject::App(app) => Some(app),
+            ChangedObject::Name(name, _) => self.apps.owners.names.get(name),
+            _ => None,
+        }
+    }
+
+    /// Returns why a caller who is limited to apps may not make a change within them, or `None` if it may.
+    pub(crate) fn app_refusal(&self, grant: &Grant, proposal: &Proposal) -> Option<String> {
+        match &proposal.command {
+            Command::PutConfig(put) if put.app().is_some() && proposal.details.accepted.contains(&Risk::EndsDrain) => {
+                Some("--accept ends-drain could end the drain of a site: clear the app's own drains first".to_owned())
+            }
+            // An automatic rollback may restore names that another caller had added.
+            Command::PutConfig(put) if !proposal.is_rollback() => self.claim_refusal(grant, put),
+            // A weight in one pool replaces the runtime weight of the whole region.
+            Command::SetWeight(set) if set.weight.is_some() && !grant.regions.contains(&set.region) => {
+                let site = self.weights.regions.get(&set.region)?;
+                Some(format!("{} has set the weight of the whole region {}", site.actor, set.region))
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! API handlers that list, read, replace and remove apps.
+
+use super::history::applied_line;
+use super::replace::{Source, replace};
+use crate::context::{ApiError, Operator, Params, Read, Result, Text};
+use crate::control::changes::Changes;
+use axum::Json;
+use axum::extract::Path;
+use gslb_api::{
+    AppLine, AppsReply, ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine,
+};
+use gslb_model::apps::{Owners, describe_owner};
+use gslb_model::document::input::closest;
+use gslb_model::limits::APP_SOURCE_BYTES_MAX;
+use gslb_model::{AppId, Config, document};
+use gslb_state::command::PutConfig;
+use gslb_state::{Feature, RefusalCode, State};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+
+/// `GET /v1/apps`: lists the apps with their objects.
+pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
+    fn add<'s, K: Display>(
+        lines: &mut BTreeMap<&'s AppId, AppLine>,
+        objects: &'s BTreeMap<K, AppId>,
+        list: fn(&mut AppLine) -> &mut Vec<String>,
+    ) {
+        objects
+            .iter()
+            .for_each(|(key, app)| list(lines.entry(app).or_default()).push(key.to_string()));
+    }
+    let (Owners { monitors, pools, policies, names }, mut lines) =
+        (&*state.apps.owners, BTreeMap::new());
+    add(&mut lines, names, |line| &mut line.names);
+    add(&mut lines, pools, |line| &mut line.pools);
+    add(&mut lines, monitors, |line| &mut line.monitors);
+    add(&mut lines, policies, |line| &mut line.policies);
+    let newest: BTreeMap<_, _> = state.applied.iter().map(|it| (it.app.as_ref(), it)).collect();
+    let apps = lines.into_iter().map(|(app, line)| AppLine {
+        app: app.to_string(),
+        applied: newest.get(&Some(app)).map(|applied| applied_line(&state, applied)),
+        rollback: RollbackLine::from_state(&state, Some(app)),
+        ..line
+    });
+    Json(AppsReply { revision: state.revision(), read, apps: apps.collect() })
+}
+
+/// `GET /v1/apps/{app}`: returns an app's objects as JSON. If they were applied as JSON without secrets, returns that
+/// document, so that its sender sees no difference.
+pub(crate) async fn get(Path(app): Path<String>, Read { state, .. }: Read) -> Result<Json<Value>> {
+    let app = parse(&app)?;
+    check_exists(&state, &app)?;
+    if let Some(source) = state.apps.sources.get(&app) {
+        return serde_json::from_str(source).map(Json).map_err(ApiError::internal);
+    }
+    let mut own = Arc::unwrap_or_clone(state.declared_by(Some(&app)));
+    document::hide(&mut own);
+    toml::from_str(&document::write(&own)).map(Json).map_err(ApiError::internal)
+}
+
+/// `PUT /v1/apps/{app}`: creates or replaces an app. Body, parameters and reply are the same as for `PUT /v1/config`.
+pub(crate) async fn put(
+    changes: Arc<Changes>,
+    operator: Operator,
+    Path(app): Path<String>,
+    Params(params): Params<ConfigParams>,
+    Text(text): Text,
+) -> Result<Json<ConfigApplied>> {
+    let params = for_app(&changes, &app, params).await?;
+    replace(&changes, operator, Source::File(Arc::new(text)), &params).await
+}
+
+/// `DELETE /v1/apps/{app}`: removes an app with all its objects. Parameters and reply are the same as for `PUT
+/// /v1/config`.
+pub(crate) async fn remove(
+    changes: Arc<Changes>,
+    operator: Operator,
+    Path(app): Path<String>,
+    Params(params): Params<ConfigParams>,
+) -> Result<Json<ConfigApplied>> {
+    let params = for_app(&changes, &app, params).await?;
+    replace(&changes, operator, Source::NoObjects, &params).await
+}
+
+async fn for_app(changes: &Changes, app: &str, params: ConfigParams) -> Result<ConfigParams> {
+    if params.app.is_some() || params.zone.is_some() || params.one_zone || params.parts_of.is_some()
+    {
+        return Err(ApiError::bad_request(
+            "an app takes none of `app`, `zone`, `one_zone` and `parts_of`",
+        ));
+    }
+    // This node may not have applied the team's previous change yet. Without a quorum, the change fails later anyway.
+    let cluster = &changes.context.cluster;
+    let state = cluster.linearizable().await.unwrap_or_else(|_| cluster.state());
+    if !state.has(Feature::Apps) {
+        let message =
+            "apps are available after gslbctl cluster finish-upgrade; nothing was changed";
+        return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
+    }
+    Ok(ConfigParams { app: Some(parse(app)?), ..params })
+}
+
+fn parse(app: &str) -> Result<AppId> {
+    app.parse().map_err(|error| ApiError::bad_request(format!("the app {app:?}: {error}")))
+}
+
+/// Fails if there is no such app, because an empty list would look as if all its objects were healthy.
+pub(crate) fn check_exists(state: &State, app: &AppId) -> Result<()> {
+    if state.apps.owners.has(app) {
+        return Ok(());
+    }
+    let hint = match closest(app.as_str(), state.apps.owners.apps().into_iter().map(AppId::as_str))
+    {
+        Some(similar) => format!("; did you mean {similar}?"),
+        None => ": gslbctl app list shows the apps, which only members know".to_owned(),
+    };
+    Err(ApiError::not_found(format!("there is no app {app}{hint}")))
+}
+
+/// Returns a change for each object that `put` adopts.
+pub(super) fn adoptions(state: &State, put: &PutConfig) -> Vec<ObjectChange> {
+    let Some(ownership) = put.ownership.as_ref().filter(|it| !it.adopted_from.is_empty()) else {
+        return Vec::new();
+    };
+    let mut changes = Vec::new();
+    macro_rules! compare {
+        ($($kind:ident),+) => {$(
+            for key in put.config.$kind.keys().filter(|key| state.config.$kind.contains_key(*key)) {
+                let (old, new) = (state.apps.owners.$kind.get(key), ownership.owners.$kind.get(key));
+                changes.extend((old != new).then(|| ObjectChange {
+                    change: ChangeKind::Changed,
+                    path: format!("{}[{key}]", stringify!($kind)),
+                    lines: vec![format!("- in {}", describe_owner(old)), format!("+ in {}", describe_owner(new))],
+                }));
+            }
+        )+};
+    }
+    compare!(monitors, pools, policies, names);
+    changes
+}
+
+/// Returns the document to store with an app: JSON of moderate size, if the app has no secrets.
+pub(super) fn source(text: &str, own: &Config) -> Option<Arc<str>> {
+    let has_secrets = own.monitors.values().any(|monitor| document::has_secrets(monitor));
+    let compact = serde_json::from_str::<Value>(text).ok().filter(|_| !has_secrets)?.to_string();
+    (compact.len() <= APP_SOURCE_BYTES_MAX).then(|| compact.into())
+}
