@@ -110,7 +110,7 @@ fn shortened_ttls(state: &State) -> HashMap<u64, f32> {
     let pools = state.config.pools.values().filter(|pool| state.unsettled(pool).is_some());
     let pools = BTreeSet::from_iter(pools.map(|pool| &pool.id));
     let names = state.config.names.values().take_while(|_| !pools.is_empty());
-    // For a name with several pools, the main pool stands for all.
+    // Check only the main pool of a name with several pools, which is an approximation.
     let short = names.filter(|name| name.ttl_min() < name.ttl && pools.contains(&name.pool));
     let lacking = |name: &SteeredName| 1.0 - name.ttl_min().max(1) as f32 / name.ttl as f32;
 

@@ -2,6 +2,7 @@
 //!
 //! The tests preview, apply and undo changes, and check that all nodes serve them or that the cluster refuses them.
 
+mod apps;
 mod budgets;
 mod changes;
 mod mistaken_apply;

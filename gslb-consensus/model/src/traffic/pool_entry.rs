@@ -109,7 +109,7 @@ impl SteeredName {
         }
     }
 
-    /// Returns the entry that stands for a pool in commands: the one without sources, or else the first.
+    /// Returns the entry that commands select by the ID of a pool: its entry without sources, or else its first entry.
     pub fn entry_of(&self, pool: &PoolId) -> Option<&PoolEntry> {
         let listed = self.pools.iter().filter(|entry| entry.pool == *pool);
         listed.min_by_key(|entry| !entry.sources.is_empty())

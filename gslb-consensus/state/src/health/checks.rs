@@ -20,7 +20,7 @@ pub enum CheckResult {
 pub struct Checks {
     failing: BTreeSet<EndpointId>,
     passing: BTreeSet<EndpointId>,
-    /// The aliases that are down with their steered names, whatever their own probes find.
+    /// The aliases that are down because their steered name has no healthy endpoint, regardless of their own probes.
     nested_failures: BTreeSet<EndpointId>,
 }
 

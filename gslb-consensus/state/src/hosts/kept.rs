@@ -83,18 +83,28 @@ impl State {
     /// the kept addresses without a moment in which the failed replacements are served.
     pub fn depends_on_kept_addresses(&self, id: &EndpointId) -> bool {
         self.kept_addresses.contains_key(id)
-            && self.config.endpoint(id).is_some_and(|(pool, _)| !self.serves_current_address(pool))
+            && self.config.endpoint(id).is_some_and(|(pool, it)| !self.has_substitute(pool, it))
     }
 
     fn needs_kept_addresses(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         let has_replacement = self.current_addresses(endpoint).is_none_or(|all| !all.is_empty());
         !self.has_healthy_address(pool, endpoint)
-            && (has_replacement || !self.serves_current_address(pool))
+            && (has_replacement || !self.has_substitute(pool, endpoint))
     }
 
-    fn serves_current_address(&self, pool: &Pool) -> bool {
+    /// Returns whether the pool has a healthy address for the clients of an endpoint. Under a fence, these clients may
+    /// be unable to use any other region.
+    fn has_substitute(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let mut policies = self
+            .config
+            .names
+            .index()
+            .for_pool(&pool.id)
+            .filter_map(|id| self.config.policies.get(id));
+        let is_fenced = policies.any(|policy| policy.has_fence());
+        let usable = pool.endpoints.iter().filter(|it| !is_fenced || it.region == endpoint.region);
         let is_up = |it: &&Endpoint| self.endpoint_state(pool, it).0 == EndpointState::Up;
-        pool.endpoints.iter().filter(is_up).any(|it| self.has_healthy_address(pool, it))
+        usable.filter(is_up).any(|it| self.has_healthy_address(pool, it))
     }
 
     fn has_healthy_address(&self, pool: &Pool, endpoint: &Endpoint) -> bool {

@@ -213,6 +213,19 @@ fn kept_address_leaves_when_it_fails_or_is_not_needed() {
 }
 
 #[test]
+fn a_fenced_region_keeps_its_last_address() {
+    let (mut bench, mut file) = (flattened_pool(), base(""));
+    steered(&mut file, "web", "monitor = \"m\"\nflatten = true", &["fra", "iad"]);
+    let fence = "policy = \"eu\"\n[[policies]]\nid = \"eu\"\n\
+                 filters = [{ kind = \"fence\", rules = [{ continent = \"EU\", regions = [\"fra\"] }] }]\n";
+    bench.put(&format!("{}\n{fence}", file.finish()));
+    set(&mut bench, "fra", &[]);
+    assert_eq!(served(&bench.state), [FRA, IAD]);
+    vote(&mut bench, "web-0", FRA, false);
+    assert_eq!(served(&bench.state), [IAD]);
+}
+
+#[test]
 fn only_a_monitored_pool_with_flatten_keeps_addresses() {
     for settings in ["monitor = \"m\"", "flatten = true"] {
         let mut bench = dynamic_pool(settings);

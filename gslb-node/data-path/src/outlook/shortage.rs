@@ -92,12 +92,13 @@ pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
     if !config.policies.values().any(|policy| policy.has_fence()) {
         return found;
     }
-    for (group @ Group { pool, policy, .. }, names) in names_by_group(config) {
+    for (group @ Group { policy, .. }, names) in names_by_group(config) {
         let policy = policy.and_then(|id| config.policies.get(id)).filter(|one| one.has_fence());
         let Some(policy) = policy else { continue };
         let Some(outlook) = Outlook::eligible(state, group) else { continue };
         for (places, regions, answer) in outlook.cut_off() {
             let Some(answer) = answer.all_down.filter(|_| !regions.is_empty()) else { continue };
+            let pool = group.pool_in(state, &regions);
             // Report a rule once, even if only some names of the pool resolve its aliases.
             let mut of_pool = found.iter_mut().rev().take_while(|it| it.pool == pool);
             if let Some(same) = of_pool.find(|it| it.places == *places && it.policy.id == policy.id)

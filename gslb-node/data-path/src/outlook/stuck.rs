@@ -44,10 +44,8 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
             }
         }
         for ((region, get), fenced) in fences {
-            found
-                .entry((fenced, region.clone(), group.pool.clone(), get))
-                .or_default()
-                .extend(&names);
+            let pool = group.pool_in(&state, [region]);
+            found.entry((fenced, region.clone(), pool.clone(), get)).or_default().extend(&names);
         }
     }
     let line = |((fenced, region, pool, get), names): (_, Vec<&SteeredName>)| {

@@ -17,7 +17,7 @@ pub struct Ipv4Lead {
     pub avoided: Avoided,
     /// The regions that take all traffic that is steered to them.
     pub full: RegionSet,
-    /// The sets of regions that can stand in for each other, if the policy keeps the families together.
+    /// The regions of each failover tier. `None` unless the policy keeps the families together.
     pub tiers: Option<Vec<RegionSet>>,
 }
 

@@ -6,7 +6,7 @@ use geo::Place;
 use gslb_data_path::compile::SigningLimit;
 use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
-use gslb_data_path::outlook::shortage::{all_down_names, bypassed_pools};
+use gslb_data_path::outlook::shortage::{all_down_names, bypassed_pools, fenced_clients};
 use gslb_data_path::wire::code::rtype::{A, AAAA};
 use gslb_model::limits::{NAME_POOLS_MAX, SOURCES_MAX};
 use gslb_model::{check, document};
@@ -179,6 +179,14 @@ fn fenced_clients_get_only_pools_that_are_healthy_inside_the_fence() {
     assert!(zone.engine.ask(&ask("www.z.example", A).subnet(GERMAN)).scope() >= 16);
     zone.fail("b1 s1");
     zone.expect(A, GERMAN, &[(BLUE, 100)]);
+
+    // The warning names a pool inside the fence, and not the largest pool.
+    let mut zone = LiveZone::new(&file(
+        fence,
+        r#"{ pool = "green", weight = 9 }, { pool = "blue", weight = 1 }"#,
+    ));
+    zone.fail("b1");
+    assert_eq!(fenced_clients(&zone.state)[0].pool.as_str(), "blue");
 }
 
 #[test]

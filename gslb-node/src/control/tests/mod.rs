@@ -1,6 +1,7 @@
 //! Tests of the API routes on a real single-node cluster.
 
 mod admission;
+mod apps;
 mod callers;
 mod config_parts;
 mod documented;

@@ -1,6 +1,6 @@
 //! Groups the steered names that are answered alike, so that their answers are computed once.
 
-use gslb_model::{Config, DnsName, PolicyId, PoolGroup, PoolId, SteeredName};
+use gslb_model::{Config, DnsName, PolicyId, PoolGroup, PoolId, RegionId, SteeredName};
 use gslb_state::State;
 use std::collections::{BTreeMap, HashSet};
 
@@ -19,6 +19,19 @@ pub struct Group<'s> {
 }
 
 impl<'s> Group<'s> {
+    /// Returns the pool by which messages about `regions` refer to the group: the main pool, unless only another pool
+    /// has endpoints there.
+    pub(crate) fn pool_in<'r>(
+        self,
+        state: &'s State,
+        regions: impl IntoIterator<Item = &'r RegionId> + Copy,
+    ) -> &'s PoolId {
+        let is_there = |pool: &&PoolId| {
+            regions.into_iter().any(|region| state.config.pool_reaches(pool, region))
+        };
+        std::iter::once(self.pool).chain(self.pools(state)).find(is_there).unwrap_or(self.pool)
+    }
+
     /// Returns the group of a name's main pool alone.
     pub(crate) fn new(name: &'s SteeredName, is_resolved: bool) -> Self {
         Self { pool: &name.pool, policy: name.policy.as_ref(), is_resolved, split: None }

@@ -37,7 +37,7 @@ impl PoolView {
         is_restricted.then_some(serving)
     }
 
-    /// Returns the regions that serve one family, and whether they differ from what the status of the regions implies.
+    /// Returns the regions that serve one address family, and whether that set differs from the regions that are up.
     fn family(&self, kind: Kind) -> (Serving, bool) {
         let best = (0..self.regions.len()).map(|region| self.best_state(region, kind));
         let regions: Vec<(&RegionStatus, Option<EndpointState>)> =
