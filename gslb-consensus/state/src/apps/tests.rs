@@ -28,7 +28,7 @@ ns 60 A 192.0.2.53
 *.static 60 A 192.0.2.9
 """
 "#;
-const POLICY: &str = "[[policies]]\nid = \"shared\"\nfilters = [\"weighted\"]\n";
+const POLICY: &str = "[[policies]]\nid = \"shared\"\nfilters = [{ kind = \"weighted\" }]\n";
 
 fn id(app: &str) -> AppId {
     app.parse().unwrap()

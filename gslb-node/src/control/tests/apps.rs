@@ -13,7 +13,7 @@ GET /v1/snapshot
 GET /v1/queries?name=www.shop.g.example
 PUT /v1/anycast {"min_sites":1}
 POST /v1/anycast/{fra} {"route":"drain","reason":"x","for":"1h"}
-PUT /v1/apps/{pay} {"policies":[{"id":"p","filters":["weighted"]}]}
+PUT /v1/apps/{pay} {"policies":[{"id":"p","filters":[{"kind":"weighted"}]}]}
 DELETE /v1/apps/{pay}
 PUT /v1/audit/retention {"max_records":100000}
 POST /v1/autopilot {"on":true}
