@@ -43,6 +43,11 @@ const STRING_TYPES: [&str; 16] = [
     "AuditHash",
 ];
 
+const BINARY: &str = "application/octet-stream";
+const JSON: &str = "application/json";
+const TEXT: &str = "text/plain";
+const TOML: &str = "application/toml";
+
 #[derive(Default)]
 struct SerdeAttributes(BTreeMap<String, Option<String>>);
 
@@ -287,8 +292,8 @@ impl Types {
         }
     }
 
-    /// Builds the operation for one path and method from the signature of its handler.
-    fn operation(&mut self, path: &str, handler: &ItemFn) -> Value {
+    /// Builds the operation for one path and method from its handler, which `source` contains.
+    fn operation(&mut self, method: &str, path: &str, handler: &ItemFn, source: &str) -> Value {
         let text = doc_summary(&handler.attrs).unwrap();
         let summary = text.split_once("`: ").map_or(&*text, |(_, summary)| summary);
         let mut parameters = Vec::new();
@@ -317,8 +322,12 @@ impl Types {
                     let schema = self.body(path, inner[0]);
                     body = Some(json!({"application/json": {"schema": schema}}));
                 }
-                "Upload" => body = Some(json!({"application/octet-stream": {}})),
-                "Text" => body = Some(json!({"application/toml": {"schema": {"type": "string"}}})),
+                "Upload" => body = Some(untyped_content(&[BINARY])),
+                // The node ignores the media type of this body, and client generators do not support TOML.
+                "Text" => body = Some(untyped_content(&[TOML, BINARY])),
+                "Operator" if method != "GET" => {
+                    parameters.push(json!({"$ref": "#/components/parameters/Accept"}));
+                }
                 _ => {}
             }
         }
@@ -328,10 +337,12 @@ impl Types {
         };
         let content = match reply {
             Some(schema) => json!({"application/json": {"schema": schema}}),
-            None => json!({"*/*": {}}),
+            None => untyped_reply(source, &handler.sig.ident.to_string()),
         };
         let error = json!({"$ref": "#/components/schemas/ErrorBody"});
         let mut operation = json!({
+            "operationId": operation_id(method, path),
+            "tags": [tag(path)],
             "summary": summary,
             "responses": {
                 "200": {"description": "Success.", "content": content},
@@ -385,6 +396,41 @@ impl Types {
     }
 }
 
+/// Derives an ID such as `delete_keys_by_name` from a route. The IDs become the function names of generated clients, so
+/// they must not depend on the names of the handlers.
+fn operation_id(method: &str, path: &str) -> String {
+    let words = path.trim_start_matches("/v1").replace('{', "by_").replace('}', "");
+    method.to_lowercase() + &words.replace(['/', '-', '.'], "_")
+}
+
+/// Returns the first word of a path below `/v1`. Generated clients have one module or class per tag.
+fn tag(path: &str) -> &str {
+    path.strip_prefix("/v1/").and_then(|rest| rest.split(['/', '.']).next()).unwrap_or("node")
+}
+
+/// Describes a body that has no Rust type in each of these media types.
+fn untyped_content(media_types: &[&str]) -> Value {
+    let schema = |media_type| match media_type {
+        BINARY => json!({"type": "string", "format": "binary"}),
+        JSON => json!({"type": "object"}),
+        _ => json!({"type": "string"}),
+    };
+    let entry = |media_type| (media_type, json!({"schema": schema(media_type)}));
+    media_types.iter().copied().map(entry).collect()
+}
+
+/// Describes the reply of a handler that does not return `Json`, by the media type that the handler's code sets.
+fn untyped_reply(source: &str, function: &str) -> Value {
+    let code = source.split_once(&format!(" fn {function}(")).unwrap().1;
+    let code = code.split_once("\n}\n").unwrap().0;
+    match [BINARY, JSON, TOML].into_iter().find(|media_type| code.contains(media_type)) {
+        // Client generators do not support TOML. With the second type, they read the reply as text.
+        Some(TOML) => untyped_content(&[TOML, TEXT]),
+        Some(media_type) => untyped_content(&[media_type]),
+        None => untyped_content(&[TEXT]),
+    }
+}
+
 fn is_in_path(path: &str, name: &Value) -> bool {
     path.contains(&format!("{{{}}}", name.as_str().unwrap()))
 }
@@ -405,7 +451,7 @@ fn openapi_document_matches_code() {
     let mut types = Types::read();
     let error: Type = syn::parse_str("ErrorBody").unwrap();
     types.schema(&error);
-    let mut paths = Map::new();
+    let (mut paths, mut ids, mut tags) = (Map::new(), BTreeSet::new(), BTreeSet::new());
     let mut all = routes();
     all.sort();
     for (path, method, handler) in all {
@@ -415,13 +461,17 @@ fn openapi_document_matches_code() {
             Item::Fn(item) if item.sig.ident == *function => Some(item),
             _ => None,
         });
-        let mut operation = types.operation(&path, &found.unwrap());
+        let mut operation = types.operation(&method, &path, &found.unwrap(), &source);
+        assert!(
+            ids.insert(operation_id(&method, &path)),
+            "{method} {path} has the ID of another route"
+        );
+        tags.insert(tag(&path).to_owned());
         if ["/join", "/livez", "/readyz"].contains(&path.as_str()) {
             operation["security"] = json!([]);
         }
         if path == "/readyz" {
-            operation["responses"]["503"] =
-                json!({"description": "The node is not ready.", "content": {"text/plain": {}}});
+            operation["responses"]["503"] = json!({"description": "The node is not ready.", "content": untyped_content(&[TEXT])});
         }
         let entry = paths.entry(path).or_insert_with(|| json!({}));
         entry[method.to_lowercase()] = operation;
@@ -443,8 +493,14 @@ fn openapi_document_matches_code() {
         },
         "servers": [{"url": "https://{node}:8053", "variables": {"node": {"default": "127.0.0.1"}}}],
         "security": [{"token": []}, {"certificate": []}],
+        "tags": Value::from_iter(tags.iter().map(|name| json!({"name": name}))),
         "paths": paths,
         "components": {
+            "parameters": {"Accept": {
+                "name": "gslb-accept", "in": "header", "required": false, "schema": {"type": "string"},
+                "description": "The findings that the caller accepts, such as `removal=3,lost-answers`. A refusal \
+                    lists these values in `findings`.",
+            }},
             "schemas": schemas,
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer"},

@@ -159,7 +159,7 @@ fn change_source(variant: &str) -> String {
         changes().into_iter().find(|change| change.variant == variant).unwrap();
     let from = if method == "DELETE" { "Params" } else { "Body" };
     format!(
-        "/// `{method} {path}`: {words}\nasync fn {variant}(ask: {from}<{request}>) -> Result<Json<Applied>, ApiError> {{}}\n"
+        "/// `{method} {path}`: {words}\nasync fn {variant}(operator: Operator, ask: {from}<{request}>) -> Result<Json<Applied>, ApiError> {{}}\n"
     )
 }
 
