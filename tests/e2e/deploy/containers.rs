@@ -14,12 +14,16 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-fn sample(name: &str) -> PathBuf {
+pub(super) fn sample(name: &str) -> PathBuf {
     tree::root().join("deploy/containers").join(name)
 }
 
-fn objects(name: &str) -> Value {
-    let text = fs::read_to_string(sample(name)).unwrap();
+pub(super) fn objects(name: &str) -> Value {
+    parse_objects(&fs::read_to_string(sample(name)).unwrap())
+}
+
+/// Parses a YAML stream into an array of its documents.
+pub(super) fn parse_objects(text: &str) -> Value {
     text.split("\n---\n").map(|text| serde_saphyr::from_str::<Value>(text).unwrap()).collect()
 }
 

@@ -3,9 +3,12 @@
 //! The tests load each file as shipped into the program that it is written for, and run it against real nodes.
 
 mod alerts;
+mod automation;
 mod commit;
+mod conda;
 mod containers;
 mod dashboards;
+mod external_dns;
 mod monitoring;
 mod package;
 mod pipelines;

@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-fn sample(name: &str) -> PathBuf {
+pub(super) fn sample(name: &str) -> PathBuf {
     tree::root().join("deploy/pipelines").join(name)
 }
 
@@ -124,7 +124,7 @@ fn removals_are_idempotent(cluster: &Cluster) {
 }
 
 /// Creates a token named after its role, and returns its directory.
-fn token(cluster: &Cluster, role: &str) -> PathBuf {
+pub(super) fn token(cluster: &Cluster, role: &str) -> PathBuf {
     let out = cluster.directory().join(role);
     cluster
         .operator

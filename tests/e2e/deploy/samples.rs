@@ -10,11 +10,14 @@ fn every_sample_is_listed_and_tested() {
     let index = std::fs::read_to_string(tree::root().join("deploy/README.md")).unwrap();
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let tests: String = tree::files("tests", ".rs").into_iter().map(read).collect();
-    // The Debian files and the zone file count as tested even if no test names them. Tests use the `debian/` directory
-    // as a whole, and load the zone file through its traffic file.
+    // The Debian files, the chart and the zone file count as tested even if no test names them. Tests use the two
+    // directories as a whole, and load the zone file through its traffic file.
     let is_used = |name: &str| {
         let file = name.rsplit('/').next().unwrap();
-        name.starts_with("debian/") || name.ends_with(".zone") || tests.contains(file)
+        name.starts_with("debian/")
+            || name.starts_with("containers/chart/")
+            || name.ends_with(".zone")
+            || tests.contains(file)
     };
     for path in tree::files("deploy", "").iter().map(|path| tree::relative_path(path)) {
         let name = path.strip_prefix("deploy/").unwrap();

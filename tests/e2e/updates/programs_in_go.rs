@@ -33,21 +33,22 @@ fn listed(key: &Key, server: SocketAddr, part: &str) -> Vec<String> {
 #[test]
 fn external_dns_creates_changes_and_deletes_records() {
     let cluster = shared();
-    let key = Key::add(&cluster, "external-dns", "--zone shop.example --name *.k8s --transfer");
+    let key =
+        Key::add(&cluster, "external-dns-fra", "--zone shop.example --name *.fra.k8s --transfer");
     let sample = sample("external-dns.yaml", cluster.nodes[0].dns(), &key);
     let flag = |name: &str| setting(&sample, &format!("--rfc2136-{name}="));
     let server = format!("{}:{}", flag("host"), flag("port")).parse().unwrap();
     let key = key_of([flag("tsig-keyname"), flag("tsig-secret-alg"), setting(&sample, "secret:")]);
     let (zone, ttl) = (flag("zone"), flag("min-ttl").trim_end_matches('s'));
-    assert!(sample.contains("--rfc2136-tsig-axfr") && listed(&key, server, "k8s").is_empty());
+    assert!(sample.contains("--rfc2136-axfr") && listed(&key, server, "k8s").is_empty());
     let send = |edits: &[String]| {
         let edits: Vec<&str> = edits.iter().map(String::as_str).collect();
         assert_eq!(key.update(server, zone, &edits), "NOERROR", "{edits:?}");
     };
     let owner =
-        "TXT \"heritage=external-dns,external-dns/owner=prod,external-dns/resource=service/a/b\"";
-    let add = |name: &str, data: &str| format!("{name}.k8s {ttl} IN {data}");
-    let remove = |name: &str, data: &str| format!("{name}.k8s 0 NONE {data}");
+        "TXT \"heritage=external-dns,external-dns/owner=fra,external-dns/resource=service/a/b\"";
+    let add = |name: &str, data: &str| format!("{name}.fra.k8s {ttl} IN {data}");
+    let remove = |name: &str, data: &str| format!("{name}.fra.k8s 0 NONE {data}");
     let created = [
         ("app", "A 192.0.2.1"),
         ("app", "A 192.0.2.2"),
@@ -70,7 +71,7 @@ fn external_dns_creates_changes_and_deletes_records() {
     ]);
     let mut addresses = listed(&key, server, "k8s");
     addresses.retain(|record| record.contains(" A "));
-    assert_eq!(addresses, ["app.k8s.shop.example. 60 A 192.0.2.2"]);
+    assert_eq!(addresses, ["app.fra.k8s.shop.example. 60 A 192.0.2.2"]);
     send(&created.map(|(name, data)| remove(name, data)));
     assert_eq!(listed(&key, server, "k8s"), [""; 0]);
 }

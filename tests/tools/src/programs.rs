@@ -113,6 +113,16 @@ pub fn python_environment() -> PathBuf {
     target().0.join("python")
 }
 
+/// Returns the conda environment in which `cargo verify --conda` installs the programs from conda-forge.
+pub fn conda_environment() -> PathBuf {
+    target().0.join("conda")
+}
+
+/// Returns the absolute path of a program from conda-forge. [`need`] accepts it in place of a name.
+pub fn from_conda(name: &str) -> String {
+    conda_environment().join("bin").join(name).display().to_string()
+}
+
 /// The version of axe-core that checks the console. It is pinned, because a new version adds rules.
 pub const AXE_VERSION: &str = "4.14.1";
 

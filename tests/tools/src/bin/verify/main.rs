@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "a command-line tool for developers")]
 
 mod calibration;
+mod conda;
 mod disk;
 mod documentation;
 mod output;
@@ -21,7 +22,8 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::thread;
 use steps::{
-    ALONE, BACKGROUND, BENCHMARKS, BUILD, FIXES, FOREGROUND, FORMAT, OLDER_RELEASES, QUICK, RELEASE,
+    ALONE, BACKGROUND, BENCHMARKS, BUILD, CONDA, FIXES, FOREGROUND, FORMAT, OLDER_RELEASES, QUICK,
+    RELEASE,
 };
 
 /// Checks the project, and prints the duration of each step. It does not modify the source tree.
@@ -50,6 +52,10 @@ struct Arguments {
     /// commit with `cargo install --git`. Both checks build from scratch, which takes over 20 minutes.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     release: bool,
+    /// Run only the tests of the Helm chart and the OpenTofu sample, which --full omits. This needs root, and installs
+    /// their programs from conda-forge with your micromamba, mamba or conda.
+    #[arg(long, conflicts_with_all = ["fix", "quick", "full", "released", "release"])]
+    conda: bool,
 }
 
 /// The last line of a default run.
@@ -76,6 +82,9 @@ fn main() -> ExitCode {
         return runner.summary();
     }
     disk::print_free_space();
+    if arguments.conda {
+        return run_conda(runner, &arguments, configured_slowdown);
+    }
     if arguments.full || arguments.release || arguments.released.is_some() {
         return run_full(runner, &arguments, configured_slowdown);
     }
@@ -130,6 +139,21 @@ fn run_full(
         runner.run(&RELEASE);
         runner.run_fn("installation", install);
     }
+    runner.summary()
+}
+
+fn run_conda(
+    mut runner: Runner,
+    arguments: &Arguments,
+    configured_slowdown: Option<u32>,
+) -> ExitCode {
+    runner.forbids_skipping = true;
+    if !conda::set_up(!arguments.no_setup) {
+        return ExitCode::FAILURE;
+    }
+    runner.run_together(&[&[BUILD]], &[]);
+    runner.prepare_tests(configured_slowdown);
+    runner.run_together(&[&[CONDA]], &[]);
     runner.summary()
 }
 

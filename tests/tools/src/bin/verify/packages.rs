@@ -53,7 +53,13 @@ const NEEDED: &[(&str, &str, &str)] = &[
 ];
 
 /// The test programs that are installed from PyPI.
-const PYTHON_PROGRAMS: [&str; 3] = ["octodns-sync", "check-jsonschema", "kubernetes-validate"];
+const PYTHON_PROGRAMS: [&str; 5] = [
+    "octodns-sync",
+    "ansible-playbook",
+    "openapi-python-client",
+    "check-jsonschema",
+    "kubernetes-validate",
+];
 
 /// The test software that is not installed.
 pub(crate) struct Missing {
@@ -100,7 +106,7 @@ impl Missing {
         let target = tree::relative_path(&programs::target().0);
         if self.python {
             println!(
-                "  {} (PyPI, into {target}/): octoDNS, and the schemas of the files in deploy/",
+                "  {} (PyPI, into {target}/): running and validating the files in deploy/",
                 PYTHON_PROGRAMS.join(", ")
             );
         }
@@ -115,7 +121,7 @@ impl Missing {
             println!("--no-setup installs none of it, so this run will skip tests and fail");
             return Setup::Skip;
         }
-        if stdin().is_terminal() && !is_confirmed() {
+        if is_declined() {
             return Setup::Declined;
         }
         println!("installing it");
@@ -147,10 +153,14 @@ impl Missing {
     }
 }
 
-fn is_confirmed() -> bool {
+/// Prompts for the installation on a terminal, and returns whether the user declines it.
+pub(crate) fn is_declined() -> bool {
+    if !stdin().is_terminal() {
+        return false;
+    }
     println!("install it? [y/N]");
     let answer = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
+    !["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
 }
 
 fn succeeds(command: &mut Command) -> bool {

@@ -65,7 +65,7 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
         UNIT_TESTS,
         step(
             "end-to-end tests",
-            "test --locked --workspace --test e2e -- --skip run_alone:: --skip older_releases::",
+            "test --locked --workspace --test e2e -- --skip run_alone:: --skip older_releases:: --skip conda::",
         ),
     ],
     &[
@@ -105,6 +105,10 @@ pub(crate) const ALONE: [Step; 2] = [
 /// The additional step of `cargo verify --released`.
 pub(crate) const OLDER_RELEASES: Step =
     step("older releases", "test --locked --workspace --test e2e -- older_releases::");
+
+/// The step of `cargo verify --conda`.
+pub(crate) const CONDA: Step =
+    step("Helm and OpenTofu", "test --locked --workspace --test e2e -- conda::");
 
 /// The additional step of `cargo verify --release`. It is followed by the installation check.
 pub(crate) const RELEASE: Step =

@@ -1,0 +1,52 @@
+//! Installs the test programs that only conda-forge packages.
+
+use super::packages::is_declined;
+use gslb_tools::{programs, tree};
+use std::process::Command;
+
+/// The packages, each with its version.
+const PACKAGES: [(&str, &str); 6] = [
+    ("etcd", "3.4"),
+    ("kubernetes-client", "1.34"),
+    ("kubernetes-helm", "4.2"),
+    ("kubernetes-server", "1.34"),
+    ("opentofu", "1.11"),
+    ("terraform-provider-restapi", "3.0"),
+];
+
+/// Creates the conda environment unless it has all packages. Returns whether the tests can run.
+pub(crate) fn set_up(wants_install: bool) -> bool {
+    if is_complete() {
+        return true;
+    }
+    let prefix = tree::relative_path(&programs::conda_environment());
+    let packages = PACKAGES.map(|(name, version)| format!("{name}={version}"));
+    let options =
+        ["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix", &prefix];
+    println!("the tests need software from conda-forge, which this command installs:");
+    println!("  micromamba {} {}", options.join(" "), packages.join(" "));
+    let Some(installer) = ["micromamba", "mamba", "conda"].into_iter().find_map(programs::find)
+    else {
+        println!("stopped; install micromamba, mamba or conda first");
+        return false;
+    };
+    if !wants_install || is_declined() {
+        println!("stopped, because that software is missing");
+        return false;
+    }
+    let mut command = Command::new(installer);
+    command.current_dir(tree::root()).args(options).args(packages);
+    command.status().is_ok_and(|status| status.success())
+}
+
+fn is_complete() -> bool {
+    // The environment has a file `NAME-VERSION-BUILD.json` for each installed package.
+    let Ok(entries) = std::fs::read_dir(programs::conda_environment().join("conda-meta")) else {
+        return false;
+    };
+    let files =
+        Vec::from_iter(entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()));
+    PACKAGES.iter().all(|(name, version)| {
+        files.iter().any(|file| file.starts_with(&format!("{name}-{version}.")))
+    })
+}
