@@ -1,8 +1,8 @@
-//! Checks that applied configurations can be undone and restored.
+//! Checks that changes to a configuration are validated correctly, and can be undone and restored.
 
 use crate::configs::config;
 use crate::tape::tape;
-use gslb_model::Config;
+use gslb_model::{Config, check};
 use gslb_state::command::PutConfig;
 use gslb_state::history::{Revert, RevertTarget};
 use gslb_state::{Caller, Command, Envelope, Generation, Reply, Revision, State};
@@ -29,6 +29,26 @@ fn revert(to: RevertTarget) -> Command {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn incremental_check_equals_the_whole_check(mut tape in tape(4_000)) {
+        let (previous, other) = (config(&mut tape), config(&mut tape));
+        for _ in 0..30 {
+            let mut next = previous.clone();
+            macro_rules! mix {
+                ($($kind:ident),+) => {$(
+                    for key in previous.$kind.keys().chain(other.$kind.keys()).filter(|_| tape.one_in(12)) {
+                        match other.$kind.get(key) {
+                            Some(object) => next.$kind.insert(key.clone(), Arc::clone(object)),
+                            None => next.$kind.remove(key),
+                        };
+                    }
+                )+};
+            }
+            mix!(monitors, pools, policies, names);
+            prop_assert_eq!(check::check_next(&previous, &next), check::check(&next));
+        }
+    }
 
     #[test]
     fn undo_and_restore_give_previous_config(mut tape in tape(2_000)) {

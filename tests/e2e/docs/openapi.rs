@@ -24,10 +24,11 @@ const SOURCES: [&str; 9] = [
 ];
 
 /// The types that are serialized as JSON strings.
-const STRING_TYPES: [&str; 16] = [
+const STRING_TYPES: [&str; 17] = [
     "String",
     "str",
     "char",
+    "AppId",
     "RegionId",
     "PoolId",
     "EndpointId",
@@ -206,7 +207,7 @@ impl Types {
                 json!({"type": "object", "additionalProperties": self.schema(inner[1])})
             }
             "Box" | "Arc" => self.schema(inner[0]),
-            "Point" => json!({"type": "object"}),
+            "Point" | "Value" => json!({"type": "object"}),
             name => {
                 assert!(
                     self.items.contains_key(name),

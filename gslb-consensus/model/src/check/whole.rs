@@ -12,7 +12,7 @@ use crate::monitor::{Check, Monitor};
 use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
 use crate::traffic::policy::Policy;
 use crate::traffic::pool::Pool;
-use crate::traffic::steered::SteeredName;
+
 use crate::{differing, zone};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,27 +37,55 @@ pub fn check(config: &Config) -> Faults {
     errors
 }
 
-/// Validates `next`, given a valid previous configuration. If only steered names differ, only the changed names are
-/// checked.
+/// Returns the same errors as [`check`], given a valid previous configuration. If the zones, regions and places are the
+/// same, only the objects that a change can affect are checked.
 pub fn check_next(previous: &Config, next: &Config) -> Faults {
-    let Config { zones, regions, monitors, pools, policies, names: _, places } = next;
-    let is_rest_same = (zones == &previous.zones && regions == &previous.regions)
-        && (monitors == &previous.monitors && pools == &previous.pools)
-        && (policies == &previous.policies && places == &previous.places);
-    if !is_rest_same {
+    let Config { zones, regions, monitors, pools, policies, names, places } = next;
+    if zones != &previous.zones || regions != &previous.regions || places != &previous.places {
         return check(next);
     }
+    let changed_pools = BTreeSet::from_iter(differing(&previous.pools, pools));
+    let has_same_monitors = *monitors == previous.monitors;
+    let mut changed_policies = BTreeSet::from_iter(differing(&previous.policies, policies));
     let mut errors = Faults::default();
-    names::check(next, changed_names(previous, next), &mut errors);
-    errors
-}
+    if changed_pools.is_empty() && has_same_monitors && changed_policies.is_empty() {
+        let changed = differing(&previous.names, names).into_iter();
+        names::check(next, changed.filter_map(|name| names.get(name)), &mut errors);
+        return errors;
+    }
 
-/// Returns the steered names that are new or changed in `new`.
-fn changed_names<'c>(
-    old: &'c Config,
-    new: &'c Config,
-) -> impl Iterator<Item = &'c Arc<SteeredName>> {
-    differing(&old.names, &new.names).into_iter().filter_map(|name| new.names.get(name))
+    check_counts(next, &mut errors);
+    check_monitors(next, &mut errors);
+    check_policies(next, &mut errors);
+    for pool in pools.values().filter(|pool| !has_same_monitors || changed_pools.contains(&pool.id))
+    {
+        check_pool(next, pool, &mut errors);
+    }
+    let falls_back =
+        |policy: &&Arc<Policy>| policy.all_down.pool().is_some_and(|id| changed_pools.contains(id));
+    changed_policies.extend(policies.values().filter(falls_back).map(|policy| &policy.id));
+    let changed_names = BTreeSet::from_iter(differing(&previous.names, names));
+    let affected = names.values().filter(|name| {
+        name.pool_ids().any(|id| changed_pools.contains(id))
+            || name.policy.as_ref().is_some_and(|id| changed_policies.contains(id))
+            || changed_names.contains(&name.name)
+    });
+    names::check(next, affected, &mut errors);
+
+    let mut seen = BTreeSet::new();
+    let is_unique = |Endpoint { id, .. }: &'_ Endpoint| {
+        !regions.contains_key(id.as_str())
+            && previous.endpoint(id).is_none_or(|(pool, _)| changed_pools.contains(&pool.id))
+    };
+    let mut endpoints =
+        changed_pools.iter().filter_map(|id| pools.get(*id)).flat_map(|pool| &pool.endpoints);
+    // Errors are replicated, so their order must be that of the whole check.
+    match errors.0.is_empty()
+        && endpoints.all(|endpoint| is_unique(endpoint) && seen.insert(&endpoint.id))
+    {
+        true => errors,
+        false => check(next),
+    }
 }
 
 /// Runs the checks that apply only to new traffic files. A committed configuration may fail these checks, and every

@@ -4,7 +4,7 @@ use super::degraded::{Degradation, Degraded};
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
 use crate::{Feature, HealthTransition, State};
-use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId};
+use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -93,8 +93,6 @@ impl HealthTable {
             let mut probes = monitor.into_iter().flat_map(|monitor| config.leaves(monitor));
             probes.any(|monitor| monitor.check == Check::Push)
         };
-        let probed =
-            |id: &EndpointId| new.endpoint(id).is_some_and(|(pool, it)| pool.is_monitored(it));
         let same = |id: &EndpointId| match (old.endpoint(id), new.endpoint(id)) {
             (Some((old_pool, old_endpoint)), Some((new_pool, new_endpoint))) => {
                 old_endpoint.target == new_endpoint.target
@@ -104,11 +102,20 @@ impl HealthTable {
             }
             _ => false,
         };
+        // Most pools are unchanged, and their endpoints need only one lookup.
+        let changed = BTreeSet::from_iter(differing(&old.pools, &new.pools));
+        let has_same_monitors = old.monitors == new.monitors;
+        let keeps = |id: &EndpointId, if_changed: &dyn Fn() -> bool| {
+            new.endpoint(id).is_some_and(|(pool, endpoint)| {
+                pool.is_monitored(endpoint)
+                    && ((has_same_monitors && !changed.contains(&pool.id)) || if_changed())
+            })
+        };
         // If an endpoint that is up starts to use pushed heartbeats, drop its committed health. Missing heartbeats must
         // count only after its first heartbeat.
-        let waits = |id: &EndpointId| uses_push(new, id) && !same(id);
-        self.agreed.retain(|id, health| probed(id) && !(health.up && waits(id)));
-        self.votes.retain(|id, _| probed(id) && same(id));
+        self.agreed
+            .retain(|id, health| keeps(id, &|| !health.up || !uses_push(new, id) || same(id)));
+        self.votes.retain(|id, _| keeps(id, &|| same(id)));
     }
 }
 
