@@ -28,7 +28,7 @@ jobs:
       - shell: bash
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}
-        # With --expect, the job neither replaces nor ends a drain that somebody else has set.
+        # The job starts only if the region has no override, and `clear --expect` ends only its own drain.
         run: |
           drain=$(gslbctl drain "$REGION" --for 1h --expect none --wait --reason "deploy $GITHUB_SHA" --json | jq -r .revision)
           sleep "$WAIT_SECONDS"

@@ -45,7 +45,7 @@ deploy:
     # Resolvers cache an answer for its TTL, and clients keep their connections open a little longer.
     WAIT_SECONDS: "90"
   script:
-    # With --expect, the job neither replaces nor ends a drain that somebody else has set.
+    # The job starts only if the region has no override, and `clear --expect` ends only its own drain.
     - gslbctl drain "$REGION" --for 1h --expect none --wait --reason "deploy $CI_COMMIT_SHA" --json > drain.json
     - sleep "$WAIT_SECONDS"
     - ./deploy.sh "$REGION"

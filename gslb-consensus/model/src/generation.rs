@@ -107,6 +107,8 @@ generations! {
         SeveralPools: "A name can have several pools, and `gslbctl shift` moves traffic between them.",
         FamilyFailover: "While a name has a healthy IPv4 answer, AAAA queries get NODATA instead of a failed address. \
             Under manual failback, AAAA queries stay in the tier of A queries.",
+        StackedOverrides: "A drain or `force down` no longer replaces that of another author. The target stays out \
+            until the last one ends.",
     ]
 }
 

@@ -115,6 +115,8 @@ pub const RECORD_EDITS_MAX: usize = 10_000;
 /// Maximum length of the reason given for an override, in bytes.
 pub const REASON_LEN_MAX: usize = 500;
 pub const OVERRIDES_MAX: usize = 10_000;
+/// Maximum number of overrides on one target. Together they count as one towards [`OVERRIDES_MAX`].
+pub const STACKED_OVERRIDES_MAX: usize = 16;
 /// Maximum duration of an emergency change, in ms (24 h).
 pub const EMERGENCY_MS_MAX: u64 = 24 * 3_600_000;
 /// Number of uncommitted emergency changes at which a node accepts no more, and of warnings about dropped changes.

@@ -87,6 +87,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
             | Command::SetOverride(_)
             | Command::ClearOverride(_)
             | Command::OverrideAddresses(_)
+            | Command::RestoreOverrides(_)
             | Command::Resume(_)
     )
 }

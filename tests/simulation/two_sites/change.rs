@@ -215,8 +215,8 @@ impl Change {
     pub(super) fn is_in_effect(self, tag: &str, state: &State) -> bool {
         match self {
             Self::Override { region, kind, .. } => {
-                let set = state.overrides.get(&region_target(region));
-                set.is_some_and(|set| set.kind == kind && set.reason == tag)
+                let all = state.overrides_on(&region_target(region));
+                all.iter().any(|set| set.kind == kind && set.reason == tag)
             }
             Self::Clear { region } => !state.overrides.contains_key(&region_target(region)),
             Self::Weight { region, weight, .. } => {

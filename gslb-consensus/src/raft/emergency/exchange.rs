@@ -46,13 +46,14 @@ impl Core {
     /// Builds an offer. An observer cannot check rights, so it receives no change whose author lacks them.
     pub(super) fn build_offer(&self, to_observer: bool, report_on: Option<EmergencyId>) -> Offer {
         let held = self.emergency.store.held();
-        let view = held.view(&self.view.state());
+        let committed = self.view.state();
+        let view = held.view(&committed);
         let offered = |PendingChange { change, .. }: &PendingChange| {
             if !to_observer {
                 return Some(Arc::clone(change));
             }
             let is_allowed = view.state.check_emergency_author(change).is_ok();
-            is_allowed.then(|| Arc::new(change.for_observers()))
+            is_allowed.then(|| Arc::new(change.for_observers_among(&committed, held.iter())))
         };
         let changes = view.changes.iter().filter_map(offered).collect();
         // If the clock has just been set back, the held changes still have times on the previous clock.

@@ -181,7 +181,7 @@ impl Proposal {
         let for_config = || ApplyDetails { accepted: BTreeSet::new(), ..self.details.clone() };
         let id = match &self.command {
             Command::PutConfig(put) => self.apply_config(put, state, by).map(|()| None)?,
-            _ if for_config().is_empty() => self.command.change().apply(state, by)?,
+            _ if for_config().is_empty() => self.apply_keeping_others(state, by)?,
             _ => refuse!(Invalid, "these options are only for changes of the configuration"),
         };
         if let (Command::StartDrill(_), Some(id), true) =
@@ -242,6 +242,9 @@ impl Proposal {
     /// Refuses the change if its object has changed since the sender read it.
     fn check_precondition(&self, state: &State) -> Result<(), Reply> {
         let Some(seen) = self.expect else { return Ok(()) };
+        if self.cleared_revision(state).is_some() {
+            return Ok(());
+        }
         let (object, changed) = match &self.command {
             Command::SetWeight(set) => set.last_change(state),
             Command::ShiftPool(shift) => shift.last_change(state),

@@ -5,7 +5,9 @@ use super::merge::Moment;
 use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
 use crate::command::{AddressAction, AfterExpiry};
 use crate::safety::{Risk, Violation};
-use crate::{Command, Envelope, Feature, Health, Proof, Proposal, Reply, State, Subject};
+use crate::{
+    Command, Envelope, Feature, Health, OverrideTarget, Proof, Proposal, Reply, State, Subject,
+};
 use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_MS_MAX, REASON_LEN_MAX};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -114,6 +116,17 @@ impl EmergencyView {
             state.rehearse_emergency(&envelope.actor, proposal, now_ms, submission.own_verdicts)?;
         if let Some(open) = found.iter().find(|found| !proposal.accepts(found.risk)) {
             return Err(open.refusal(state.generation));
+        }
+        // An emergency `clear` ends all overrides of its targets, because observers hold only those in force.
+        let remains = |target: &OverrideTarget| after.overrides.contains_key(target);
+        if command.clears_overrides()
+            && let Some(target) = command.override_targets(state).into_iter().find(remains)
+        {
+            refuse!(
+                Conflict,
+                "{target} has other overrides, and an emergency change can only clear all of them: clear yours \
+                 once there is a quorum"
+            );
         }
         let drills = state.drills.running.keys().copied();
         if self.changes.len() >= EMERGENCY_CHANGES_MAX {

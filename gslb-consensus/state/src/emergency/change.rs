@@ -5,11 +5,12 @@ use crate::command::{
     AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, SetOverride, SetWeight, TimeLimit,
 };
 use crate::{
-    AddressRange, Caller, Command, OverrideKind, OverrideTarget, Proposal, Revision, State,
-    WeightKey,
+    AddressRange, Caller, Command, Feature, OverrideKind, OverrideTarget, Proposal, Revision,
+    State, WeightKey,
 };
 use gslb_model::{EndpointId, Pool, PoolId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -65,12 +66,7 @@ impl EmergencyTarget {
     pub(super) fn of_command(command: &Command, state: &State) -> Vec<Self> {
         match command {
             Command::SetWeight(set) => vec![Self::Weight(set.key())],
-            Command::SetOverride(SetOverride { target, .. })
-            | Command::ClearOverride(ClearOverride { target, .. }) => {
-                vec![Self::Override(target.clone())]
-            }
-            Command::OverrideAddresses(change) => Self::of_endpoints(&change.endpoints(state)),
-            _ => Vec::new(),
+            other => other.override_targets(state).into_iter().map(Self::Override).collect(),
         }
     }
 
@@ -191,6 +187,14 @@ impl EmergencyChange {
         }
     }
 
+    /// Returns the kind of override that the change sets, or `None` if it sets none.
+    pub(super) fn override_kind(&self) -> Option<OverrideKind> {
+        match self.action {
+            Action::Override { kind, .. } | Action::Addresses { kind, .. } => kind,
+            Action::Weight { .. } => None,
+        }
+    }
+
     /// Returns the ordinary proposal that makes the same change.
     pub fn proposal(&self) -> Proposal {
         let (reason, for_ms) = (self.reason.clone(), self.for_ms);
@@ -221,5 +225,26 @@ impl EmergencyChange {
     pub fn for_observers(&self) -> Self {
         let (author, reason) = (String::new(), String::new());
         Self { author, reason, caller: Caller::default(), ..self.clone() }
+    }
+
+    /// Returns the copy for observers, given the committed state and all `held` changes. Observers cannot compare
+    /// authors, so a change that follows one of another author gets a unique placeholder, which makes it stack.
+    #[must_use]
+    pub fn for_observers_among<'c>(
+        &self,
+        state: &State,
+        mut held: impl Iterator<Item = &'c Arc<Self>>,
+    ) -> Self {
+        let targets = BTreeSet::from_iter(self.targets());
+        let is_shared = |other: &Arc<Self>| {
+            other.id < self.id
+                && other.author != self.author
+                && other.targets().iter().any(|target| targets.contains(target))
+        };
+        let stacks = state.has(Feature::StackedOverrides)
+            && self.override_kind().is_some()
+            && (held.any(is_shared) || targets.iter().any(|it| !state.beside(self, it).is_empty()));
+        let author = if stacks { format!("emergency change {}", self.id) } else { String::new() };
+        Self { author, ..self.for_observers() }
     }
 }

@@ -46,7 +46,10 @@ impl State {
         // All targets of a change have the same expiry.
         let mut expiry = None;
         for target in &targets {
-            expiry = after.write_setting(change, target, at);
+            match after.write_setting(change, target, at) {
+                Ok(written) => expiry = written,
+                Err(verdict) => return verdict,
+            }
         }
         if after.overrides.len() > OVERRIDES_MAX {
             let detail = format!("there would be more than {OVERRIDES_MAX} overrides");
@@ -59,10 +62,17 @@ impl State {
             return Verdict::dropped(DropCause::PoolWithoutRegion, detail);
         }
         after.reconcile_as_of(&pools, change.made_ms.min(at.now_ms), at.now_ms);
-        Arc::make_mut(&mut after.emergencies).update_targets(targets, at.now_ms, |history| {
-            (history.emergency, history.is_set_in_emergency) = (Some(change.id), true);
-            history.expiry = expiry;
+        // The history records the expiry of the override in force, which can be that of another author.
+        let (outlasted, in_force) = targets.into_iter().partition(|target| {
+            matches!(target, EmergencyTarget::Override(it)
+                if after.overrides.get(it).is_some_and(|top| top.owner != change.author))
         });
+        for (targets, is_in_force) in [(in_force, true), (outlasted, false)] {
+            Arc::make_mut(&mut after.emergencies).update_targets(targets, at.now_ms, |history| {
+                (history.emergency, history.is_set_in_emergency) = (Some(change.id), true);
+                history.expiry = if is_in_force { expiry } else { history.expiry };
+            });
+        }
         *self = after;
         Verdict::applied()
     }
@@ -80,6 +90,32 @@ impl State {
             newest.is_none_or(|id| id < change.id || (is_merged && id == change.id))
         });
         targets
+    }
+
+    /// Returns the overrides of other authors that stay on `target` when `change` is applied.
+    pub(super) fn beside(
+        &self,
+        change: &EmergencyChange,
+        target: &EmergencyTarget,
+    ) -> Vec<Override> {
+        match (target, change.override_kind()) {
+            (EmergencyTarget::Override(it), Some(kind)) => {
+                self.overrides_beside(it, kind, &change.author)
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns whether the override of `change` is still in a stack, although a later change has the same target.
+    pub(super) fn has_stacked(&self, change: &EmergencyChange, now_ms: u64) -> bool {
+        let is_own =
+            |it: &Override| it.owner == change.author && it.since_ms == change.made_ms.min(now_ms);
+        change.targets().iter().any(|target| {
+            let EmergencyTarget::Override(target) = target else { return false };
+            self.overrides
+                .get(target)
+                .is_some_and(|top| !top.stacked.is_empty() && top.all().any(is_own))
+        })
     }
 
     fn history_of(&self, target: &EmergencyTarget) -> Option<&TargetHistory> {
@@ -152,7 +188,7 @@ impl State {
         change: &EmergencyChange,
         target: &EmergencyTarget,
         at: Moment,
-    ) -> Option<SettingExpiry> {
+    ) -> Result<Option<SettingExpiry>, Verdict> {
         // A change from a clock that is ahead must not last longer than its duration.
         let since_ms = change.made_ms.min(at.now_ms);
         let expires_ms = change.for_ms.map(|for_ms| since_ms.saturating_add(for_ms));
@@ -173,23 +209,20 @@ impl State {
                     expires_ms.map(|at_ms| WeightExpiry { at_ms, previous: previous.clone() });
                 Arc::make_mut(&mut self.weights).set(key.clone(), runtime, *is_dial, expiry);
             }
-            (
-                Action::Override { kind, .. } | Action::Addresses { kind, .. },
-                EmergencyTarget::Override(target),
-            ) => {
-                let (overrides, reason) =
-                    (Arc::make_mut(&mut self.overrides), change.reason.clone());
-                if let Some(kind) = *kind {
-                    let new =
-                        Override { kind, reason, owner: author, since_ms, expires_ms, changed };
-                    overrides.insert(target.clone(), new);
-                } else {
-                    overrides.remove(target);
+            (_, EmergencyTarget::Override(target)) => match change.override_kind() {
+                Some(kind) => {
+                    let (reason, owner, rest) =
+                        (change.reason.clone(), author, Override::anonymous(kind));
+                    let new = Override { reason, owner, since_ms, expires_ms, changed, ..rest };
+                    if let Err(Reply::Refused { message, .. }) = self.add_override(target, new) {
+                        return Err(Verdict::dropped(DropCause::TooManyOverrides, message));
+                    }
                 }
-            }
+                None => self.put_overrides(target, Vec::new()),
+            },
             (_, EmergencyTarget::Weight(_)) => {}
         }
-        Some(SettingExpiry::new(expires_ms?, changed, previous.as_ref()))
+        Ok(expires_ms.map(|at_ms| SettingExpiry::new(at_ms, changed, previous.as_ref())))
     }
 
     /// Ends the emergency settings that an expired change had replaced, so that they do not return. Ordinary settings
@@ -203,6 +236,14 @@ impl State {
     ) {
         let mut ended = targets.clone();
         ended.retain(|target| self.history_of(target).is_some_and(|it| it.is_set_in_emergency));
+        // A target with overrides of other authors stays out.
+        ended.retain(|target| match (target, self.beside(change, target)) {
+            (EmergencyTarget::Override(target), others) if !others.is_empty() => {
+                self.put_overrides(target, others);
+                false
+            }
+            _ => true,
+        });
         self.end_settings(&ended, expires_ms, now_ms);
         Arc::make_mut(&mut self.emergencies)
             .update_targets(targets, now_ms, |history| history.emergency = Some(change.id));

@@ -57,7 +57,8 @@ impl EmergencyView {
             .collect();
         let pending = changes.into_iter().zip(verdicts).map(|(change, verdict)| {
             let is_replaced = verdict.outcome == Outcome::Applied
-                && state.unsuperseded_targets(change, true).is_empty();
+                && state.unsuperseded_targets(change, true).is_empty()
+                && !state.has_stacked(change, now_ms);
             let Verdict { outcome, detail } =
                 if is_replaced { Verdict::superseded() } else { verdict };
             PendingChange { change: Arc::clone(change), outcome, detail }

@@ -65,8 +65,7 @@ impl From<&Override> for OverrideEffect {
 impl From<OverrideEffect> for Override {
     fn from(value: OverrideEffect) -> Self {
         let OverrideEffect { kind, since_ms, expires_ms, changed } = value;
-        let (reason, owner) = (String::new(), String::new());
-        Self { kind, reason, owner, since_ms, expires_ms, changed }
+        Self { since_ms, expires_ms, changed, ..Self::anonymous(kind) }
     }
 }
 

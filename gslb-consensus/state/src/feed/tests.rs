@@ -114,12 +114,10 @@ fn feed_omits_data_that_answers_do_not_need() {
     let up = Health::new(false, 5);
     Arc::make_mut(&mut state.health).agreed.insert("web-1".parse().unwrap(), up);
     let over = Override {
-        kind: OverrideKind::Drain,
         reason: "secret reason".to_owned(),
         owner: "secret owner".to_owned(),
         since_ms: 1,
-        expires_ms: None,
-        changed: Revision::default(),
+        ..Override::anonymous(OverrideKind::Drain)
     };
     Arc::make_mut(&mut state.overrides).insert(region("eu"), over);
     Arc::make_mut(&mut state.weights).regions.insert("eu".parse().unwrap(), weight(7, 9));
@@ -364,9 +362,7 @@ fn partial_state_tracks_drains_and_skips_large_zones() {
     assert_eq!(partial.config.pools, sender.config.pools);
 
     let before = sender.clone();
-    let (kind, changed) = (OverrideKind::Drain, Revision::default());
-    let (reason, owner) = (String::new(), String::new());
-    let drained = Override { kind, reason, owner, since_ms: 1, expires_ms: None, changed };
+    let drained = Override { since_ms: 1, ..Override::anonymous(OverrideKind::Drain) };
     Arc::make_mut(&mut sender.overrides).insert(endpoint("f1"), drained);
     sender.index += 1;
     let partial = take_all(&mut assembly, delta(&before, &sender)).unwrap().unwrap();

@@ -45,7 +45,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Health, Override, OverrideKind, OverrideTarget, Revision};
+    use crate::{Health, Override, OverrideKind, OverrideTarget};
     use gslb_model::{Endpoint, EndpointMonitor, Target};
     use std::sync::Arc;
 
@@ -74,14 +74,7 @@ mod tests {
             agreed.insert(id.parse().unwrap(), Health::new(false, *since_ms));
         }
         for id in drained {
-            let drain = Override {
-                kind: OverrideKind::Drain,
-                reason: String::new(),
-                owner: String::new(),
-                since_ms: 0,
-                expires_ms: None,
-                changed: Revision::default(),
-            };
+            let drain = Override::anonymous(OverrideKind::Drain);
             let target = OverrideTarget::Endpoint(id.parse().unwrap());
             Arc::make_mut(&mut state.overrides).insert(target, drain);
         }

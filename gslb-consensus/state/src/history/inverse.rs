@@ -1,6 +1,7 @@
 //! Inverse commands for changes other than configurations, such as weights, overrides, rules, schedules and users.
 
 use super::revert::{Revert, RevertTarget};
+use crate::command::RestoreOverrides;
 use crate::formats::{Encoding, extensible, oldest};
 use crate::tsig::KEY_ACTOR;
 use crate::{
@@ -84,7 +85,10 @@ impl State {
         if !self.has(Feature::Undo) {
             return;
         }
-        let Some(inverse) = proposal.command.inverse(before) else { return };
+        let restore = RestoreOverrides::undoing(&proposal.command, before, self);
+        let inverse =
+            restore.map(Command::RestoreOverrides).or_else(|| proposal.command.inverse(before));
+        let Some(inverse) = inverse else { return };
         let (_, after) = proposal.command.before_and_after(before, self);
         let bytes = oldest(&inverse, |command, bytes| {
             bytes.extend(command.kind().to_le_bytes());
@@ -115,6 +119,7 @@ impl State {
                     | Command::SetOverride(_)
                     | Command::ClearOverride(_)
                     | Command::OverrideAddresses(_)
+                    | Command::RestoreOverrides(_)
             )
         )
     }
@@ -139,11 +144,19 @@ impl State {
         revert: &Revert,
     ) -> Result<Proposal, Reply> {
         let command = match inverse.command() {
+            Ok(Command::RestoreOverrides(all)) => Command::RestoreOverrides(all.in_state(self)),
             Ok(command) => command.later_by(self.time_ms.saturating_sub(inverse.at_ms)),
             Err(error) => refuse!(Invalid, error.to_string()),
         };
         let (now, _) = command.change().before_and_after(self, self);
-        if now != inverse.after {
+        let (has_changed, is_over) = match &command {
+            Command::RestoreOverrides(undo) => (undo.conflicts_with(self), undo.is_empty()),
+            Command::ClearOverride(clear) => {
+                (now != inverse.after, !self.overrides.contains_key(&clear.target))
+            }
+            _ => (now != inverse.after, false),
+        };
+        if has_changed {
             refuse!(
                 Conflict,
                 "{} ({}) was changed since, or undone: it is now {now}, not {}",
@@ -152,9 +165,7 @@ impl State {
                 inverse.after
             );
         }
-        if let Command::ClearOverride(clear) = &command
-            && !self.overrides.contains_key(&clear.target)
-        {
+        if is_over {
             let (revision, change) = (inverse.revision, &inverse.change);
             refuse!(
                 NotFound,
@@ -167,6 +178,10 @@ impl State {
         if reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
         }
+        let command = match command {
+            Command::RestoreOverrides(_) => command,
+            other => RestoreOverrides::upgrade(other, self, &inverse.actor)?,
+        };
         Ok(Proposal { override_safety: overrules.then_some(reason), ..Proposal::from(command) })
     }
 }

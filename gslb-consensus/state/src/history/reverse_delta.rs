@@ -11,6 +11,7 @@ use crate::{ChunkBytes, Feature, Override, OverrideTarget, RuntimeWeight, State}
 use gslb_model::Config;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::iter::repeat;
 
 /// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
 /// with a new format generation.
@@ -96,7 +97,9 @@ impl DroppedSettings {
     }
 
     pub(super) fn describe(&self) -> Vec<String> {
-        let overrides = self.overrides.iter().map(|(target, entry)| {
+        let overrides =
+            self.overrides.iter().flat_map(|(target, top)| repeat(target).zip(top.all()));
+        let overrides = overrides.map(|(target, entry)| {
             format!("the {} on {target} (by {}: {})", entry.kind, entry.owner, entry.reason)
         });
         let weights = self.weights.iter().map(|(key, (runtime, _))| {

@@ -198,12 +198,8 @@ impl State {
         if !is_free || !target.exists(&self.config) {
             return;
         }
-        let shift_expiry =
-            |ends_ms: u64| self.time_ms.saturating_add(ends_ms.saturating_sub(ended_ms));
-        let (expires_ms, changed) = (dropped.expires_ms.map(shift_expiry), self.revision());
         let change = format!("{} {target} is back in effect", dropped.kind);
-        Arc::make_mut(&mut self.overrides)
-            .insert(target.clone(), Override { expires_ms, changed, ..dropped });
+        self.put_back(&target, dropped, ended_ms);
         let after = self.describe_override(&target);
         self.audit_action(AuditEntry { after, ..cluster_action(change, NONE.to_owned()) });
     }

@@ -202,6 +202,7 @@ impl State {
                 // A shift never sends clients to a pool that is down.
                 Command::ClearOverride(_) | Command::ShiftPool(_) => false,
                 Command::OverrideAddresses(change) => !change.only_clears(),
+                Command::RestoreOverrides(restore) => !restore.only_clears(),
                 other => other.moves_traffic(),
             },
             _ => matches!(
@@ -277,8 +278,10 @@ impl State {
             ". If that is intended, an admin can use --override-safety --reason",
             ". If that is meant, an admin goes on with --override-safety --reason"
         );
-        let is_override =
-            matches!(command, Command::SetOverride(_) | Command::OverrideAddresses(_));
+        let is_override = matches!(
+            command,
+            Command::SetOverride(_) | Command::OverrideAddresses(_) | Command::RestoreOverrides(_)
+        );
         let risk = if is_override && left != Remaining::Down {
             Risk::StandbyOnly
         } else {

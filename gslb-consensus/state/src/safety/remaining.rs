@@ -130,7 +130,7 @@ impl State {
         // Count a fallback only if the command is an override. A weight or a drill leaves the region up, so the
         // fallback would not be served.
         let has_fallback = |name: &Arc<SteeredName>| {
-            matches!(command, Command::SetOverride(_))
+            matches!(command, Command::SetOverride(_) | Command::RestoreOverrides(_))
                 && matches!(self.all_down(name), AllDown::Fallback(_))
         };
         if names.peek().is_none() || names.any(has_fallback) {
@@ -161,19 +161,23 @@ impl State {
 /// Returns the region that a command takes out and its pool (`None` for all pools). Returns `None` if the command takes
 /// no region out.
 fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
-    match command {
+    let target = match command {
         Command::SetWeight(SetWeight { region, pool, weight: Some(0), .. })
-        | Command::StartDrill(StartDrill { region, pool, .. }) => Some((region, pool.as_ref())),
+        | Command::StartDrill(StartDrill { region, pool, .. }) => {
+            return Some((region, pool.as_ref()));
+        }
         Command::SetOverride(SetOverride { target, kind, .. })
             if *kind != OverrideKind::ForceUp =>
         {
-            match target {
-                OverrideTarget::Region(region) => Some((region, None)),
-                OverrideTarget::Pool(pool, region) => Some((region, Some(pool))),
-                OverrideTarget::Endpoint(_) => None,
-            }
+            target
         }
-        _ => None,
+        Command::RestoreOverrides(restore) => restore.taken_out()?,
+        _ => return None,
+    };
+    match target {
+        OverrideTarget::Region(region) => Some((region, None)),
+        OverrideTarget::Pool(pool, region) => Some((region, Some(pool))),
+        OverrideTarget::Endpoint(_) => None,
     }
 }
 

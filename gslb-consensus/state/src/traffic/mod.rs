@@ -19,6 +19,7 @@ mod set_load_shedding;
 mod set_override;
 mod set_weight;
 mod shift_pool;
+mod stack;
 mod weight_expiry;
 
 #[cfg(test)]
@@ -46,5 +47,6 @@ pub use set_weight::{AfterExpiry, SetWeight, TimeLimit};
 pub use shift_pool::{ShiftPool, ShiftTo};
 pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
+pub use stack::RestoreOverrides;
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

@@ -1,8 +1,9 @@
 //! Health overrides, each with a reason, an owner and an optional expiry.
 
 use super::{ClearOverride, OverrideAddresses, SetOverride};
-use crate::command::change::{Scope, or_none};
+use crate::command::change::{Scope, Sender, or_none};
 use crate::expiry::Expired;
+use crate::formats::optional;
 use crate::{Command, Feature, Reply, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
 use gslb_model::{Config, EndpointId, PoolId, RegionId};
@@ -10,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+
+/// Maximum number of different overrides that an audit record describes.
+const DESCRIBED_MAX: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OverrideTarget {
@@ -38,9 +42,36 @@ pub struct Override {
     pub expires_ms: Option<u64>,
     /// Revision at which the override was set, used for compare-and-set.
     pub changed: Revision,
+    /// The overrides of other authors on the same target. None of them outlasts this one, or has a stack of its own.
+    #[serde(with = "optional")]
+    pub stacked: Vec<Self>,
 }
 
 impl Override {
+    /// Returns an override without an author, a reason or an expiry.
+    pub fn anonymous(kind: OverrideKind) -> Self {
+        let (reason, owner, since_ms, expires_ms, changed, stacked) = Default::default();
+        Self { kind, reason, owner, since_ms, expires_ms, changed, stacked }
+    }
+
+    /// Returns an override that the current command sets for `for_ms`, or until it is cleared.
+    pub(super) fn new(
+        kind: OverrideKind,
+        reason: &str,
+        for_ms: Option<u64>,
+        state: &State,
+        by: Sender<'_>,
+    ) -> Self {
+        Self {
+            reason: reason.to_owned(),
+            owner: by.name.to_owned(),
+            since_ms: state.time_ms,
+            expires_ms: for_ms.map(|ms| state.time_ms.saturating_add(ms)),
+            changed: state.revision(),
+            ..Self::anonymous(kind)
+        }
+    }
+
     pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
         self.expires_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }
@@ -50,7 +81,7 @@ impl Override {
         self.expires_ms.is_none() && now_ms.saturating_sub(self.since_ms) > OVERRIDE_MS_MAX
     }
 
-    fn describe(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let end = match self.expires_ms {
             Some(at) => format!("until {at} ms"),
             None => "until cleared".to_owned(),
@@ -65,6 +96,14 @@ impl OverrideTarget {
             Self::Region(id) => config.regions.contains_key(id),
             Self::Endpoint(id) => config.endpoint(id).is_some(),
             Self::Pool(pool, region) => config.pool_reaches(pool, region),
+        }
+    }
+
+    /// Returns the name of the target in a list, where an endpoint is just its ID.
+    pub fn in_list(&self) -> String {
+        match self {
+            Self::Endpoint(id) => id.to_string(),
+            other => other.to_string(),
         }
     }
 
@@ -125,21 +164,32 @@ impl State {
         Some(OverrideTarget::Endpoint(endpoint.id.clone()))
     }
 
+    /// Iterates over all overrides, including the stacked ones.
+    pub fn all_overrides(&self) -> impl Iterator<Item = (&OverrideTarget, &Override)> + Clone {
+        self.overrides.iter().flat_map(|(target, top)| top.all().map(move |entry| (target, entry)))
+    }
+
     pub(crate) fn next_override_expiry(&self) -> Option<u64> {
-        self.overrides.values().filter_map(|entry| entry.expires_ms).min()
+        self.all_overrides().filter_map(|(_, entry)| entry.expires_ms).min()
     }
 
     pub(crate) fn expire_overrides(&mut self) -> Vec<Expired> {
         let now = self.time_ms;
         let has_ended = |o: &Override| o.expires_ms.is_some_and(|at| at <= now);
-        let ended = self.overrides.iter().filter(|(_, entry)| has_ended(entry));
+        let ended = self.all_overrides().filter(|(_, entry)| has_ended(entry));
         let scopes: Vec<Scope> = ended.clone().map(|(target, _)| target.scope(self)).collect();
         let expired = |(targets, entry): (String, &Override)| {
-            Expired::removed(format!("{} {targets}", entry.kind), entry.describe())
+            let mut staying = self.overrides.values().filter(|top| !has_ended(top));
+            let after = staying.find(|top| top.stacked.contains(entry)).map(Override::describe);
+            let object = format!("{} {targets}", entry.kind);
+            Expired { object, before: entry.describe(), after: or_none(after) }
         };
         let ended: Vec<Expired> = self.group_overrides(ended).into_iter().map(expired).collect();
         if !ended.is_empty() {
-            Arc::make_mut(&mut self.overrides).retain(|_, o| !has_ended(o));
+            Arc::make_mut(&mut self.overrides).retain(|_, top| {
+                top.stacked.retain(|entry| !has_ended(entry));
+                !has_ended(top)
+            });
             match scopes.as_slice() {
                 [one] => self.reconcile_pools(one),
                 _ => self.reconcile_pools(&Scope::Cluster),
@@ -176,9 +226,25 @@ impl State {
         described.collect()
     }
 
-    /// Describes an override for the audit trail. Returns "none" if it does not exist.
+    /// Describes the overrides of a target for the audit trail. Returns "none" if it has none.
     pub(crate) fn describe_override(&self, target: &OverrideTarget) -> String {
-        or_none(self.overrides.get(target).map(Override::describe))
+        let describe = |top: &Override| Vec::from_iter(top.all().map(Override::describe));
+        or_none(self.overrides.get(target).map(|top| describe(top).join("; and ")))
+    }
+
+    /// Describes the overrides of several targets for the audit trail. Targets with the same overrides share an entry.
+    pub(super) fn describe_overrides(&self, targets: &[OverrideTarget]) -> String {
+        let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for target in targets {
+            groups.entry(self.describe_override(target)).or_default().push(target.in_list());
+        }
+        let describe = |(text, names): (&String, &Vec<String>)| {
+            format!("{}: {text}", OverrideAddresses::list(names))
+        };
+        let mut parts: Vec<String> = groups.iter().take(DESCRIBED_MAX).map(describe).collect();
+        let omitted: usize = groups.values().skip(DESCRIBED_MAX).map(Vec::len).sum();
+        parts.extend((omitted > 0).then(|| format!("{omitted} more with other overrides")));
+        parts.join("; ")
     }
 
     pub(super) fn override_command(&self, target: &OverrideTarget) -> Command {
@@ -198,6 +264,6 @@ impl State {
         &self,
         target: &OverrideTarget,
     ) -> (String, Option<Revision>) {
-        (format!("override on {target}"), self.overrides.get(target).map(|entry| entry.changed))
+        (format!("override on {target}"), self.newest_override(target))
     }
 }

@@ -5,7 +5,6 @@ use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{OVERRIDE_MS_MAX, OVERRIDES_MAX, REASON_LEN_MAX};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetOverride {
@@ -27,15 +26,8 @@ impl Change for SetOverride {
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check(state)?;
-        let new = Override {
-            kind: self.kind,
-            reason: self.reason.clone(),
-            owner: by.name.to_owned(),
-            since_ms: state.time_ms,
-            expires_ms: self.for_ms.map(|ms| state.time_ms.saturating_add(ms)),
-            changed: state.revision(),
-        };
-        Arc::make_mut(&mut state.overrides).insert(self.target.clone(), new);
+        let new = Override::new(self.kind, &self.reason, self.for_ms, state, by);
+        state.add_override(&self.target, new)?;
         Ok(None)
     }
 }

@@ -210,6 +210,48 @@ pub struct OverrideLine {
     /// The revision at which the override was set. Pass this value to `--expect`.
     #[serde(with = "revision")]
     pub changed: Revision,
+    /// The overrides that other users have set on the same target. None of them outlasts this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stacked: Vec<StackedOverride>,
+}
+
+/// A drain or forced-down state on a target that has another one in force.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StackedOverride {
+    /// The kind of override.
+    pub kind: OverrideWord,
+    /// The reason given for the override.
+    pub reason: String,
+    /// The user who set the override.
+    pub owner: String,
+    /// The time at which the override was set, in ms since 1970.
+    pub since_ms: u64,
+    /// The expiry time, in ms since 1970; null if the override lasts until it is cleared.
+    pub expires_ms: Option<u64>,
+    /// The revision at which the override was set. Pass this value to `clear --expect`.
+    #[serde(with = "revision")]
+    pub changed: Revision,
+}
+
+impl From<&gslb_state::Override> for StackedOverride {
+    fn from(set: &gslb_state::Override) -> Self {
+        let gslb_state::Override { kind, reason, owner, since_ms, expires_ms, changed, .. } =
+            set.clone();
+        Self { kind: kind.into(), reason, owner, since_ms, expires_ms, changed }
+    }
+}
+
+impl OverrideLine {
+    /// Returns one line for this override, and one for each that is stacked with it.
+    pub fn unstacked(&self) -> Vec<Self> {
+        let top = Self { stacked: Vec::new(), ..self.clone() };
+        let line = |stacked: &StackedOverride| {
+            let StackedOverride { kind, reason, owner, since_ms, expires_ms, changed } =
+                stacked.clone();
+            Self { kind, reason, owner, since_ms, expires_ms, changed, ..top.clone() }
+        };
+        std::iter::once(top.clone()).chain(self.stacked.iter().map(line)).collect()
+    }
 }
 
 /// The progress of an endpoint that is still down although its probes succeed again.

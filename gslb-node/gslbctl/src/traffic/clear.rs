@@ -10,6 +10,8 @@ use gslb_api::{ChangeRequest, ClearRequest};
 /// End a drain or forced state, so that health checks determine the state again.
 #[derive(Debug, Args)]
 #[command(aliases = ["undrain", "unforce"], after_help = "\
+The command ends the overrides of all authors. With --expect, it ends only the one that was set at that revision.
+
 If the region has a runtime weight but no drain or forced state, the command clears that weight, like `set-weight \
 --clear`. If there is nothing to clear, the command succeeds and lists any other settings of the target.
 

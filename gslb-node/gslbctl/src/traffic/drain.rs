@@ -9,7 +9,8 @@ use gslb_api::OverrideWord;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 New clients go to other regions or endpoints. Existing connections are not affected, and resolvers keep a cached \
-answer until its TTL expires. The drain ends after the time given with --for, or when you run `gslbctl clear`.
+answer until its TTL expires. The drain ends after the time given with --for, or when you run `gslbctl clear`. It \
+replaces your own earlier drain, but not that of another author: the target stays out until the last one ends.
 
 An address or prefix covers every endpoint that has it, in all pools and regions, as one change.
 

@@ -13,6 +13,8 @@ If several overrides apply to an endpoint, the most specific one wins: first the
 pool in the region, then that of the region. However, a drain or `force down` always wins over a more specific \
 `force up`.
 
+A target has one row for each author. It stays out until the last drain or `force down` ends.
+
 Examples:
   gslbctl overrides
   gslbctl overrides --json | jq '.[].target'")]
@@ -36,7 +38,7 @@ impl Overrides {
 fn table(overrides: &[OverrideLine], now_ms: u64) -> Table {
     let headings = ["TARGET", "SAYS", "LEFT", "SINCE", "WHO", "WHY"];
     let mut table = Table::new(&headings).optional(&["SINCE"]).if_empty("no overrides");
-    for entry in overrides {
+    for entry in &Vec::from_iter(overrides.iter().flat_map(OverrideLine::unstacked)) {
         let (kind, since) = (Cell::new(Tone::Warn, word(entry.kind)), ago(entry.since_ms, now_ms));
         table.row(&[
             &target(entry),
@@ -66,8 +68,12 @@ pub(crate) fn word(kind: OverrideWord) -> &'static str {
     }
 }
 
-/// Describes an override for use in a sentence: its kind, owner, remaining time and reason.
+/// Describes the overrides of a target for use in a sentence: the kind, owner, remaining time and reason of each.
 pub(crate) fn describe_override(entry: &OverrideLine, now_ms: u64) -> String {
+    Vec::from_iter(entry.unstacked().iter().map(|it| describe_one(it, now_ms))).join("; also ")
+}
+
+fn describe_one(entry: &OverrideLine, now_ms: u64) -> String {
     let left = time_left(entry, now_ms);
     let ends = if entry.expires_ms.is_some() { format!("{left} left") } else { left };
     // An observer receives neither owners nor reasons.
@@ -104,6 +110,19 @@ region fra       drained  until cleared  1m ago  ann  CHG-1
 pool web in fra  drained  1h 59m         1m ago  ann  CHG-1
 ";
         assert_eq!(text, expected);
+    }
+
+    #[test]
+    fn stacked_overrides_are_all_listed() {
+        let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"INC-1","owner":"ann",
+            "since_ms":0,"expires_ms":null,"changed":"1.41","stacked":[{"kind":"force_down","reason":"CHG-2",
+            "owner":"bob","since_ms":0,"expires_ms":60000,"changed":"1.42"}]}"#;
+        let drain: OverrideLine = serde_json::from_str(drain).unwrap();
+        let expected =
+            "drained by ann (until cleared): INC-1; also forced down by bob (1m left): CHG-2";
+        assert_eq!(describe_override(&drain, 0), expected);
+        let text = table(&[drain], 0).render(false);
+        assert!(text.contains("ann  INC-1\nregion fra  forced down  1m"), "{text}");
     }
 
     #[test]

@@ -21,16 +21,14 @@ pub(crate) fn covered_endpoints(state: &State, command: &Command) -> Vec<String>
 
 /// Returns notes that list the covered endpoints, the overrides that end, and anything that limits the effect of the
 /// change.
-pub(crate) fn address_notes(state: &State, command: &Command) -> Vec<String> {
+pub(crate) fn address_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
     let Command::OverrideAddresses(change) = command else { return Vec::new() };
     let (covered, shared): (Vec<_>, Vec<_>) =
         change.matches(state).into_iter().partition(AddressMatch::is_covered);
     let endpoints = change.endpoints(state);
     let mut notes = endpoint_list(state, &endpoints);
-    let own = endpoints.iter().filter_map(|id| Some((id, own_override(state, id)?)));
     let is_clear = change.action == AddressAction::Clear;
-    let verb = if is_clear { "ends" } else { "replaces" };
-    notes.extend(by_override(own).map(|text| format!("this {verb} {text}")));
+    notes.extend(ended_and_remaining(state, after, command));
     let mut ids: Vec<&EndpointId> = shared.iter().map(|found| &found.endpoint.id).collect();
     ids.retain(|id| !is_clear || own_override(state, id).is_some());
     if !ids.is_empty() {
@@ -124,14 +122,26 @@ fn range_argument(state: &State, set: &Override) -> Option<String> {
     Some(pool.map_or(range.to_owned(), |pool| format!("{range} --pool {pool}")))
 }
 
+/// Returns notes about the overrides that a change of several targets ends, and about those that remain in `after`.
+pub(super) fn ended_and_remaining(state: &State, after: &State, command: &Command) -> Vec<String> {
+    let (mut ended, mut remaining) = (Vec::new(), Vec::new());
+    for target in command.override_targets(state) {
+        let staying = after.overrides_on(&target);
+        for set in state.overrides_on(&target) {
+            let list = if staying.contains(&set) { &mut remaining } else { &mut ended };
+            list.push((target.in_list(), set));
+        }
+    }
+    let verb = if command.clears_overrides() { "ends" } else { "replaces" };
+    let ended = by_override(ended).map(|text| format!("this {verb} {text}"));
+    ended.chain(by_override(remaining).map(|text| format!("{text} remains"))).collect()
+}
+
 /// Describes each distinct override together with its endpoints, such as `the drain on a, b (by ann: CHG-1)`.
-fn by_override<'a>(
-    overrides: impl Iterator<Item = (&'a EndpointId, &'a Override)>,
-) -> impl Iterator<Item = String> {
-    let mut groups: BTreeMap<(String, &str, &str), Vec<&EndpointId>> = BTreeMap::new();
+fn by_override(overrides: Vec<(String, Override)>) -> impl Iterator<Item = String> {
+    let mut groups: BTreeMap<(String, String, String), Vec<String>> = BTreeMap::new();
     for (id, set) in overrides {
-        let key = (set.kind.to_string(), set.owner.as_str(), set.reason.as_str());
-        groups.entry(key).or_default().push(id);
+        groups.entry((set.kind.to_string(), set.owner, set.reason)).or_default().push(id);
     }
     groups.into_iter().map(|((kind, owner, reason), ids)| {
         format!("the {kind} on {} (by {owner}: {reason})", OverrideAddresses::list(&ids))
@@ -168,6 +178,7 @@ fn rest_of_change(state: &State, cleared: &[EndpointId]) -> Vec<String> {
         _ => None,
     });
     let rest = rest.filter(|(id, _)| cleared.binary_search(id).is_err());
+    let rest = rest.map(|(id, set)| (id.to_string(), set.clone())).collect();
     by_override(rest).map(|text| format!("{text} remains")).collect()
 }
 

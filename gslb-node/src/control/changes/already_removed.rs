@@ -53,7 +53,8 @@ pub(crate) fn already_cleared(
     let unseen = "there is no quorum: unreachable nodes may have an override that this node has not seen, and this \
                   command does not clear it";
     let mut notes =
-        [vec![already_ended_note(&state, proposal)?], notes(&state, &proposal.command)].concat();
+        [vec![already_ended_note(&state, proposal)?], notes(&state, None, &proposal.command)]
+            .concat();
     notes.push(unseen.to_owned());
     let cancels = already_ended_note(&cluster.state_with_unconfirmed(), proposal).is_none();
     Some((
@@ -95,7 +96,7 @@ pub(crate) async fn already_removed(
         (_, Err(_)) => None,
     };
     let (proposal, note) = found.ok_or(refusal)?;
-    let notes = [vec![note], notes(&state, &proposal.command)].concat();
+    let notes = [vec![note], notes(&state, None, &proposal.command)].concat();
     Ok(AlreadyRemoved { proposal, revision: state.revision(), notes })
 }
 

@@ -10,6 +10,7 @@ use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::capacity::projection::settled;
 use crate::capacity::uniform::UniformDemand;
 use crate::context::now_ms;
+use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use crate::control::status::clients::clients_now;
 use gslb_api::{ClientsNow, Effect, RegionLoad, RegionShare, StayingNames};
@@ -18,7 +19,7 @@ use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::AddressAction;
-use gslb_state::{Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
+use gslb_state::{Command, OverrideKind, OverrideTarget, Revision, State};
 use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,9 +48,10 @@ impl Changes {
     pub(crate) async fn summary(
         &self,
         before: Arc<State>,
-        proposal: Proposal,
+        case: &Case,
         revision: Revision,
     ) -> Summary {
+        let proposal = &case.proposal;
         if affected_region(&before, &proposal.command).is_none()
             && !matches!(proposal.command, Command::AcceptBrake(_) | Command::OverrideAddresses(_))
         {
@@ -60,20 +62,21 @@ impl Changes {
         if before.revision() >= revision {
             return Summary::default();
         }
-        let Some(before) = self.prior_state(before, &proposal, revision).await else {
+        let Some(before) = self.prior_state(before, case, revision).await else {
             return Summary { is_incomplete: true, ..Summary::default() };
         };
-        self.summary_on(before, proposal).await
+        self.summary_on(before, case).await
     }
 
     /// Summarizes the effect that a command has on the state `before`.
-    pub(super) async fn summary_on(&self, before: Arc<State>, proposal: Proposal) -> Summary {
+    pub(super) async fn summary_on(&self, before: Arc<State>, case: &Case) -> Summary {
+        let (actor, proposal) = (case.operator.principal.name.clone(), case.proposal.clone());
         let region = affected_region(&before, &proposal.command);
         let (now, command) = (before.without_slow_starts(), proposal.command.clone());
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
             move || {
-                let (after, _) = now.rehearse("", &proposal, now_ms(&now)).ok()?;
+                let (after, _) = now.rehearse(&actor, &proposal, now_ms(&now)).ok()?;
                 let [_, after] = settled(&now, &after, &proposal.command);
                 Some((staying_after(&now, &after, region.as_ref()), after))
             }

@@ -84,7 +84,7 @@ pub(crate) async fn emergency_change(
     let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
     let receipt = cluster.submit_emergency(request).await.map_err(api_error)?;
     let before = receipt.plan.before;
-    let summary = changes.summary_on(Arc::clone(&before), case.proposal.clone()).await;
+    let summary = changes.summary_on(Arc::clone(&before), &case).await;
     let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
     applied.notes.extend(caveats::notes(&changes.context));
     Ok(Applied { emergency: Some(delivery(receipt.plan.change.id, receipt.nodes)), ..applied })
@@ -132,7 +132,7 @@ async fn commit_change(
     let mut case = Case::new(Arc::clone(&before), proposal, operator);
     let (revision, id) = case.commit(changes).await?;
     case.report.notes.extend(split_note(&changes.context));
-    let summary = changes.summary(before, case.proposal.clone(), revision).await;
+    let summary = changes.summary(before, &case, revision).await;
     Ok(Json(Applied { id, ..reply(case, revision, summary) }))
 }
 
@@ -141,9 +141,10 @@ fn reply(
     revision: Revision,
     Summary { effect, stays, is_incomplete }: Summary,
 ) -> Applied {
-    let Case { before, command, proposal, report, .. } = case;
+    let Case { before, after, command, proposal, report, .. } = case;
     let mut notes =
-        [notes(&before, &command), report.notes, StayingNames::describe(&stays)].concat();
+        [notes(&before, after.as_ref(), &command), report.notes, StayingNames::describe(&stays)]
+            .concat();
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
     let endpoints = covered_endpoints(&before, &command);
     Applied { effect, notes, stays, endpoints, ..Applied::new(revision, proposal.summary()) }
@@ -180,16 +181,11 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
     Ok(steps(changes, request, None)?.proposal)
 }
 
-pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
-    let notes = [
-        weight_notes,
-        shift_notes,
-        override_notes,
-        address_notes,
-        site_notes,
-        shared_notes,
-        disable_notes,
-        grant_notes,
-    ];
-    notes.into_iter().flat_map(|notes| notes(state, command)).collect()
+/// Returns the notes for the caller of `command`, which turns `state` into `after`.
+pub(crate) fn notes(state: &State, after: Option<&State>, command: &Command) -> Vec<String> {
+    // A command without a result is refused or repeated, so it ends no override.
+    let after = after.unwrap_or(state);
+    let of_overrides = [override_notes, address_notes].map(|notes| notes(state, after, command));
+    let others = [weight_notes, shift_notes, site_notes, shared_notes, disable_notes, grant_notes];
+    of_overrides.into_iter().chain(others.map(|notes| notes(state, command))).flatten().collect()
 }

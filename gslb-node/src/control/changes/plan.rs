@@ -113,7 +113,11 @@ fn verdict(case: &Case) -> Result<PlanReply> {
     Ok(PlanReply {
         change: Proposal { command: command.clone(), ..case.proposal.clone() }.summary(),
         revision: before.revision(),
-        notes: [make::notes(before, command), freeze_warnings(before, now_ms(before))].concat(),
+        notes: [
+            make::notes(before, case.after.as_ref(), command),
+            freeze_warnings(before, now_ms(before)),
+        ]
+        .concat(),
         endpoints: covered_endpoints(before, command),
         refused: case.refused(),
         findings: case.findings(),

@@ -3,7 +3,8 @@
 //! A follower may lag, so its state at the time of a request can lack earlier changes.
 
 use super::Changes;
-use gslb_state::{Proposal, Revision, State};
+use crate::control::admission::Case;
+use gslb_state::{Revision, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -19,7 +20,7 @@ impl Changes {
     pub(crate) async fn prior_state(
         &self,
         seen: Arc<State>,
-        proposal: &Proposal,
+        case: &Case,
         revision: Revision,
     ) -> Option<Arc<State>> {
         let latest = self.context.cluster.state();
@@ -33,9 +34,9 @@ impl Changes {
             Some(Arc::clone(&state))
         };
         let committed = timeout(CATCH_UP_TIMEOUT, applied).await.ok()??;
-        let proposal = proposal.clone();
+        let (actor, proposal) = (case.operator.principal.name.clone(), case.proposal.clone());
         let verify = move || {
-            let expected = prior.dry_run(&proposal).ok()?;
+            let expected = prior.dry_run_as(&actor, &proposal).ok()?;
             steer_alike(&expected, &committed).then_some(prior)
         };
         self.summaries.compute(verify).await?
@@ -62,6 +63,8 @@ fn steer_alike(one: &State, other: &State) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use super::{Arc, Case};
+    use crate::context::Operator;
     use crate::control::tests::test_node::{TestNode, traffic_file};
     use gslb_consensus::raft::Origin;
     use gslb_state::command::SetWeight;
@@ -89,9 +92,10 @@ mod tests {
         let (revision, _) =
             node.control.features.context.commit(own.clone(), Origin::new("ann")).await.unwrap();
 
-        let summary = node.control.changes.summary(stale, own.clone(), revision).await;
+        let own = Case::new(Arc::clone(&stale), own, Operator::leader());
+        let summary = node.control.changes.summary(stale, &own, revision).await;
         assert!(summary.effect.is_none() && summary.is_incomplete);
-        let summary = node.control.changes.summary(current, own, revision).await;
+        let summary = node.control.changes.summary(current, &own, revision).await;
         assert!(summary.effect.is_some() && !summary.is_incomplete);
     }
 }

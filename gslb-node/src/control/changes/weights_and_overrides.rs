@@ -98,24 +98,27 @@ fn expiry_note(state: &State, set: &SetWeight) -> Option<String> {
     Some(format!("after {duration}, {region} returns to {previous}"))
 }
 
-/// Returns notes for a caller that sets or clears an override. The notes name the override that is replaced or ended,
-/// and anything that limits the effect of the change.
-pub(crate) fn override_notes(state: &State, command: &Command) -> Vec<String> {
+/// Returns notes for a caller that sets or clears an override. The notes name the overrides that end or remain in the
+/// resulting state `after`, and anything that limits the effect of the change.
+pub(crate) fn override_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
     let (target, verb, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),
         Command::ClearOverride(clear) => (&clear.target, "ends", None),
         _ => return Vec::new(),
     };
-    let now_ms = now_ms(state);
-    let previous = state.overrides.get(target).map(|existing| {
+    let (now_ms, staying) = (now_ms(state), after.overrides_on(target));
+    let describe = |existing: Override| {
         let (kind, owner, reason) = (existing.kind, &existing.owner, &existing.reason);
         let remaining =
             existing.expires_ms.map(|at| format_span(at.saturating_sub(now_ms).div_ceil(1_000)));
         let remaining =
             remaining.map_or_else(|| "no end".to_owned(), |span| format!("{span} left"));
-        format!("this {verb} the {kind} by {owner} ({remaining}): {reason}")
-    });
-    let mut notes: Vec<String> = previous.into_iter().collect();
+        match staying.contains(&existing) {
+            true => format!("the {kind} by {owner} ({remaining}) remains: {reason}"),
+            false => format!("this {verb} the {kind} by {owner} ({remaining}): {reason}"),
+        }
+    };
+    let mut notes: Vec<String> = state.overrides_on(target).into_iter().map(describe).collect();
     match set {
         Some(set) if set.kind == OverrideKind::ForceUp => {
             notes.extend(wider_override(state, target));
@@ -124,6 +127,7 @@ pub(crate) fn override_notes(state: &State, command: &Command) -> Vec<String> {
             notes.extend(awaiting_failback(state, target));
         }
         Some(_) => {}
+        None if !staying.is_empty() => {}
         None => {
             notes.extend(still_down(state, target, &consequence_of_clear(state, target)));
             notes.extend(narrower_overrides(state, target));
@@ -159,7 +163,7 @@ fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
 fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
     let OverrideTarget::Region(region) = target else { return Vec::new() };
     let is_in_region = |candidate: &OverrideTarget| matches!(candidate, OverrideTarget::Pool(_, own) if own == region);
-    let remaining = state.overrides.iter().filter(|(target, _)| is_in_region(target));
+    let remaining = state.all_overrides().filter(|(target, _)| is_in_region(target));
     let notes = remaining.map(|(target, set)| describe_override(set, &format!("{target} remains")));
     notes.chain(endpoint_overrides_in(state, region)).collect()
 }
@@ -268,14 +272,7 @@ mod tests {
                 committed.insert(id.parse().unwrap(), Health::new(up, 1));
             }
             let target = OverrideTarget::Region("fra".parse().unwrap());
-            let forced = Override {
-                kind: OverrideKind::ForceDown,
-                reason: String::new(),
-                owner: String::new(),
-                since_ms: 1,
-                expires_ms: None,
-                changed: state.revision(),
-            };
+            let forced = Override::anonymous(OverrideKind::ForceDown);
             Arc::make_mut(&mut state.overrides).insert(target.clone(), forced);
             consequence_of_clear(&state, &target)
         };

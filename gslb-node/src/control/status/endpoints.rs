@@ -9,7 +9,8 @@ use crate::health::{Probes, addresses, degraded};
 use axum::Json;
 use gslb_api::{
     DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
-    OverrideLine, OverrideScope, ProbeLine, ProbePhase, ReadParams, Recovery, VantageLine,
+    OverrideLine, OverrideScope, ProbeLine, ProbePhase, ReadParams, Recovery, StackedOverride,
+    VantageLine,
 };
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::{Endpoint, EndpointId, Pool};
@@ -241,5 +242,6 @@ pub(crate) fn override_line(target: &OverrideTarget, set: &Override) -> Override
         since_ms: set.since_ms,
         expires_ms: set.expires_ms,
         changed: set.changed,
+        stacked: set.stacked.iter().map(StackedOverride::from).collect(),
     }
 }

@@ -92,12 +92,10 @@ fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> Arc<
     let Some(region) = assumed_down else { return state };
     // This replaces any override of the region, and takes precedence over its probes.
     let assumed = Override {
-        kind: OverrideKind::ForceDown,
         reason: "assumed".to_owned(),
-        owner: String::new(),
         since_ms: state.time_ms,
-        expires_ms: None,
         changed: state.revision(),
+        ..Override::anonymous(OverrideKind::ForceDown)
     };
     let mut state = Arc::unwrap_or_clone(state);
     Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), assumed);

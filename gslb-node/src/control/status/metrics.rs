@@ -89,14 +89,14 @@ impl FeatureMetrics {
         traffic_metrics::write(&state, out)?;
         traffic_metrics::write_drains(&state, out)?;
         let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];
-        let count_kind = |kind| state.overrides.values().filter(|set| set.kind == kind).count();
+        let count_kind = |kind| state.all_overrides().filter(|(_, set)| set.kind == kind).count();
         let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));
         out.gauges("overrides", "Active overrides, by kind", by("kind", kinds))?;
         drills::write_metrics(&state, out)?;
         emergency::lines::write_metrics(&self.features.context, out)?;
         rollback::write_metrics(&state, out)?;
         let now_ms = now_ms(&state);
-        let forgotten = state.overrides.values().filter(|set| set.is_forgotten(now_ms)).count();
+        let forgotten = state.all_overrides().filter(|(_, set)| set.is_forgotten(now_ms)).count();
         let help = "Overrides without an expiry time that are older than 72 h";
         out.gauge("overrides_forgotten", help, forgotten as f64)?;
         alarm::write_metrics(&state, now_ms, out)?;

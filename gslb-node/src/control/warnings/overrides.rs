@@ -11,7 +11,7 @@ const EXPIRY_WARNING_MS: u64 = 3_600_000;
 /// Returns warnings for permanent overrides that are older than 72 h, and for overrides and runtime weights that
 /// expire within an hour.
 pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let forgotten = state.overrides.iter().filter(|(_, entry)| entry.is_forgotten(now_ms));
+    let forgotten = state.all_overrides().filter(|(_, entry)| entry.is_forgotten(now_ms));
     let forgotten = forgotten.map(|(target, entry)| {
         let age = format_span(now_ms.saturating_sub(entry.since_ms) / 1_000);
         let clear = clear_arguments(target);
@@ -113,14 +113,14 @@ mod tests {
 
     use crate::control::tests::test_node::{declared, set_weight, traffic_file};
     use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};
-    use gslb_state::{Command, Health, Revision, RuntimeWeight};
+    use gslb_state::{Command, Health, RuntimeWeight};
     use std::sync::Arc;
 
     const HOUR: u64 = 3_600_000;
 
     fn set(target: OverrideTarget, kind: OverrideKind, expires_ms: Option<u64>) -> State {
-        let (reason, owner, changed) = ("x".to_owned(), "ann".to_owned(), Revision::default());
-        let entry = Override { kind, reason, owner, since_ms: 0, expires_ms, changed };
+        let (reason, owner) = ("x".to_owned(), "ann".to_owned());
+        let entry = Override { reason, owner, expires_ms, ..Override::anonymous(kind) };
         State { overrides: Arc::new([(target, entry)].into()), ..declared(&traffic_file()) }
     }
 

@@ -4,6 +4,7 @@ mod accepting;
 mod committing;
 mod expiring;
 mod ordering;
+mod stacking;
 
 use super::*;
 use crate::bench::{Bench, region, set_override};

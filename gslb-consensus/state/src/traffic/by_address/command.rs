@@ -10,9 +10,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Maximum number of different overrides that an audit record describes.
-const DESCRIBED_MAX: usize = 10;
-
 /// Maximum number of endpoints that a text names in one list.
 const LISTED_MAX: usize = 20;
 
@@ -59,16 +56,9 @@ impl Change for OverrideAddresses {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let endpoints = self.endpoints(before);
-        describe_both(before, after, |state| {
-            let groups = by_override(state, &endpoints);
-            let described = groups.iter().take(DESCRIBED_MAX);
-            let mut parts: Vec<String> =
-                described.map(|(text, ids)| format!("{}: {text}", Self::list(ids))).collect();
-            let omitted: usize = groups.values().skip(DESCRIBED_MAX).map(Vec::len).sum();
-            parts.extend((omitted > 0).then(|| format!("{omitted} more with other overrides")));
-            parts.join("; ")
-        })
+        let targets =
+            Vec::from_iter(self.endpoints(before).into_iter().map(OverrideTarget::Endpoint));
+        describe_both(before, after, |state| state.describe_overrides(&targets))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -79,12 +69,12 @@ impl Change for OverrideAddresses {
             AddressAction::Set { kind, for_ms } => {
                 let new =
                     SavedOverride { kind: *kind, reason: self.reason.clone(), for_ms: *for_ms };
-                has_changed = replace(state, &endpoints, Some(&new), by);
+                has_changed = replace(state, &endpoints, Some(&new), by)?;
             }
-            AddressAction::Clear => has_changed = replace(state, &endpoints, None, by),
+            AddressAction::Clear => has_changed = replace(state, &endpoints, None, by)?,
             AddressAction::Restore(groups) => {
                 for (saved, endpoints) in groups {
-                    has_changed |= replace(state, endpoints, saved.as_ref(), by);
+                    has_changed |= replace(state, endpoints, saved.as_ref(), by)?;
                 }
             }
         }
@@ -198,7 +188,7 @@ impl OverrideAddresses {
 
     /// Returns a description of the overrides and the revision of the newest one.
     pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
-        let changed = |id| Some(state.overrides.get(&OverrideTarget::Endpoint(id))?.changed);
+        let changed = |id| state.newest_override(&OverrideTarget::Endpoint(id));
         let newest = self.endpoints(state).into_iter().filter_map(changed).max();
         (format!("override on {}", self.describe_target()), newest)
     }
@@ -255,24 +245,16 @@ fn replace(
     endpoints: &[EndpointId],
     new: Option<&SavedOverride>,
     by: Sender<'_>,
-) -> bool {
-    let new = new.map(|new| Override {
-        kind: new.kind,
-        reason: new.reason.clone(),
-        owner: by.name.to_owned(),
-        since_ms: state.time_ms,
-        expires_ms: new.for_ms.map(|ms| state.time_ms.saturating_add(ms)),
-        changed: state.revision(),
-    });
-    let overrides = Arc::make_mut(&mut state.overrides);
-    let mut has_changed = false;
-    for id in endpoints.iter().filter(|id| state.config.endpoint(id).is_some()) {
+) -> Result<bool, Reply> {
+    let new = new.map(|new| Override::new(new.kind, &new.reason, new.for_ms, state, by));
+    let (config, mut has_changed) = (Arc::clone(&state.config), false);
+    for id in endpoints.iter().filter(|id| config.endpoint(id).is_some()) {
         let target = OverrideTarget::Endpoint(id.clone());
-        let previous = match &new {
-            Some(new) => overrides.insert(target, new.clone()),
-            None => overrides.remove(&target),
-        };
-        has_changed |= new.is_some() || previous.is_some();
+        has_changed |= new.is_some() || state.overrides.contains_key(&target);
+        match &new {
+            Some(new) => state.add_override(&target, new.clone())?,
+            None => state.put_overrides(&target, Vec::new()),
+        }
     }
-    has_changed
+    Ok(has_changed)
 }

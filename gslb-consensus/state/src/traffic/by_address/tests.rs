@@ -154,7 +154,7 @@ fn undo_restores_each_previous_override_with_its_expiry() {
     bench.done(at("192.0.2.1", AddressAction::Clear));
     let cleared = bench.state.revision();
     bench.pass(60_000);
-    bench.refused_because(undo(cleared), RefusalCode::NotFound, "would have ended by now");
+    bench.refused_because(undo(cleared), RefusalCode::NotFound, "would have expired by now");
 }
 
 #[test]

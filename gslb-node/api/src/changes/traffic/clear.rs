@@ -20,7 +20,8 @@ pub struct ClearRequest {
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
-    /// If set, the request is refused unless the override was set at this revision.
+    /// If set, ends only the override that was set at this revision. The request is refused if the target has only
+    /// others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
     /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.

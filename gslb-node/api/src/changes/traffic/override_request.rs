@@ -26,8 +26,8 @@ pub struct OverrideRequest {
     /// Keeps the override until it is cleared. Set either this field or `for`.
     #[serde(default)]
     pub permanent: bool,
-    /// If set, the request is refused unless the target's override was set at this revision. The value `none` requires
-    /// that the target has no override.
+    /// If set, the request is refused unless the target's newest override was set at this revision. The value `none`
+    /// requires that the target has no override.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
     /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.

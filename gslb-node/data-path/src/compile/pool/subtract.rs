@@ -207,9 +207,7 @@ mod tests {
     }
 
     fn set_override(state: &mut State, target: OverrideTarget, kind: OverrideKind) {
-        let (reason, owner, changed) = (String::new(), String::new(), Revision::default());
-        let entry = Override { kind, reason, owner, since_ms: 0, expires_ms: None, changed };
-        Arc::make_mut(&mut state.overrides).insert(target, entry);
+        Arc::make_mut(&mut state.overrides).insert(target, Override::anonymous(kind));
     }
 
     /// Returns the IDs of the endpoints that the local verdicts in `own` remove. For example, `f1- i1+` means that the

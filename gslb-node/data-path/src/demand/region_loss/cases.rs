@@ -8,7 +8,7 @@ use crate::outlook::{Outlook, Outlooks, Shares, baseline_state};
 use crate::steer::Ranks;
 use gslb_api::{AddressFamily, SingleRegionPool, UnservedName};
 use gslb_model::{Endpoint, RegionId, SteeredName, Target};
-use gslb_state::{EndpointState, Override, OverrideKind, OverrideTarget, Revision, State};
+use gslb_state::{EndpointState, Override, OverrideKind, OverrideTarget, State};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -223,14 +223,7 @@ pub(super) fn add_scaled(sums: &mut [f64], values: &[f64], factor: f64) {
 
 /// Returns the state with a region forced down. A drill would not do, because drills skip single-region pools.
 fn without_region(state: &State, region: &RegionId) -> State {
-    let down = Override {
-        kind: OverrideKind::ForceDown,
-        owner: String::new(),
-        reason: String::new(),
-        since_ms: 0,
-        expires_ms: None,
-        changed: Revision::default(),
-    };
+    let down = Override::anonymous(OverrideKind::ForceDown);
     let mut state = state.clone();
     Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), down);
     state

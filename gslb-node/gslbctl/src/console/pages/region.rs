@@ -11,8 +11,8 @@ use crate::traffic;
 use askama::Template;
 use axum::extract::Path;
 use gslb_api::{
-    EndpointHealth, HealthParams, HealthReply, HealthState, ProbeLine, RegionPool, RegionStatus,
-    StatusReply, TurnsReply, VantageLine,
+    EndpointHealth, HealthParams, HealthReply, HealthState, OverrideLine, ProbeLine, RegionPool,
+    RegionStatus, StatusReply, TurnsReply, VantageLine,
 };
 use std::collections::BTreeSet;
 
@@ -85,6 +85,7 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
     health
         .overrides
         .retain(|entry| entry.target == id || endpoint_ids.contains(entry.target.as_str()));
+    health.overrides = health.overrides.iter().flat_map(OverrideLine::unstacked).collect();
     health.endpoints.retain(|row| {
         visit.filter.matches([&id, &row.id, &row.pool, &row.target, &row.condition().to_string()])
     });

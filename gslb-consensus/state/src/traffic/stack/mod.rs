@@ -1,0 +1,167 @@
+//! Stacks the drains and forced-down states that different authors set on one target.
+//!
+//! ```text
+//! command --> overrides_on --> add or end some --> put_overrides --> the longest in force, the others in `stacked`
+//!         `-> RestoreOverrides: the difference, for an undo
+//! ```
+//!
+//! The override in force outlasts the others, so answers and observers need no knowledge of the stack. A force-up is
+//! always alone on its target.
+
+mod restore;
+#[cfg(test)]
+mod tests;
+
+pub use restore::RestoreOverrides;
+
+use super::{AddressAction, Override, OverrideKind, OverrideTarget};
+use crate::command::change::Sender;
+use crate::{Command, Feature, LastChange, Proposal, Reply, Revision, State};
+use gslb_model::limits::STACKED_OVERRIDES_MAX;
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+impl Override {
+    /// Iterates over this override and those that are stacked below it.
+    pub fn all(&self) -> impl Iterator<Item = &Self> + Clone {
+        std::iter::once(self).chain(&self.stacked)
+    }
+
+    /// Returns whether an override of `kind` by `author` replaces this one, instead of being stacked with it.
+    pub(crate) fn yields_to(&self, kind: OverrideKind, author: &str) -> bool {
+        self.owner == author || [self.kind, kind].contains(&OverrideKind::ForceUp)
+    }
+}
+
+impl Command {
+    /// Returns the targets whose overrides the command can change in `state`.
+    pub fn override_targets(&self, state: &State) -> Vec<OverrideTarget> {
+        match self {
+            Self::SetOverride(set) => vec![set.target.clone()],
+            Self::ClearOverride(clear) => vec![clear.target.clone()],
+            Self::OverrideAddresses(change) => {
+                change.endpoints(state).into_iter().map(OverrideTarget::Endpoint).collect()
+            }
+            Self::RestoreOverrides(restore) => restore.targets(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns whether the command is a `clear` of overrides.
+    pub fn clears_overrides(&self) -> bool {
+        match self {
+            Self::ClearOverride(_) => true,
+            Self::OverrideAddresses(change) => change.action == AddressAction::Clear,
+            _ => false,
+        }
+    }
+}
+
+impl Proposal {
+    /// Returns the revision in `clear --expect`, if an override of that revision exists.
+    pub(crate) fn cleared_revision(&self, state: &State) -> Option<Revision> {
+        let Some(LastChange::At(revision)) = self.expect else { return None };
+        let targets = self.command.override_targets(state);
+        let mut all = targets.iter().flat_map(|target| state.overrides_on(target));
+        let is_clear = state.has(Feature::StackedOverrides) && self.command.clears_overrides();
+        (is_clear && all.any(|it| it.changed == revision)).then_some(revision)
+    }
+
+    /// Applies the command, and keeps the overrides that a `clear` must not end.
+    pub(crate) fn apply_keeping_others(
+        &self,
+        state: &mut State,
+        by: Sender<'_>,
+    ) -> Result<Option<u64>, Reply> {
+        let Some(only) = self.cleared_revision(state) else {
+            return self.command.change().apply(state, by);
+        };
+        let before = state.clone();
+        self.command.change().apply(state, by)?;
+        for target in self.command.override_targets(&before) {
+            let mut kept = before.overrides_on(&target);
+            kept.retain(|it| it.changed != only);
+            state.put_overrides(&target, kept);
+        }
+        Ok(None)
+    }
+}
+
+impl State {
+    /// Returns each override of a target on its own, starting with the one in force.
+    pub fn overrides_on(&self, target: &OverrideTarget) -> Vec<Override> {
+        let all = self.overrides.get(target).into_iter().flat_map(Override::all);
+        all.map(|it| Override { stacked: Vec::new(), ..it.clone() }).collect()
+    }
+
+    /// Replaces all overrides of a target.
+    pub(crate) fn put_overrides(&mut self, target: &OverrideTarget, mut all: Vec<Override>) {
+        all.sort_by_key(|it| {
+            (Reverse(it.expires_ms.unwrap_or(u64::MAX)), it.kind == OverrideKind::Drain, it.changed)
+        });
+        let (overrides, mut all) = (Arc::make_mut(&mut self.overrides), all.into_iter());
+        match all.next() {
+            Some(top) => {
+                overrides.insert(target.clone(), Override { stacked: all.collect(), ..top })
+            }
+            None => overrides.remove(target),
+        };
+    }
+
+    /// Returns the overrides of a target that stay when `author` sets one of `kind`.
+    pub(crate) fn overrides_beside(
+        &self,
+        target: &OverrideTarget,
+        kind: OverrideKind,
+        author: &str,
+    ) -> Vec<Override> {
+        let mut others = self.overrides_on(target);
+        others.retain(|it| self.has(Feature::StackedOverrides) && !it.yields_to(kind, author));
+        others
+    }
+
+    /// Sets an override, and ends those that it replaces.
+    pub(crate) fn add_override(
+        &mut self,
+        target: &OverrideTarget,
+        new: Override,
+    ) -> Result<(), Reply> {
+        let mut all = self.overrides_beside(target, new.kind, &new.owner);
+        if all.len() >= STACKED_OVERRIDES_MAX {
+            refuse!(
+                Limit,
+                "{target} has {STACKED_OVERRIDES_MAX} overrides already, which is the limit: end one with \
+                 gslbctl clear --expect REV"
+            );
+        }
+        all.push(new);
+        self.put_overrides(target, all);
+        Ok(())
+    }
+
+    /// Returns the revision of the newest override of a target.
+    pub(crate) fn newest_override(&self, target: &OverrideTarget) -> Option<Revision> {
+        self.overrides.get(target)?.all().map(|it| it.changed).max()
+    }
+
+    /// Puts back the overrides that an apply dropped at `ended_ms`, each for the duration that it had left.
+    pub(crate) fn put_back(&mut self, target: &OverrideTarget, mut top: Override, ended_ms: u64) {
+        // A cluster that was restored from an older backup format cannot store a stack yet.
+        let stacked = std::mem::take(&mut top.stacked);
+        let mut all = vec![top];
+        all.extend(stacked.into_iter().filter(|_| self.has(Feature::StackedOverrides)));
+        for at_ms in all.iter_mut().filter_map(|it| it.expires_ms.as_mut()) {
+            *at_ms = self.time_ms.saturating_add(at_ms.saturating_sub(ended_ms));
+        }
+        self.renew_revision(&mut all);
+        self.put_overrides(target, all);
+    }
+
+    /// Gives a single restored override the current revision. Several keep their own, so that `clear --expect` can
+    /// still end one of them.
+    fn renew_revision(&self, restored: &mut [Override]) {
+        if let [only] = restored {
+            only.changed = self.revision();
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Undoes a change of overrides, and leaves those that other authors have set since.
+
+use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::{Command, Feature, Generation, Override, OverrideKind, OverrideTarget, Reply, State};
+use gslb_model::limits::OVERRIDES_MAX;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Overrides, each with its targets. The endpoints of an address range share one entry.
+type Groups = Vec<(Override, Vec<OverrideTarget>)>;
+
+/// Ends the overrides that a change has set, and restores those that it has ended, with their authors and expiries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreOverrides {
+    /// The target as the change named it, such as `region fra` or `address 192.0.2.1`.
+    subject: String,
+    ends: Groups,
+    restores: Groups,
+}
+
+impl Change for RestoreOverrides {
+    fn summary(&self, _: Generation) -> String {
+        match self.restores.as_slice() {
+            [] => format!("clear {}", self.subject),
+            [(only, _)] if self.named_target().is_some() => {
+                format!("{} {}", only.kind, self.subject)
+            }
+            _ => format!("restore the overrides of {}", self.subject),
+        }
+    }
+
+    fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
+        describe_both(before, after, |state| match self.named_target() {
+            Some(target) => state.describe_override(target),
+            None => state.describe_overrides(&self.targets()),
+        })
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        for (ended, target) in pairs(&self.ends) {
+            let mut kept = state.overrides_on(target);
+            kept.retain(|it| !is_same(it, ended));
+            state.put_overrides(target, kept);
+        }
+        let mut by_target: BTreeMap<&OverrideTarget, Vec<Override>> = BTreeMap::new();
+        for (restored, target) in pairs(&self.restores) {
+            by_target.entry(target).or_default().push(restored.clone());
+        }
+        for (target, mut restored) in by_target {
+            state.renew_revision(&mut restored);
+            restored.into_iter().try_for_each(|it| state.add_override(target, it))?;
+        }
+        if state.overrides.len() > OVERRIDES_MAX {
+            refuse!(Limit, "there would be more than {OVERRIDES_MAX} overrides");
+        }
+        Ok(None)
+    }
+}
+
+impl RestoreOverrides {
+    /// Returns the command that undoes `command`, which turned `before` into `after`. Returns `None` if `command`
+    /// changes no overrides, or if overrides do not stack yet.
+    pub(crate) fn undoing(command: &Command, before: &State, after: &State) -> Option<Self> {
+        if !after.has(Feature::StackedOverrides) {
+            return None;
+        }
+        let subject = match command {
+            Command::SetOverride(set) => set.target.to_string(),
+            Command::ClearOverride(clear) => clear.target.to_string(),
+            Command::OverrideAddresses(change) => change.describe_target(),
+            Command::RestoreOverrides(restore) => restore.subject.clone(),
+            _ => return None,
+        };
+        // An emergency change keeps the endpoints that its node found, which can differ from those of `command`.
+        let targets = before.overrides.keys().chain(after.overrides.keys());
+        let changed = targets.filter(|it| before.overrides.get(it) != after.overrides.get(it));
+        let changed = changed.collect();
+        let (ends, restores) = (only_in(after, before, &changed), only_in(before, after, &changed));
+        Some(Self { subject, ends, restores })
+    }
+
+    /// Converts an undo that was recorded before overrides stacked, and that must therefore replace the override of
+    /// any author. Returns other commands unchanged.
+    pub(crate) fn upgrade(undo: Command, state: &State, actor: &str) -> Result<Command, Reply> {
+        if !state.has(Feature::StackedOverrides) || undo.override_targets(state).is_empty() {
+            return Ok(undo);
+        }
+        let mut undone = State { generation: Generation::FIFTEENTH, ..state.clone() };
+        undo.change().apply(&mut undone, Sender { name: actor, caller: None })?;
+        Ok(Self::undoing(&undo, &undone, state).map_or(undo, Command::RestoreOverrides))
+    }
+
+    /// Drops the overrides that cannot return, because they have expired or their target is gone.
+    #[must_use]
+    pub(crate) fn in_state(mut self, state: &State) -> Self {
+        self.restores.retain_mut(|(restored, targets)| {
+            targets.retain(|target| target.exists(&state.config));
+            !targets.is_empty() && !restored.has_expired(state.time_ms)
+        });
+        self
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.ends.is_empty() && self.restores.is_empty()
+    }
+
+    /// Returns whether an override to end is gone, or one to restore would replace a newer one.
+    pub(crate) fn conflicts_with(&self, state: &State) -> bool {
+        let ends: BTreeMap<&OverrideTarget, Vec<&Override>> =
+            pairs(&self.ends).fold(BTreeMap::new(), |mut all, (ended, target)| {
+                all.entry(target).or_default().push(ended);
+                all
+            });
+        let is_gone = |(ended, target): (&Override, &OverrideTarget)| {
+            !state.overrides_on(target).iter().any(|it| is_same(it, ended))
+        };
+        let replaces = |(restored, target): (&Override, &OverrideTarget)| {
+            let ends = |it| ends.get(target).into_iter().flatten().any(|ended| is_same(it, ended));
+            let all = state.overrides.get(target).into_iter().flat_map(Override::all);
+            all.filter(|it| !ends(it)).any(|it| it.yields_to(restored.kind, &restored.owner))
+        };
+        pairs(&self.ends).any(is_gone) || pairs(&self.restores).any(replaces)
+    }
+
+    pub(crate) fn only_clears(&self) -> bool {
+        self.restores.is_empty()
+    }
+
+    /// Returns the target that the command takes out, if the change named one target.
+    pub(crate) fn taken_out(&self) -> Option<&OverrideTarget> {
+        let takes_out = self.restores.iter().any(|(it, _)| it.kind != OverrideKind::ForceUp);
+        self.named_target().filter(|_| takes_out)
+    }
+
+    pub(super) fn targets(&self) -> Vec<OverrideTarget> {
+        let all = pairs(&self.ends).chain(pairs(&self.restores)).map(|(_, target)| target);
+        all.collect::<BTreeSet<_>>().into_iter().cloned().collect()
+    }
+
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        match self.named_target().map(|target| target.scope(state)) {
+            Some(scope) if self.only_clears() => scope.within(),
+            Some(scope) => scope,
+            None => {
+                let regions = self.targets().into_iter().filter_map(|it| match it.scope(state) {
+                    Scope::Traffic(region, _) | Scope::Within(region, _) => Some(region),
+                    _ => None,
+                });
+                Scope::Regions(regions.collect::<BTreeSet<_>>().into_iter().collect())
+            }
+        }
+    }
+
+    /// Returns the target if the change named it, and `None` if the change stood for a set of targets.
+    fn named_target(&self) -> Option<&OverrideTarget> {
+        let (_, first) = pairs(&self.ends).chain(pairs(&self.restores)).next()?;
+        (first.to_string() == self.subject).then_some(first)
+    }
+}
+
+fn pairs(groups: &Groups) -> impl Iterator<Item = (&Override, &OverrideTarget)> {
+    groups.iter().flat_map(|(entry, targets)| targets.iter().map(move |target| (entry, target)))
+}
+
+/// Compares two overrides without their revisions, which an undo can renew.
+fn is_same(a: &Override, b: &Override) -> bool {
+    (a.kind, &a.owner, &a.reason, a.expires_ms) == (b.kind, &b.owner, &b.reason, b.expires_ms)
+}
+
+/// Returns the overrides of `targets` that `state` has and `other` lacks.
+fn only_in(state: &State, other: &State, targets: &BTreeSet<&OverrideTarget>) -> Groups {
+    let mut groups = BTreeMap::new();
+    for &target in targets {
+        let others = other.overrides_on(target);
+        for entry in state.overrides_on(target).into_iter().filter(|it| !others.contains(it)) {
+            let key = (entry.changed, entry.describe());
+            groups.entry(key).or_insert((entry, Vec::new())).1.push(target.clone());
+        }
+    }
+    groups.into_values().collect()
+}
