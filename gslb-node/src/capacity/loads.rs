@@ -79,17 +79,14 @@ impl Capacity {
 
 /// Returns whether a manual command other than a configuration change steers clients to other regions.
 pub(crate) fn moves_clients(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::StartDrill(_)
-            | Command::SetWeight(_)
-            | Command::ShiftPool(_)
-            | Command::SetOverride(_)
-            | Command::ClearOverride(_)
-            | Command::OverrideAddresses(_)
-            | Command::RestoreOverrides(_)
-            | Command::Resume(_)
-    )
+    command.changes_overrides()
+        || matches!(
+            command,
+            Command::StartDrill(_)
+                | Command::SetWeight(_)
+                | Command::ShiftPool(_)
+                | Command::Resume(_)
+        )
 }
 
 /// Describes the regions that a change would overload, one per line. Returns `None` if there are none.

@@ -14,7 +14,7 @@ use crate::emergency::Delivery;
 use crate::follow::Dialer;
 use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
-use gslb_state::emergency::{EmergencyChange, EmergencyId, PendingChange};
+use gslb_state::emergency::{DropCause, EmergencyChange, EmergencyId, Outcome, PendingChange};
 use gslb_sync::IgnorePoison;
 
 pub(super) const OFFER_PATH: &str = "/emergency/v1/offer";
@@ -48,11 +48,12 @@ impl Core {
         let held = self.emergency.store.held();
         let committed = self.view.state();
         let view = held.view(&committed);
-        let offered = |PendingChange { change, .. }: &PendingChange| {
+        let offered = |PendingChange { change, outcome, .. }: &PendingChange| {
             if !to_observer {
                 return Some(Arc::clone(change));
             }
-            let is_allowed = view.state.check_emergency_author(change).is_ok();
+            let is_allowed = *outcome != Outcome::Dropped(DropCause::Forbidden)
+                && view.state.check_emergency_author(change).is_ok();
             is_allowed.then(|| Arc::new(change.for_observers_among(&committed, held.iter())))
         };
         let changes = view.changes.iter().filter_map(offered).collect();

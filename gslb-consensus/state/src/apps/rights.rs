@@ -3,7 +3,7 @@
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
 use crate::safety::Risk;
-use crate::{Command, Grant, Proposal, State};
+use crate::{Command, Feature, Grant, Proposal, State};
 use gslb_model::{AppId, PoolId, RegionId};
 use std::collections::BTreeSet;
 
@@ -15,6 +15,9 @@ impl State {
         let pools = match command {
             Command::StartDrill(start) => in_pool(&start.pool, &start.region).map(|it| vec![it]),
             Command::Resume(resume) => in_pool(&resume.pool, &resume.region).map(|it| vec![it]),
+            Command::OverrideAddresses(_) if self.has(Feature::Apps) => {
+                return self.scope_of_targets(&command.override_targets(self));
+            }
             Command::StopDrill(stop) => {
                 let drill = self.drills.running.get(&stop.id);
                 drill.and_then(|drill| in_pool(&drill.pool, &drill.region)).map(|it| vec![it])

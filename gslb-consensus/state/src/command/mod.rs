@@ -33,6 +33,6 @@ pub use super::nodes::{
     AddWitness, InviteWitness, PutNode, RemoveNode, SetAutopilot, SetDesiredRole, SetSite,
 };
 pub use super::traffic::{
-    AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, RestoreOverrides, Resume,
-    SavedOverride, SetLoadShedding, SetOverride, SetWeight, ShiftPool, ShiftTo, TimeLimit,
+    AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, OverrideApp, RestoreOverrides,
+    Resume, SavedOverride, SetLoadShedding, SetOverride, SetWeight, ShiftPool, ShiftTo, TimeLimit,
 };

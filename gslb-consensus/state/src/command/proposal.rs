@@ -251,6 +251,11 @@ impl Proposal {
             Command::SetOverride(set) => state.last_override_change(&set.target),
             Command::ClearOverride(clear) => state.last_override_change(&clear.target),
             Command::OverrideAddresses(change) => change.last_change(state),
+            Command::OverrideApp(change) => {
+                let newest =
+                    change.targets(state).iter().filter_map(|it| state.newest_override(it)).max();
+                (format!("override on {}", change.describe_target()), newest)
+            }
             // Accept a precondition on a safety rule only from format generation 13 on. Older members refuse it, and
             // all members must reach the same result.
             Command::SetRule(set) if state.has(Feature::RulePreconditions) => {

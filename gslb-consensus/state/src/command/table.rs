@@ -142,8 +142,9 @@ commands! {
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
     4 | 81 = ClearOverride(traffic::ClearOverride) custom: STEERING own undo reason;
     249 = OverrideAddresses(traffic::OverrideAddresses): STEERING own undo reason;
-    // Only an undo resolves to this command. Its inverse follows from the states before and after it.
+    // The inverses of these two follow from the states before and after them; see `RestoreOverrides::undoing`.
     280 = RestoreOverrides(traffic::RestoreOverrides): STEERING own final silent;
+    281 = OverrideApp(traffic::OverrideApp): STEERING own final reason;
     // The command checks the rights of the change's author, and writes its own audit record and inverse.
     250 = CommitEmergency(emergency::CommitEmergency): REPORT cluster final silent;
     251 = AcknowledgeEmergency(emergency::AcknowledgeEmergency): OPERATING own final reason;

@@ -216,12 +216,23 @@ impl State {
         if self.drills.running.is_empty() {
             return None;
         }
-        let Scope::Traffic(region, pool) = command.scope(self) else { return None };
-        let conflicts = |drill: &&Drill| {
-            let same_pool = pool.is_none() || drill.pool.is_none() || pool == drill.pool;
-            drill.region == region && same_pool
+        let scopes = match command {
+            Command::OverrideApp(change) if change.kind.is_none() => return None,
+            Command::RestoreOverrides(restore) if restore.only_clears() => return None,
+            Command::OverrideApp(_) | Command::RestoreOverrides(_) => {
+                command.override_targets(self).iter().map(|target| target.scope(self)).collect()
+            }
+            _ => vec![command.scope(self)],
         };
-        self.drills.running.values().find(conflicts)
+        let conflicts = |drill: &Drill, scope: &Scope| {
+            let Scope::Traffic(region, pool) = scope else { return false };
+            drill.region == *region
+                && (pool.is_none() || drill.pool.is_none() || *pool == drill.pool)
+        };
+        self.drills
+            .running
+            .values()
+            .find(|drill| scopes.iter().any(|scope| conflicts(drill, scope)))
     }
 
     /// Describes a drill for the audit trail. Returns "none" if it does not exist.

@@ -37,6 +37,7 @@ fn emergency_duration(command: &Command) -> Result<Option<u64>, Reply> {
     let (sets, for_ms) = match command {
         Command::SetOverride(set) => (true, set.for_ms),
         Command::ClearOverride(_) => (false, None),
+        Command::OverrideApp(change) => (change.kind.is_some(), change.for_ms),
         Command::OverrideAddresses(change) => match change.action {
             AddressAction::Set { for_ms, .. } => (true, for_ms),
             AddressAction::Clear => (false, None),
@@ -81,6 +82,12 @@ impl Action {
                     AddressAction::Set { kind, .. } => Some(kind),
                     _ => None,
                 },
+            },
+            Command::OverrideApp(change) => Self::App {
+                app: change.app.clone(),
+                region: change.region.clone(),
+                pools: change.pools(state),
+                kind: change.kind,
             },
             Command::SetWeight(set) => Self::Weight {
                 key: set.key(),

@@ -2,13 +2,14 @@
 
 use crate::command::change::Scope;
 use crate::command::{
-    AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, SetOverride, SetWeight, TimeLimit,
+    AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, OverrideApp, SetOverride,
+    SetWeight, TimeLimit,
 };
 use crate::{
     AddressRange, Caller, Command, Feature, OverrideKind, OverrideTarget, Proposal, Revision,
     State, WeightKey,
 };
-use gslb_model::{EndpointId, Pool, PoolId};
+use gslb_model::{AppId, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -133,6 +134,14 @@ pub(super) enum Action {
         /// The region's declared weight on the accepting node.
         declared: u16,
     },
+    /// Requires format generation 16.
+    App {
+        app: AppId,
+        region: RegionId,
+        /// The pools that the app had on the accepting node.
+        pools: Vec<PoolId>,
+        kind: Option<OverrideKind>,
+    },
 }
 
 /// The changes that the accepting node had seen. Any other change to the same target is a conflict.
@@ -183,6 +192,10 @@ impl EmergencyChange {
         match &self.action {
             Action::Override { target, .. } => vec![EmergencyTarget::Override(target.clone())],
             Action::Addresses { endpoints, .. } => EmergencyTarget::of_endpoints(endpoints),
+            Action::App { region, pools, .. } => {
+                let target = |pool: &PoolId| OverrideTarget::Pool(pool.clone(), region.clone());
+                pools.iter().map(target).map(EmergencyTarget::Override).collect()
+            }
             Action::Weight { key, .. } => vec![EmergencyTarget::Weight(key.clone())],
         }
     }
@@ -190,7 +203,9 @@ impl EmergencyChange {
     /// Returns the kind of override that the change sets, or `None` if it sets none.
     pub(super) fn override_kind(&self) -> Option<OverrideKind> {
         match self.action {
-            Action::Override { kind, .. } | Action::Addresses { kind, .. } => kind,
+            Action::Override { kind, .. }
+            | Action::Addresses { kind, .. }
+            | Action::App { kind, .. } => kind,
             Action::Weight { .. } => None,
         }
     }
@@ -209,6 +224,9 @@ impl EmergencyChange {
                 let action =
                     kind.map_or(AddressAction::Clear, |kind| AddressAction::Set { kind, for_ms });
                 Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })
+            }
+            Action::App { app, region, kind, .. } => {
+                Command::OverrideApp(OverrideApp { app, region, kind, for_ms, reason })
             }
             Action::Weight { key: (pool, region), weight, is_dial, .. } => {
                 let limit = for_ms.map(|for_ms| TimeLimit { for_ms, then: AfterExpiry::Previous });

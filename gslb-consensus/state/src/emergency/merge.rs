@@ -5,8 +5,9 @@ use super::change::Action;
 use super::expiry::SettingExpiry;
 use super::outcome::Verdict;
 use super::{DropCause, EmergencyChange, EmergencyTarget, TargetHistory};
+use crate::command::change::Sender;
 use crate::safety::{Remaining, has_single_region};
-use crate::traffic::WeightExpiry;
+use crate::traffic::{Edit, WeightExpiry};
 use crate::{Feature, Override, Proof, Reply, Revision, RuntimeWeight, State};
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{Pool, PoolId};
@@ -31,7 +32,11 @@ impl State {
         let conflict = self.find_conflict(change, &targets);
         if let Some(expires_ms) = change.expires_ms().filter(|at_ms| *at_ms <= at.now_ms) {
             if conflict.is_none() {
-                self.end_earlier_emergencies(change, targets, expires_ms, at.now_ms);
+                let mut after = self.clone();
+                after.end_earlier_emergencies(change, targets.clone(), expires_ms, at.now_ms);
+                if after.confine_emergency(self, change, &targets).is_ok() {
+                    *self = after;
+                }
             }
             return Verdict::expired();
         }
@@ -50,6 +55,9 @@ impl State {
                 Ok(written) => expiry = written,
                 Err(verdict) => return verdict,
             }
+        }
+        if let Err(verdict) = after.confine_emergency(self, change, &targets) {
+            return verdict;
         }
         if after.overrides.len() > OVERRIDES_MAX {
             let detail = format!("there would be more than {OVERRIDES_MAX} overrides");
@@ -116,6 +124,27 @@ impl State {
                 .get(target)
                 .is_some_and(|top| !top.stacked.is_empty() && top.all().any(is_own))
         })
+    }
+
+    /// Applies the limits of an app's caller to a change that turned `before` into this state.
+    fn confine_emergency(
+        &mut self,
+        before: &Self,
+        change: &EmergencyChange,
+        targets: &[EmergencyTarget],
+    ) -> Result<(), Verdict> {
+        let targets = Vec::from_iter(targets.iter().filter_map(|target| match target {
+            EmergencyTarget::Override(target) => Some(target.clone()),
+            EmergencyTarget::Weight(_) => None,
+        }));
+        let by = Sender { name: &change.author, caller: Some(&change.caller) };
+        // Observers cannot clear only some overrides of a target, so a `clear` is not made in part either.
+        match self.confine_to_apps(before, &targets, Edit::Set, by) {
+            Err(Reply::Refused { message, .. }) => {
+                Err(Verdict::dropped(DropCause::Forbidden, message))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn history_of(&self, target: &EmergencyTarget) -> Option<&TargetHistory> {

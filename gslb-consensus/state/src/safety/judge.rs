@@ -202,6 +202,7 @@ impl State {
                 // A shift never sends clients to a pool that is down.
                 Command::ClearOverride(_) | Command::ShiftPool(_) => false,
                 Command::OverrideAddresses(change) => !change.only_clears(),
+                Command::OverrideApp(change) => change.kind.is_some(),
                 Command::RestoreOverrides(restore) => !restore.only_clears(),
                 other => other.moves_traffic(),
             },
@@ -278,10 +279,7 @@ impl State {
             ". If that is intended, an admin can use --override-safety --reason",
             ". If that is meant, an admin goes on with --override-safety --reason"
         );
-        let is_override = matches!(
-            command,
-            Command::SetOverride(_) | Command::OverrideAddresses(_) | Command::RestoreOverrides(_)
-        );
+        let is_override = command.changes_overrides();
         let risk = if is_override && left != Remaining::Down {
             Risk::StandbyOnly
         } else {

@@ -120,7 +120,10 @@ impl State {
 
     pub(crate) fn nothing_moves(&self, command: &Command) -> Result<Option<Violation>, Reply> {
         let Some((region, pool)) = taken_out(command) else { return Ok(None) };
-        let pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
+        let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
+        if let Command::OverrideApp(change) = command {
+            pools.retain(|pool| self.apps.owner_of_pool(&pool.id) == Some(&change.app));
+        }
         if pools.iter().any(|pool| !self.is_confined_to(pool, region)) {
             return Ok(None);
         }
@@ -130,8 +133,7 @@ impl State {
         // Count a fallback only if the command is an override. A weight or a drill leaves the region up, so the
         // fallback would not be served.
         let has_fallback = |name: &Arc<SteeredName>| {
-            matches!(command, Command::SetOverride(_) | Command::RestoreOverrides(_))
-                && matches!(self.all_down(name), AllDown::Fallback(_))
+            command.changes_overrides() && matches!(self.all_down(name), AllDown::Fallback(_))
         };
         if names.peek().is_none() || names.any(has_fallback) {
             return Ok(None);
@@ -170,6 +172,9 @@ fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
             if *kind != OverrideKind::ForceUp =>
         {
             target
+        }
+        Command::OverrideApp(change) if change.kind? != OverrideKind::ForceUp => {
+            return Some((&change.region, None));
         }
         Command::RestoreOverrides(restore) => restore.taken_out()?,
         _ => return None,

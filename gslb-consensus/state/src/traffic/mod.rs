@@ -10,6 +10,7 @@ pub(crate) mod slow_start;
 pub(crate) mod weights;
 
 mod by_address;
+mod by_app;
 mod clear_override;
 mod follow;
 mod reductions;
@@ -34,6 +35,7 @@ mod slow_start_tests;
 mod weight_expiry_tests;
 
 pub use by_address::{AddressAction, AddressMatch, AddressRange, OverrideAddresses, SavedOverride};
+pub use by_app::OverrideApp;
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};
 pub use manual_failback::AwaitingFailback;
@@ -47,6 +49,7 @@ pub use set_weight::{AfterExpiry, SetWeight, TimeLimit};
 pub use shift_pool::{ShiftPool, ShiftTo};
 pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
+pub(crate) use stack::Edit;
 pub use stack::RestoreOverrides;
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

@@ -6,7 +6,7 @@ use crate::expiry::Expired;
 use crate::formats::optional;
 use crate::{Command, Feature, Reply, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
-use gslb_model::{Config, EndpointId, PoolId, RegionId};
+use gslb_model::{AppId, Config, EndpointId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -45,13 +45,16 @@ pub struct Override {
     /// The overrides of other authors on the same target. None of them outlasts this one, or has a stack of its own.
     #[serde(with = "optional")]
     pub stacked: Vec<Self>,
+    /// The app by whose rights the author set the override. The callers of an app can end no other overrides.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
 }
 
 impl Override {
     /// Returns an override without an author, a reason or an expiry.
     pub fn anonymous(kind: OverrideKind) -> Self {
-        let (reason, owner, since_ms, expires_ms, changed, stacked) = Default::default();
-        Self { kind, reason, owner, since_ms, expires_ms, changed, stacked }
+        let (reason, owner, since_ms, expires_ms, changed, stacked, app) = Default::default();
+        Self { kind, reason, owner, since_ms, expires_ms, changed, stacked, app }
     }
 
     /// Returns an override that the current command sets for `for_ms`, or until it is cleared.
@@ -96,6 +99,19 @@ impl OverrideTarget {
             Self::Region(id) => config.regions.contains_key(id),
             Self::Endpoint(id) => config.endpoint(id).is_some(),
             Self::Pool(pool, region) => config.pool_reaches(pool, region),
+        }
+    }
+
+    /// Returns the targets that contain this one, narrowest first.
+    pub fn wider(&self, config: &Config) -> Vec<Self> {
+        match self {
+            Self::Region(_) => Vec::new(),
+            Self::Pool(_, region) => vec![Self::Region(region.clone())],
+            Self::Endpoint(id) => {
+                let covering =
+                    config.endpoint(id).into_iter().flat_map(|(pool, it)| Self::covering(pool, it));
+                covering.skip(1).map(|(wider, _)| wider).collect()
+            }
         }
     }
 

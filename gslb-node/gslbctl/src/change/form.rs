@@ -6,7 +6,7 @@ use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
     ResumeRequest, ShiftRequest, WeightRequest,
 };
-use gslb_model::RegionId;
+use gslb_model::{AppId, RegionId};
 use serde::Deserialize;
 
 /// The fields of the change form, as the browser submits them.
@@ -14,6 +14,12 @@ use serde::Deserialize;
 pub(crate) struct ChangeForm {
     #[serde(default)]
     pub(crate) region: String,
+    /// Limits an override to the region's endpoints in this app.
+    #[serde(default)]
+    pub(crate) app: String,
+    /// The endpoint that an override applies to, instead of the region.
+    #[serde(default)]
+    pub(crate) endpoint: String,
     #[serde(default)]
     pub(crate) action: String,
     #[serde(default)]
@@ -71,6 +77,14 @@ impl ChangeForm {
         self.action == SHIFT
     }
 
+    /// Returns the target and the app. The browser also submits the hidden fields of other actions, which are ignored.
+    fn target(&self) -> (String, Option<String>) {
+        let is_override = matches!(self.action.as_str(), "drain" | "down" | "up" | "clear");
+        let [endpoint, app] =
+            [&self.endpoint, &self.app].map(|it| non_blank(it).filter(|_| is_override));
+        (endpoint.unwrap_or_else(|| self.region.clone()), app)
+    }
+
     fn shift_request(&self) -> Result<ChangeRequest, String> {
         let share = non_blank(&self.weight).map(|percent| per_mille(&format!("{percent}%")));
         Ok(ChangeRequest::Shift(ShiftRequest {
@@ -97,10 +111,15 @@ impl ChangeForm {
         let (reason, override_safety) =
             (self.reason.trim().to_owned(), self.override_safety.is_some());
         let emergency = self.is_emergency();
+        let (target, app) = self.target();
+        let app = app
+            .map(|app| app.parse::<AppId>().map_err(|error| format!("app {app:?}: {error}")))
+            .transpose()?;
         let override_request = |kind| {
             ChangeRequest::Override(OverrideRequest {
-                target: self.region.clone(),
+                target: target.clone(),
                 pool: None,
+                app: app.clone(),
                 kind,
                 reason: reason.clone(),
                 lasts: non_blank(&self.lasts),
@@ -126,7 +145,8 @@ impl ChangeForm {
                 emergency,
             }),
             "clear" => ChangeRequest::Clear(ClearRequest {
-                target: self.region.clone(),
+                target,
+                app,
                 reason,
                 override_safety,
                 emergency,
@@ -166,7 +186,11 @@ impl ChangeForm {
     /// Returns the label of the submit button.
     pub(crate) fn title(&self) -> String {
         let action = ACTIONS.iter().find(|(word, _)| *word == self.action);
-        let (region, action) = (&self.region, action.map_or("Change", |(_, title)| title));
+        let action = action.map_or("Change", |(_, title)| title);
+        let region = match self.target() {
+            (target, Some(app)) => format!("app {app} in {target}"),
+            (target, None) => target,
+        };
         match self.action.as_str() {
             "weight" if self.is_emergency() => {
                 format!("Set the weight of {region} to {} for {}", self.weight, self.lasts)
@@ -200,7 +224,11 @@ impl ChangeForm {
     }
 
     pub(crate) fn command(&self) -> String {
-        let region = quoted(&self.region);
+        let (target, app) = self.target();
+        let (region, app) = (
+            quoted(&target),
+            app.map(|app| format!(" --app {}", quoted(&app))).unwrap_or_default(),
+        );
         let reason = match self.reason.trim() {
             "" => "\"...\"".to_owned(),
             reason => quoted(reason),
@@ -240,7 +268,7 @@ impl ChangeForm {
         };
         let safety = if self.override_safety.is_some() { " --override-safety" } else { "" };
         let emergency = if self.is_emergency() { " --emergency" } else { "" };
-        format!("gslbctl {arguments} --reason {reason}{safety}{emergency} --wait")
+        format!("gslbctl {arguments}{app} --reason {reason}{safety}{emergency} --wait")
     }
 }
 
@@ -297,6 +325,20 @@ mod tests {
         assert!(ramp.command().starts_with(command), "{}", ramp.command());
         let overriding = ChangeForm { override_safety: Some("yes".into()), ..form("clear") };
         assert!(overriding.command().ends_with(" --override-safety --wait"));
+    }
+
+    #[test]
+    fn only_overrides_are_limited_to_an_app_or_endpoint() {
+        let of_app = |action| ChangeForm { app: "shop".into(), ..form(action) };
+        let ChangeRequest::Override(drain) = of_app("drain").request().unwrap() else { panic!() };
+        assert_eq!((drain.target.as_str(), drain.app), ("fra", "shop".parse().ok()));
+        assert_eq!(of_app("drain").title(), "Drain app shop in fra for 2h");
+        assert!(of_app("clear").command().starts_with("gslbctl clear fra --app shop --reason"));
+        let of_endpoint = |action| ChangeForm { endpoint: "web-1".into(), ..form(action) };
+        assert!(of_endpoint("down").command().starts_with("gslbctl force web-1 down"));
+        for other in [of_app("weight"), of_endpoint("weight")] {
+            assert_eq!(other.command(), form("weight").command());
+        }
     }
 
     #[test]

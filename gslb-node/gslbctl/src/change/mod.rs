@@ -193,11 +193,7 @@ mod tests {
         );
         let clear = ChangeRequest::Clear(ClearRequest {
             target: "dub".to_owned(),
-            pool: None,
-            reason: String::new(),
-            expect: None,
-            emergency: false,
-            override_safety: false,
+            ..ClearRequest::default()
         });
         assert_eq!(outcome(&clear, &applied("no changes")), "no changes (at revision 1.42)");
     }

@@ -18,6 +18,7 @@ If the region has a runtime weight but no drain or forced state, the command cle
 Examples:
   gslbctl clear fra --wait
   gslbctl clear fra --pool web
+  gslbctl clear fra --app shop
   gslbctl clear web-fra-1 --reason \"done\"
   gslbctl clear 192.0.2.0/24
   gslbctl clear fra --reason \"INC-45\" --emergency  # without a quorum
@@ -35,17 +36,18 @@ pub struct Clear {
 impl Clear {
     /// Clears an override. If the target has no override but only a runtime weight, clears that weight instead.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { target: Target { target, pool }, reason, steering } = self;
+        let Self { target: Target { target, pool, app }, reason, steering } = self;
         let change = ChangeRequest::Clear(ClearRequest {
             target: target.clone(),
             pool: pool.clone(),
+            app: app.clone(),
             reason: reason.clone(),
             expect: steering.expect.expect.clone(),
             override_safety: steering.override_safety,
             emergency: steering.emergency,
         });
         let error = match session.change(&change, &steering.how).await {
-            Err(error) if error.is_not_found() => error,
+            Err(error) if error.is_not_found() && app.is_none() => error,
             done => return done,
         };
         let settings = active_settings(&session.client()?, &target).await;

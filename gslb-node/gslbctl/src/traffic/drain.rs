@@ -20,6 +20,7 @@ Examples:
   gslbctl drain fra --for 2h --reason \"CHG-1234\" --plan  # preview
   gslbctl drain fra --for 2h --reason \"CHG-1234\" --wait
   gslbctl drain fra --pool web --for 2h --reason \"web only\"
+  gslbctl drain fra --app shop --for 1h --reason \"CHG-7\"
   gslbctl drain web-fra-1 --for 30m --reason \"kernel update\"
   gslbctl drain 192.0.2.0/24 --for 4h --reason \"rack move\" --plan
   gslbctl drain fra --for 4h --reason \"INC-45\" --emergency  # without a quorum

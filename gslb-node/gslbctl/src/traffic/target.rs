@@ -6,7 +6,7 @@ use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, OverrideRequest, OverrideWord};
-use gslb_model::{EndpointId, PoolId};
+use gslb_model::{AppId, EndpointId, PoolId};
 use gslb_state::AddressRange;
 
 #[derive(Debug, Args)]
@@ -18,6 +18,9 @@ pub struct Target {
     /// Limit the change of a region, address or prefix to this pool.
     #[arg(long)]
     pub pool: Option<PoolId>,
+    /// Limit the change of a region to the pools of this app.
+    #[arg(long, conflicts_with = "pool")]
+    pub app: Option<AppId>,
 }
 
 /// Parses an ID, an address or a prefix, and returns its canonical form. An IPv4 address is also a valid ID, and is left
@@ -80,10 +83,11 @@ impl OverrideArgs {
         let Some(kind) = kind else {
             return Clear { target, reason, steering }.run(session).await;
         };
-        let Target { target, pool } = target;
+        let Target { target, pool, app } = target;
         let change = ChangeRequest::Override(OverrideRequest {
             target,
             pool,
+            app,
             kind,
             reason,
             lasts,

@@ -198,7 +198,9 @@ fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<String> 
 
 #[cfg(test)]
 mod tests {
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+    use crate::control::status::endpoints::override_lines;
+    use crate::control::tests::test_node::{TestNode, text, traffic_file};
+    use gslb_identity::Peer;
     use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 
@@ -284,6 +286,44 @@ mod tests {
         let reply = node.request_ok("DELETE", "/v1/overrides/2001:db8::11", "").await;
         assert_eq!(reply["change"], "no changes");
         assert_notes(&reply, &["no override on address 2001:db8::11", "on region fra still keeps"]);
+        replies_name_stacked_overrides_and_the_pools_of_an_app(&node).await;
+    }
+
+    /// Continues with a node on which the admin has drained `fra`.
+    async fn replies_name_stacked_overrides_and_the_pools_of_an_app(node: &TestNode) {
+        let mut app = TrafficFile::default();
+        app.pool("shop");
+        app.endpoint("shop-fra", "fra").address("203.0.113.1");
+        app.endpoint("shop-iad", "iad").address("203.0.113.2");
+        node.request_ok("PUT", "/v1/apps/shop", &app.finish()).await;
+        node.request_ok("PUT", "/v1/users/bob", r#"{"grant": {"role": "operator"}}"#).await;
+        let mut of_app = drain("fra");
+        of_app["app"] = json!("shop");
+        node.request_ok("POST", "/v1/overrides", &of_app.to_string()).await;
+        for (body, query, remains, ends) in [
+            (drain("fra"), "", "left) remains: x", "this ends the drain by bob"),
+            (
+                of_app,
+                "&app=shop",
+                "x) remains",
+                "this ends the drain on pool shop in region fra (by bob",
+            ),
+        ] {
+            let (bob, body) = (Some(Peer::User("bob".into())), body.to_string());
+            let (_, reply) = node.request_as(bob, &[], "POST", "/v1/overrides", &body).await;
+            assert_notes(&reply, &[remains]);
+            let lines = override_lines(&node.cluster.state());
+            assert_eq!(lines.iter().map(|line| line.stacked.len()).sum::<usize>(), 1);
+            let path = format!("/v1/overrides/fra?expect={}{query}", text(&reply["revision"]));
+            assert_notes(&node.request_ok("DELETE", &path, "").await, &[ends, remains]);
+        }
+        for change in ["clear app shop in region fra", "no changes"] {
+            let reply = node.request_ok("DELETE", "/v1/overrides/fra?app=shop", "").await;
+            assert_eq!(reply["change"], change);
+            assert_notes(&reply, &["this covers the pool shop", "on region fra takes precedence"]);
+        }
+        node.request_refused("DELETE", "/v1/overrides/shop-fra?app=shop", "", (400, "bad_request"))
+            .await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -187,6 +187,9 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
                 .then(|| format!("there is no override on {target}{}", hint.unwrap_or_default()))
         }
         Command::OverrideAddresses(change) => already_cleared_note(state, change),
+        Command::OverrideApp(change) => change
+            .has_nothing_to_clear(state)
+            .then(|| format!("there is no override on {}", change.describe_target())),
         Command::ShiftPool(ShiftPool { name, pool, to: ShiftTo::Declared, .. }) => {
             let has_pool = state.config.names.get(name)?.uses_pool(pool);
             (has_pool && state.shift_of(name, pool).is_none())

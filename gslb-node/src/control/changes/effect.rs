@@ -134,6 +134,7 @@ pub(crate) fn affected_region(state: &State, command: &Command) -> Option<Region
         Command::StartDrill(start) => Some(start.region.clone()),
         Command::SetOverride(set) => target_region(&set.target),
         Command::ClearOverride(clear) => target_region(&clear.target),
+        Command::OverrideApp(change) => Some(change.region.clone()),
         Command::OverrideAddresses(change) => {
             let mut regions = change.regions(state);
             regions.pop_first().filter(|_| regions.is_empty())
@@ -263,6 +264,7 @@ pub(crate) fn failing_after([before, after]: [(&Cells, &State); 2]) -> (f64, Opt
 fn describe_expiry(state: &State, command: &Command) -> Option<String> {
     let for_ms = match command {
         Command::SetOverride(set) => set.for_ms,
+        Command::OverrideApp(change) if change.kind.is_some() => change.for_ms,
         Command::OverrideAddresses(change) => match change.action {
             AddressAction::Set { for_ms, .. } => for_ms,
             AddressAction::Clear | AddressAction::Restore(_) => return None,

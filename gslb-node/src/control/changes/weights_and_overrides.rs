@@ -1,13 +1,13 @@
 //! Notes for the caller that sets a weight or an override.
 
-use super::address_overrides::endpoint_overrides_in;
+use super::address_overrides::{ended_and_remaining, endpoint_overrides_in};
 use crate::context::now_ms;
 use crate::context::text::format_span;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::document::units::format_ms;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId};
-use gslb_state::command::{AfterExpiry, SetWeight};
+use gslb_state::command::{AfterExpiry, OverrideAddresses, OverrideApp, SetWeight};
 use gslb_state::{Command, EndpointState, Override, OverrideKind, OverrideTarget, State};
 use std::sync::Arc;
 
@@ -104,6 +104,7 @@ pub(crate) fn override_notes(state: &State, after: &State, command: &Command) ->
     let (target, verb, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),
         Command::ClearOverride(clear) => (&clear.target, "ends", None),
+        Command::OverrideApp(change) => return app_notes(state, after, change, command),
         _ => return Vec::new(),
     };
     let (now_ms, staying) = (now_ms(state), after.overrides_on(target));
@@ -133,6 +134,22 @@ pub(crate) fn override_notes(state: &State, after: &State, command: &Command) ->
             notes.extend(narrower_overrides(state, target));
             notes.extend(remaining_weight_notes(state, target));
         }
+    }
+    notes
+}
+
+/// Returns notes that list the pools of an app, the overrides that end or remain, and a drain of the whole region.
+fn app_notes(state: &State, after: &State, change: &OverrideApp, command: &Command) -> Vec<String> {
+    let pools = change.pools(state);
+    let Some(first) = pools.first() else { return Vec::new() };
+    let noun = if pools.len() == 1 { "pool" } else { "pools" };
+    let mut notes = vec![format!("this covers the {noun} {}", OverrideAddresses::list(&pools))];
+    notes.extend(ended_and_remaining(state, after, command));
+    if change.kind.is_none_or(|kind| kind == OverrideKind::ForceUp) {
+        notes.extend(wider_override(
+            state,
+            &OverrideTarget::Pool(first.clone(), change.region.clone()),
+        ));
     }
     notes
 }
@@ -226,14 +243,7 @@ fn still_down(state: &State, target: &OverrideTarget, consequence: &str) -> Opti
 /// Returns a note if a forced-up target stays out of service because a wider override, on its region or pool, takes
 /// precedence.
 fn wider_override(state: &State, target: &OverrideTarget) -> Option<String> {
-    let wider: Vec<OverrideTarget> = match target {
-        OverrideTarget::Region(_) => Vec::new(),
-        OverrideTarget::Pool(_, region) => vec![OverrideTarget::Region(region.clone())],
-        OverrideTarget::Endpoint(id) => {
-            let (pool, endpoint) = state.config.endpoint(id)?;
-            OverrideTarget::covering(pool, endpoint).skip(1).map(|(wider, _)| wider).collect()
-        }
-    };
+    let wider = target.wider(&state.config);
     let mut overrides =
         wider.iter().filter_map(|target| Some((target, state.overrides.get(target)?)));
     let (target, set) = overrides.find(|(_, candidate)| candidate.kind != OverrideKind::ForceUp)?;

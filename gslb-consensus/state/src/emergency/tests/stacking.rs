@@ -1,8 +1,11 @@
 //! Tests for emergency changes on a target that has an override of another author.
 
 use super::*;
-use crate::LastChange;
+use crate::bench::{in_pool, user};
+use crate::command::OverrideApp;
 use crate::feed::Serving;
+use crate::{Grant, LastChange, Role};
+use gslb_model::AppId;
 
 /// Returns the views of a node and of an observer that follows it.
 fn views(node: &CutOff) -> [EmergencyView; 2] {
@@ -61,4 +64,34 @@ fn emergency_clear_ends_all_overrides_or_is_refused() {
     node.refuses(clear_one, RefusalCode::Conflict, "can only clear all");
     node.submit(clear(region("fra")));
     assert!(node.view().state.overrides.is_empty());
+}
+
+#[test]
+fn emergency_change_of_an_app_keeps_the_limits_of_its_caller() {
+    let mut majority = majority();
+    let app: AppId = "shop".parse().unwrap();
+    let owners = Arc::make_mut(&mut Arc::make_mut(&mut majority.state.apps).owners);
+    owners.pools.insert("web".parse().unwrap(), app.clone());
+    majority.done(user("team", Grant { apps: [app.clone()].into(), ..Grant::new(Role::Operator) }));
+    let of_app = |kind| {
+        let (app, region, reason) = (app.clone(), "fra".parse().unwrap(), "test".to_owned());
+        Command::OverrideApp(OverrideApp {
+            app,
+            region,
+            kind: Some(kind),
+            for_ms: Some(HOUR_MS),
+            reason,
+        })
+    };
+    let (mut platform, mut team) = (CutOff::new(&majority, 2), CutOff::new(&majority, 3));
+    team.author = ("team", Proof::UserCertificate);
+    let foreign = platform.submit(of_app(OverrideKind::Drain));
+    let own = [OverrideKind::Drain, OverrideKind::ForceUp].map(|kind| team.submit(of_app(kind)));
+    let outcomes = [&foreign, &own[0], &own[1]].map(|change| commit(&mut majority, change));
+    assert_eq!(
+        outcomes,
+        [Outcome::Applied, Outcome::Applied, Outcome::Dropped(DropCause::Forbidden)]
+    );
+    let apps = majority.state.overrides_on(&in_pool("web", "fra")).into_iter().map(|it| it.app);
+    assert_eq!(Vec::from_iter(apps), [None, Some(app)]);
 }

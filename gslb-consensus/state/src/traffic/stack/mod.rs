@@ -8,17 +8,22 @@
 //! The override in force outlasts the others, so answers and observers need no knowledge of the stack. A force-up is
 //! always alone on its target.
 
+mod app_limits;
+#[cfg(test)]
+mod app_tests;
 mod restore;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use app_limits::Edit;
 pub use restore::RestoreOverrides;
 
 use super::{AddressAction, Override, OverrideKind, OverrideTarget};
-use crate::command::change::Sender;
+use crate::command::change::{Scope, Sender};
 use crate::{Command, Feature, LastChange, Proposal, Reply, Revision, State};
 use gslb_model::limits::STACKED_OVERRIDES_MAX;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Override {
@@ -42,9 +47,22 @@ impl Command {
             Self::OverrideAddresses(change) => {
                 change.endpoints(state).into_iter().map(OverrideTarget::Endpoint).collect()
             }
+            Self::OverrideApp(change) => change.targets(state),
             Self::RestoreOverrides(restore) => restore.targets(),
             _ => Vec::new(),
         }
+    }
+
+    /// Returns whether the command sets, clears or restores overrides.
+    pub fn changes_overrides(&self) -> bool {
+        matches!(
+            self,
+            Self::SetOverride(_)
+                | Self::ClearOverride(_)
+                | Self::OverrideAddresses(_)
+                | Self::OverrideApp(_)
+                | Self::RestoreOverrides(_)
+        )
     }
 
     /// Returns whether the command is a `clear` of overrides.
@@ -52,6 +70,7 @@ impl Command {
         match self {
             Self::ClearOverride(_) => true,
             Self::OverrideAddresses(change) => change.action == AddressAction::Clear,
+            Self::OverrideApp(change) => change.kind.is_none(),
             _ => false,
         }
     }
@@ -67,23 +86,26 @@ impl Proposal {
         (is_clear && all.any(|it| it.changed == revision)).then_some(revision)
     }
 
-    /// Applies the command, and keeps the overrides that a `clear` must not end.
+    /// Applies the command, and keeps the overrides that `clear --expect` or an app's caller must not end.
     pub(crate) fn apply_keeping_others(
         &self,
         state: &mut State,
         by: Sender<'_>,
     ) -> Result<Option<u64>, Reply> {
-        let Some(only) = self.cleared_revision(state) else {
+        let targets = self.command.override_targets(state);
+        if targets.is_empty() {
             return self.command.change().apply(state, by);
-        };
+        }
         let before = state.clone();
         self.command.change().apply(state, by)?;
-        for target in self.command.override_targets(&before) {
-            let mut kept = before.overrides_on(&target);
-            kept.retain(|it| it.changed != only);
-            state.put_overrides(&target, kept);
+        if let Some(only) = self.cleared_revision(&before) {
+            for target in &targets {
+                let mut kept = before.overrides_on(target);
+                kept.retain(|it| it.changed != only);
+                state.put_overrides(target, kept);
+            }
         }
-        Ok(None)
+        state.confine_to_apps(&before, &targets, Edit::of(&self.command), by).map(|()| None)
     }
 }
 
@@ -139,6 +161,15 @@ impl State {
         Ok(())
     }
 
+    /// Returns the scope of a change to targets that each lie within one pool.
+    pub(crate) fn scope_of_targets(&self, targets: &[OverrideTarget]) -> Scope {
+        let pools = targets.iter().filter_map(|target| match target.scope(self).within() {
+            Scope::Within(region, pool) => Some((pool?, region)),
+            _ => None,
+        });
+        Scope::Pools(pools.collect::<BTreeSet<_>>().into_iter().collect())
+    }
+
     /// Returns the revision of the newest override of a target.
     pub(crate) fn newest_override(&self, target: &OverrideTarget) -> Option<Revision> {
         self.overrides.get(target)?.all().map(|it| it.changed).max()
@@ -146,13 +177,14 @@ impl State {
 
     /// Puts back the overrides that an apply dropped at `ended_ms`, each for the duration that it had left.
     pub(crate) fn put_back(&mut self, target: &OverrideTarget, mut top: Override, ended_ms: u64) {
-        // A cluster that was restored from an older backup format cannot store a stack yet.
+        // A cluster that was restored from an older backup format cannot store a stack or an app yet.
         let stacked = std::mem::take(&mut top.stacked);
         let mut all = vec![top];
         all.extend(stacked.into_iter().filter(|_| self.has(Feature::StackedOverrides)));
         for at_ms in all.iter_mut().filter_map(|it| it.expires_ms.as_mut()) {
             *at_ms = self.time_ms.saturating_add(at_ms.saturating_sub(ended_ms));
         }
+        all.iter_mut().for_each(|it| it.app = it.app.take().filter(|_| self.has(Feature::Apps)));
         self.renew_revision(&mut all);
         self.put_overrides(target, all);
     }

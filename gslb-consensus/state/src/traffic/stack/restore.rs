@@ -68,6 +68,7 @@ impl RestoreOverrides {
             Command::SetOverride(set) => set.target.to_string(),
             Command::ClearOverride(clear) => clear.target.to_string(),
             Command::OverrideAddresses(change) => change.describe_target(),
+            Command::OverrideApp(change) => change.describe_target(),
             Command::RestoreOverrides(restore) => restore.subject.clone(),
             _ => return None,
         };
@@ -141,13 +142,7 @@ impl RestoreOverrides {
         match self.named_target().map(|target| target.scope(state)) {
             Some(scope) if self.only_clears() => scope.within(),
             Some(scope) => scope,
-            None => {
-                let regions = self.targets().into_iter().filter_map(|it| match it.scope(state) {
-                    Scope::Traffic(region, _) | Scope::Within(region, _) => Some(region),
-                    _ => None,
-                });
-                Scope::Regions(regions.collect::<BTreeSet<_>>().into_iter().collect())
-            }
+            None => state.scope_of_targets(&self.targets()),
         }
     }
 

@@ -2,8 +2,8 @@
 
 use super::override_request::{FoundTarget, find_target};
 use crate::changes::{RequestContext, Result, parse_expect};
-use gslb_model::PoolId;
-use gslb_state::command::{AddressAction, ClearOverride, OverrideAddresses};
+use gslb_model::{AppId, PoolId};
+use gslb_state::command::{AddressAction, ClearOverride, OverrideAddresses, OverrideApp};
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,9 @@ pub struct ClearRequest {
     /// If the target is a region, address or prefix, clears the override that applies to this pool only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
+    /// If the target is a region, clears its overrides in the pools of this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
@@ -34,12 +37,15 @@ pub struct ClearRequest {
 
 impl ClearRequest {
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
-        let target = find_target(context.state, &self.target, self.pool)?;
+        let target = find_target(context.state, &self.target, self.pool, self.app)?;
         let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let reason = self.reason;
         let command = match target {
             FoundTarget::One(target) => Command::ClearOverride(ClearOverride { target, reason }),
+            FoundTarget::App(app, region) => {
+                Command::OverrideApp(OverrideApp { app, region, kind: None, for_ms: None, reason })
+            }
             FoundTarget::Addresses(range, pool) => {
                 let action = AddressAction::Clear;
                 Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })

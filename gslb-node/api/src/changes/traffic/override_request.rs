@@ -1,8 +1,8 @@
 //! Drains a region, endpoint or address, or forces its state.
 
 use crate::changes::{RequestContext, RequestError, Result, duration, parse_expect};
-use gslb_model::PoolId;
-use gslb_state::command::{AddressAction, OverrideAddresses, SetOverride};
+use gslb_model::{AppId, PoolId, RegionId};
+use gslb_state::command::{AddressAction, OverrideAddresses, OverrideApp, SetOverride};
 use gslb_state::{AddressRange, Command, OverrideKind, OverrideTarget, Proposal, State};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,9 @@ pub struct OverrideRequest {
     /// If the target is a region, address or prefix, limits the override to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
+    /// If the target is a region, limits the override to the pools of this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The kind of override.
     pub kind: OverrideWord,
     /// The reason for the change, recorded in the audit trail. Required.
@@ -81,13 +84,16 @@ impl OverrideRequest {
                 return Err(RequestError::bad_request(message));
             }
         };
-        let target = find_target(context.state, &self.target, self.pool)?;
+        let target = find_target(context.state, &self.target, self.pool, self.app)?;
         let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let (kind, reason) = (self.kind.into(), self.reason);
         let command = match target {
             FoundTarget::One(target) => {
                 Command::SetOverride(SetOverride { target, kind, reason, for_ms })
+            }
+            FoundTarget::App(app, region) => {
+                Command::OverrideApp(OverrideApp { app, region, kind: Some(kind), for_ms, reason })
             }
             FoundTarget::Addresses(range, pool) => {
                 let action = AddressAction::Set { kind, for_ms };
@@ -102,13 +108,28 @@ pub(super) enum FoundTarget {
     One(OverrideTarget),
     /// The endpoints within an address range, in one pool or in all pools.
     Addresses(AddressRange, Option<PoolId>),
+    /// One region in all pools of an app.
+    App(AppId, RegionId),
 }
 
 /// Finds the region or endpoint with the given ID, or else parses an address or prefix. `pool` narrows a region or an
-/// address range to one pool.
-pub(super) fn find_target(state: &State, input: &str, pool: Option<PoolId>) -> Result<FoundTarget> {
+/// address range to one pool, and `app` narrows a region to the pools of an app.
+pub(super) fn find_target(
+    state: &State,
+    input: &str,
+    pool: Option<PoolId>,
+    app: Option<AppId>,
+) -> Result<FoundTarget> {
     // IDs are lower-case, but user input may have any case.
     let id = input.trim().to_ascii_lowercase();
+    if let Some(app) = app {
+        return match find_target(state, input, pool, None)? {
+            FoundTarget::One(OverrideTarget::Region(region)) => Ok(FoundTarget::App(app, region)),
+            _ => Err(RequestError::bad_request(
+                "`app` can only be used with a region, and without `pool`",
+            )),
+        };
+    }
     match (state.override_target(&id), pool) {
         (Some(target), None) => Ok(FoundTarget::One(target)),
         (Some(OverrideTarget::Region(region)), Some(pool)) => {

@@ -1,0 +1,90 @@
+//! Sets or clears the override of one region in every pool of an app.
+
+use super::set_override::check_reason_and_duration;
+use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::{Generation, Override, OverrideKind, OverrideTarget, Reply, State};
+use gslb_model::limits::{OVERRIDES_MAX, REASON_LEN_MAX};
+use gslb_model::{AppId, PoolId, RegionId};
+use serde::{Deserialize, Serialize};
+
+/// Changes the override of a region in each pool that an app has there when the command is applied.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OverrideApp {
+    pub app: AppId,
+    pub region: RegionId,
+    /// The kind of override to set, or `None` to clear.
+    pub kind: Option<OverrideKind>,
+    /// Duration of the override, in ms of cluster time. `None` if it lasts until cleared.
+    pub for_ms: Option<u64>,
+    pub reason: String,
+}
+
+impl Change for OverrideApp {
+    fn summary(&self, _: Generation) -> String {
+        let verb = self.kind.map_or_else(|| "clear".to_owned(), |kind| kind.to_string());
+        format!("{verb} {}", self.describe_target())
+    }
+
+    fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
+        let targets = self.targets(before);
+        describe_both(before, after, |state| state.describe_overrides(&targets))
+    }
+
+    fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let (targets, Self { app, region, .. }) = (self.targets(state), self);
+        if targets.is_empty() {
+            refuse!(
+                NotFound,
+                "there is no app {app} with endpoints in region {region}: see gslbctl app list"
+            );
+        }
+        let Some(kind) = self.kind else {
+            if self.reason.len() > REASON_LEN_MAX {
+                refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
+            } else if self.has_nothing_to_clear(state) {
+                refuse!(NotFound, "there is no override on {}", self.describe_target());
+            }
+            targets.iter().for_each(|target| state.put_overrides(target, Vec::new()));
+            return Ok(None);
+        };
+        check_reason_and_duration(&self.reason, self.for_ms)?;
+        let new = Override::new(kind, &self.reason, self.for_ms, state, by);
+        targets.iter().try_for_each(|target| state.add_override(target, new.clone()))?;
+        if state.overrides.len() > OVERRIDES_MAX {
+            refuse!(
+                Limit,
+                "there would be more than {OVERRIDES_MAX} overrides, with one for each pool of the app"
+            );
+        }
+        Ok(None)
+    }
+}
+
+impl OverrideApp {
+    /// Returns the pools of the app that have endpoints in the region.
+    pub fn pools(&self, state: &State) -> Vec<PoolId> {
+        let pools = state.apps.pools_of(&self.app);
+        pools.filter(|pool| state.config.pool_reaches(pool, &self.region)).cloned().collect()
+    }
+
+    pub(crate) fn targets(&self, state: &State) -> Vec<OverrideTarget> {
+        let target = |pool| OverrideTarget::Pool(pool, self.region.clone());
+        self.pools(state).into_iter().map(target).collect()
+    }
+
+    /// Returns whether the command is a `clear` of existing pools without an override.
+    pub fn has_nothing_to_clear(&self, state: &State) -> bool {
+        let targets = self.targets(state);
+        self.kind.is_none()
+            && !targets.is_empty()
+            && !targets.iter().any(|it| state.overrides.contains_key(it))
+    }
+
+    pub fn describe_target(&self) -> String {
+        format!("app {} in region {}", self.app, self.region)
+    }
+
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        state.scope_of_targets(&self.targets(state))
+    }
+}
