@@ -23,8 +23,8 @@ fn cluster() -> Bench {
     file.region("iad");
     for (host, pool) in ["web", "api", "pay"].into_iter().enumerate() {
         file.pool(pool);
-        file.endpoint(&format!("{pool}-fra"), "fra").address(&format!("192.0.2.{}", host + 1));
-        file.endpoint(&format!("{pool}-iad"), "iad").address("198.51.100.1");
+        file.endpoint(format!("{pool}-fra"), "fra").address(format!("192.0.2.{}", host + 1));
+        file.endpoint(format!("{pool}-iad"), "iad").address("198.51.100.1");
     }
     file.pool("far");
     file.endpoint("far-iad", "iad").address("198.51.100.2");

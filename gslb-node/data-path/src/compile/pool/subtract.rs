@@ -179,7 +179,7 @@ fn changes_in_pool<'p>(
 mod tests {
     use super::*;
     use crate::tests::{self, set_health};
-    use gslb_state::{Brake, Override, OverrideKind, OverrideTarget, Revision};
+    use gslb_state::{Brake, Override, OverrideKind, OverrideTarget};
     use gslb_test_traffic::TrafficFile;
 
     /// Returns a traffic file whose pool has the additional lines in `settings`.
