@@ -201,6 +201,10 @@ pub const APP_OBJECTS_MAX: usize = 1_000;
 pub const APP_ENDPOINTS_MAX: usize = 2_000;
 /// Maximum number of probes per second that one app may cause on a node while its endpoints are healthy.
 pub const APP_PROBES_PER_S_MAX: u64 = 500;
+/// Like [`APP_PROBES_PER_S_MAX`], for one address. All apps share a node's limit for an address.
+pub const APP_ADDRESS_PROBES_PER_S_MAX: u64 = 50;
+/// Maximum number of probes of one app that are open at once if each takes its whole timeout.
+pub const APP_OPEN_PROBES_MAX: u64 = 600;
 /// Maximum size of an app's document, in bytes.
 pub const APP_BYTES_MAX: usize = 1 << 20;
 /// Maximum size of a JSON document that is stored with its app, in bytes.

@@ -62,11 +62,12 @@ impl Writer {
         File::open(self.dir())?.sync_all()?;
         let Some(first_line) = start.line else { return Ok(()) };
         let path = read::path(self.dir(), start.file);
-        let mut remaining = line::head().into_bytes();
+        let mut remaining = Vec::new();
         // Copy the lines without parsing them, so that `verify` still detects altered records.
         for line in fs::read(&path)?.split_inclusive(|byte| *byte == b'\n').skip(first_line - 1) {
             remaining.extend_from_slice(line);
         }
+        let remaining = [line::head_for(&remaining).into_bytes(), remaining].concat();
         write_atomic(&path, &remaining, 0o600)?;
         self.on_shrunk(start.file, remaining.len() as u64);
         Ok(())

@@ -160,7 +160,7 @@ pub(super) fn page(
     if newest_first.is_empty() {
         return Ok(Vec::new());
     }
-    newest_first.push(line::head());
     newest_first.reverse();
-    Ok(newest_first.concat().into_bytes())
+    let lines = newest_first.concat();
+    Ok((line::head_for(lines.as_bytes()) + &lines).into_bytes())
 }

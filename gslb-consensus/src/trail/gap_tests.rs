@@ -36,7 +36,7 @@ pub(super) fn trail(entries: &[Arc<AuditEntry>], file_bytes: u64) -> (TempDir, T
 fn in_one_file(entries: &[Arc<AuditEntry>]) -> (TempDir, Trail) {
     let dir = tempfile::tempdir().unwrap();
     let lines: String = entries.iter().map(|entry| line::write(entry).unwrap()).collect();
-    fs::write(read::path(dir.path(), 1), line::head() + &lines).unwrap();
+    fs::write(read::path(dir.path(), 1), line::head(false) + &lines).unwrap();
     let trail = Trail::open(dir.path()).unwrap();
     (dir, trail)
 }
@@ -109,7 +109,7 @@ async fn forged_page_is_refused_and_not_written() {
         read::lines(&page).into_iter().map(|(_, record)| record.unwrap()).collect();
     let written = |entries: &[AuditEntry]| -> Vec<u8> {
         let lines: String = entries.iter().map(|entry| line::write(entry).unwrap()).collect();
-        (line::head() + &lines).into_bytes()
+        (line::head(false) + &lines).into_bytes()
     };
     let lower = 120 - good.len() as u64 + 1;
     assert_eq!(lower, 21, "this gap is one page");
@@ -207,7 +207,7 @@ fn interrupted_split_is_completed_on_open() {
     let path = read::path(whole.path(), 1);
     let text = fs::read_to_string(&path).unwrap();
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    let tail = line::head() + &lines[11..].concat();
+    let tail = line::head(false) + &lines[11..].concat();
     // Simulate a crash at three points while a file is split: while its second half is being copied, before the
     // original is truncated, and before the copy is renamed.
     let steps: [(&str, &str, &str); 3] = [

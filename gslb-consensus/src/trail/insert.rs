@@ -39,7 +39,7 @@ impl Writer {
         // is the header.
         let next_file = if gap.line > 2 { self.split(gap.file, gap.line)? } else { gap.file };
         let number = self.free_below(next_file)?;
-        let mut text = line::head();
+        let mut text = line::head(entries.iter().any(|entry| entry.app.is_some()));
         for entry in entries {
             text.push_str(&line::write(entry).map_err(io::Error::other)?);
         }
@@ -75,7 +75,7 @@ impl Writer {
         // Cut at the end of the preceding line. Line numbers start at 1.
         let cut = ends.nth(line - 2).unwrap_or(bytes.len());
         let tail_bytes = bytes.get(cut..).unwrap_or_default();
-        let text = line::head() + &String::from_utf8_lossy(tail_bytes);
+        let text = line::head_for(tail_bytes) + &String::from_utf8_lossy(tail_bytes);
         self.put(tail, &text, TAIL)?;
         finish(self.dir())?;
         self.on_split(file, cut as u64, tail, text.len() as u64);

@@ -5,7 +5,9 @@ use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::{AuditEntry, Caller, Proof, Revision};
 use serde::{Deserialize, Serialize};
 
-const FORMAT: u32 = 1;
+/// The format of a file in which records may have an `app`. Only clusters with apps write it.
+const FORMAT: u32 = 2;
+const FORMAT_WITHOUT_APPS: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct Head {
@@ -28,23 +30,31 @@ struct Line {
     reason: String,
     before: String,
     after: String,
-    /// Written from format generation 16 on.
+
     #[serde(default, skip_serializing_if = "Option::is_none")]
     app: Option<AppId>,
     previous: String,
     hash: String,
 }
 
-pub(super) fn head() -> String {
-    format!("{{\"gslb_audit\":{FORMAT}}}\n")
+pub(super) fn head(with_apps: bool) -> String {
+    let format = if with_apps { FORMAT } else { FORMAT_WITHOUT_APPS };
+    format!("{{\"gslb_audit\":{format}}}\n")
 }
 
-/// Checks that a file's header line has the format that this version writes.
+/// Returns the header line for a file with these lines.
+pub(super) fn head_for(lines: &[u8]) -> String {
+    // Quotes within texts are escaped, so this matches only the key.
+    const APP_KEY: &[u8] = br#","app":""#;
+    head(lines.windows(APP_KEY.len()).any(|bytes| bytes == APP_KEY))
+}
+
+/// Checks that a file's header line has a format that this version supports.
 pub(super) fn check_head(line: &str) -> Result<(), String> {
     match serde_json::from_str::<Head>(line) {
-        Ok(Head { gslb_audit: FORMAT }) => Ok(()),
+        Ok(Head { gslb_audit: FORMAT | FORMAT_WITHOUT_APPS }) => Ok(()),
         Ok(Head { gslb_audit: other }) => {
-            Err(format!("the file has format {other}; this version only supports {FORMAT}"))
+            Err(format!("the file has format {other}; this version supports up to {FORMAT}"))
         }
         Err(_) => Err("it is not a file of the audit trail".to_owned()),
     }

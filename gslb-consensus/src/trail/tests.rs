@@ -56,6 +56,33 @@ fn records_round_trip_across_files() {
 }
 
 #[test]
+fn first_record_of_an_app_starts_a_file_of_the_new_format() {
+    let (dir, mut audit) = written(2, 1 << 20);
+    for app in ["", "shop", "", "pay"] {
+        audit.add(AuditEntry {
+            index: audit.count + 10,
+            app: app.parse().ok(),
+            ..Default::default()
+        });
+    }
+    Writer::open(dir.path().to_path_buf()).unwrap().append(&entries(&audit)).unwrap();
+    let files = read::files(dir.path())
+        .unwrap()
+        .into_iter()
+        .map(|(_, path)| fs::read_to_string(path).unwrap());
+    let heads = Vec::from_iter(files.map(|text| {
+        let (head, lines) = text.split_once('\n').unwrap();
+        assert_eq!(super::line::head_for(lines.as_bytes()).trim_end(), head);
+        (head.to_owned(), lines.lines().count())
+    }));
+    assert_eq!(
+        heads,
+        [(r#"{"gslb_audit":1}"#.to_owned(), 3), (r#"{"gslb_audit":2}"#.to_owned(), 3)]
+    );
+    assert_eq!(checked(dir.path(), &audit).broken, None);
+}
+
+#[test]
 fn repeated_records_are_written_once() {
     let (dir, mut audit) = written(5, 1 << 20);
     for _ in 0..3 {

@@ -16,6 +16,8 @@ pub(super) struct Writer {
     /// Number and length of the file being appended to. `None` if the next record starts a new file.
     file: Option<(u64, u64)>,
     newest_file: u64,
+    /// Whether the header of `file` is known to allow records with an app.
+    takes_apps: bool,
     /// The position and hash of the newest record.
     last: Option<((u32, u64, u64), AuditHash)>,
     file_bytes: u64,
@@ -28,8 +30,15 @@ impl Writer {
     pub(super) fn open(dir: PathBuf) -> io::Result<Self> {
         create_private_dir(&dir)?;
         insert::finish(&dir)?;
-        let mut writer =
-            Self { dir, file: None, newest_file: 0, last: None, file_bytes: FILE_BYTES, gaps: 0 };
+        let mut writer = Self {
+            dir,
+            file: None,
+            newest_file: 0,
+            takes_apps: false,
+            last: None,
+            file_bytes: FILE_BYTES,
+            gaps: 0,
+        };
         for (number, path) in read::files(&writer.dir)?.into_iter().rev() {
             if writer.newest_file == 0 {
                 writer.newest_file = number;
@@ -70,6 +79,7 @@ impl Writer {
     /// Updates the writer after file `from` was cut at `cut` bytes, and its tail became a new file with the given
     /// number and length.
     pub(super) fn on_split(&mut self, from: u64, cut: u64, tail: u64, length: u64) {
+        self.takes_apps = false;
         if let Some((number, current_length)) =
             self.file.as_mut().filter(|(number, _)| *number == from)
         {
@@ -83,6 +93,7 @@ impl Writer {
 
     /// Updates the length of a file whose first records were deleted.
     pub(super) fn on_shrunk(&mut self, file: u64, length: u64) {
+        self.takes_apps = false;
         if let Some((_, current_length)) = self.file.as_mut().filter(|(number, _)| *number == file)
         {
             *current_length = length;
@@ -128,18 +139,20 @@ impl Writer {
         let new: Vec<_> = entries.iter().filter(|entry| !self.holds(entry)).collect();
         let mut entries = new.into_iter().peekable();
         while let Some(first) = entries.peek() {
-            let follows = self.follows(first);
+            let (follows, has_app) = (self.follows(first), first.app.is_some());
+            let fits = follows && (self.takes_apps || !has_app);
             let (number, mut length) = match self.file {
-                Some((number, length)) if length < self.file_bytes && follows => (number, length),
+                Some((number, length)) if length < self.file_bytes && fits => (number, length),
                 // Start a new file after a gap, so that the missing records can later be inserted between two files.
-                _ => self.begin_file()?,
+                _ => self.begin_file(has_app)?,
             };
             self.gaps += u64::from(!follows);
             let mut text = String::new();
             let mut last: Option<((u32, u64, u64), AuditHash)> = None;
             while let Some(entry) = entries.next_if(|entry| {
                 let follows = last.is_none_or(|(_, hash)| hash == entry.previous);
-                follows && length + (text.len() as u64) < self.file_bytes
+                let fits = follows && (self.takes_apps || entry.app.is_none());
+                fits && length + (text.len() as u64) < self.file_bytes
             }) {
                 text.push_str(&line::write(entry).map_err(io::Error::other)?);
                 last = Some((entry.sort_key(), entry.hash));
@@ -161,10 +174,11 @@ impl Writer {
         self.last.map_or(entry.number <= 1, |(_, hash)| hash == entry.previous)
     }
 
-    fn begin_file(&mut self) -> io::Result<(u64, u64)> {
+    fn begin_file(&mut self, has_app: bool) -> io::Result<(u64, u64)> {
         create_private_dir(&self.dir)?;
         let number = self.newest_file + 1;
-        let head = line::head();
+        self.takes_apps |= has_app;
+        let head = line::head(self.takes_apps);
         let mut file = create_new(&read::path(&self.dir, number), 0o600)?;
         self.newest_file = number;
         file.write_all(head.as_bytes())?;

@@ -2,8 +2,8 @@
 
 use super::addresses::AddressInputs;
 use super::audit::AuditEntry;
-use super::command::change::Sender;
-use super::{Command, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
+use super::command::change::{Scope, Sender};
+use super::{Command, Drill, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
 use crate::Feature;
 use crate::safety::{Risk, Violation};
 use std::sync::Arc;
@@ -213,6 +213,14 @@ impl State {
         judge: &mut Judge<'_>,
     ) -> Result<(), Reply> {
         let command = &envelope.proposal.command;
+        // The drill of an app must not stand in the way of a change to its whole site.
+        let is_in_app = |state: &Self, drill: &Drill| {
+            drill.pool.as_ref().is_some_and(|pool| state.apps.owner_of_pool(pool).is_some())
+                && matches!(command.scope(state), Scope::Traffic(_, None))
+        };
+        while self.conflicting_drill(command).is_some_and(|drill| is_in_app(self, drill)) {
+            self.abort_conflicting_drill(command, &envelope.actor);
+        }
         let Some(drill) = self.conflicting_drill(command) else { return Ok(()) };
         let (id, scope) = (drill.id, drill.scope());
         let problem = worded!(

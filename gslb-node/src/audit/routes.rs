@@ -53,6 +53,9 @@ pub(crate) async fn audit(
         lines.sort_by_key(|line| (line.revision, line.number));
         newest(&mut lines.into_iter())
     };
+    if let Some(app) = params.app.as_ref().filter(|_| entries.is_empty()) {
+        state.check_app(app)?;
+    }
     Ok(Json(AuditReply { revision: state.revision(), read: label, now_ms, entries }))
 }
 

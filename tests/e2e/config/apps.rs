@@ -8,10 +8,10 @@ const TEAMS: usize = 20;
 /// The number of applies per team. `GSLB_APPLIES` replaces it.
 const APPLIES: usize = 4;
 
-fn app(team: usize, version: usize, region: &str) -> String {
+fn app(team: usize, version: usize) -> String {
     format!(
         "[[pools]]\nid = \"p{team}\"\n\
-         endpoints = [{{ id = \"e{team}\", region = \"{region}\", address = \"198.18.{team}.{version}\" }}]\n\
+         endpoints = [{{ id = \"e{team}\", region = \"fra\", address = \"198.18.{team}.{version}\" }}]\n\
          [[names]]\nname = \"t{team}.shop.example\"\npool = \"p{team}\"\n"
     )
 }
@@ -20,11 +20,9 @@ fn app(team: usize, version: usize, region: &str) -> String {
 fn teams_apply_at_once_across_a_leader_kill() {
     let applies = std::env::var("GSLB_APPLIES").map_or(APPLIES, |count| count.parse().unwrap());
     let mut cluster = traffic::cluster(3);
-    let status = cluster.operator.run("status --json", &[]).json();
-    let region = status["regions"][0]["region"].as_str().unwrap();
+
     let files = (0..TEAMS).map(|team| {
-        let write =
-            |version| cluster.write(&format!("{team}-{version}.toml"), app(team, version, region));
+        let write = |version| cluster.write(&format!("{team}-{version}.toml"), app(team, version));
         Vec::from_iter((1..=applies).map(write))
     });
     let (files, leader) = (Vec::from_iter(files), cluster.leader());

@@ -8,7 +8,7 @@
 use super::{Grant, Role};
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
-use crate::{Envelope, Feature, Proof, Proposal, Reply, State};
+use crate::{Command, Envelope, Feature, Proof, Proposal, Reply, State};
 use gslb_model::{AppId, RegionId};
 
 impl State {
@@ -67,7 +67,8 @@ impl State {
         let Some(OutOfScope { object, needs }) =
             grant.first_out_of_scope(self, &self.scope_in_apps(command))
         else {
-            return match self.app_refusal(grant, proposal).filter(|_| !grant.apps.is_empty()) {
+            return match self.app_refusal(actor, grant, proposal).filter(|_| !grant.apps.is_empty())
+            {
                 Some(reason) => refuse!(Forbidden, "{actor} is {grant}; {reason}"),
                 None => Ok(()),
             };
@@ -76,6 +77,11 @@ impl State {
         // Choose the wording by format generation. The refusal is replicated, so all members must produce the same
         // text.
         let remedy = match self.has(Feature::ReporterRole) {
+            true if matches!(command, Command::PutConfig(put) if put.app().is_none())
+                && !grant.apps.is_empty() =>
+            {
+                format!("it needs the role operator {needs}. To change an app, add --app")
+            }
             true => format!("it needs the role operator {needs}"),
             false => "ask an admin".to_owned(),
         };

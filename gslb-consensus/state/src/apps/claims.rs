@@ -1,6 +1,7 @@
 //! Checks the new names of a caller who is limited to apps.
 
 use crate::command::PutConfig;
+use crate::history::RevertTarget;
 use crate::{Grant, State};
 use gslb_model::apps::describe_owner;
 use gslb_model::record::rtype;
@@ -19,12 +20,19 @@ impl Grant {
 
 impl State {
     /// Returns why a caller may not add one of the steered names that are new in `put`, or `None` if it may add all.
-    pub(super) fn claim_refusal(&self, grant: &Grant, put: &PutConfig) -> Option<String> {
+    pub(super) fn claim_refusal(
+        &self,
+        actor: &str,
+        grant: &Grant,
+        put: &PutConfig,
+    ) -> Option<String> {
+        let is_own_undo = matches!(put.past, Some(RevertTarget::Undo(at))
+            if self.applied.at(at).is_some_and(|applied| applied.actor == actor));
         let (app, old) = (put.app()?, &self.config.names);
         let mut added =
             differing(old, &put.config.names).into_iter().filter(|name| !old.contains_key(*name));
         added.find_map(|name| {
-            if !grant.may_claim(name) {
+            if !(is_own_undo || grant.may_claim(name)) {
                 return Some(format!("the new name {name} matches none of its --name patterns"));
             }
             let hidden = self.hidden_by(name, app)?;

@@ -18,8 +18,9 @@ mod tests;
 pub use merge::Ownership;
 
 use crate::history::PendingRollback;
-use crate::{Feature, State};
+use crate::{Feature, Reply, State};
 use gslb_model::apps::Owners;
+use gslb_model::document::input::closest;
 use gslb_model::{AppId, Config, PoolId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -45,6 +46,18 @@ impl Apps {
 }
 
 impl State {
+    /// Fails if there is no such app. An empty list would look as if all its objects were healthy.
+    pub fn check_app(&self, app: &AppId) -> Result<(), Reply> {
+        let owners = &self.apps.owners;
+        if owners.has(app) {
+            return Ok(());
+        }
+        match closest(app.as_str(), owners.apps().into_iter().map(AppId::as_str)) {
+            Some(similar) => refuse!(NotFound, "there is no app {app}; did you mean {similar}?"),
+            None => refuse!(NotFound, "there is no app {app}: run gslbctl app list on a member"),
+        }
+    }
+
     /// Returns the objects of an app, or of the main file for `None`.
     pub fn declared_by(&self, owner: Option<&AppId>) -> Arc<Config> {
         match owner.is_none() && self.apps.owners.is_empty() {

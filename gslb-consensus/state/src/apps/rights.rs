@@ -2,8 +2,9 @@
 
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
+use crate::command::PutConfig;
 use crate::safety::Risk;
-use crate::{Command, Feature, Grant, Proposal, State};
+use crate::{Command, Feature, Grant, Override, Proposal, State};
 use gslb_model::{AppId, PoolId, RegionId};
 use std::collections::BTreeSet;
 
@@ -63,14 +64,33 @@ impl State {
         }
     }
 
+    /// Describes an override from outside an app that would end because `put` removes its target.
+    fn dropped_override(&self, put: &PutConfig) -> Option<String> {
+        let app = put.app()?;
+        self.overrides.iter().filter(|(target, _)| !target.exists(&put.config)).find_map(
+            |(target, top)| {
+                let Override { kind, owner, .. } =
+                    top.all().find(|it| it.app.as_ref() != Some(app))?;
+                Some(format!(
+                    "removing {target} would end the {kind} by {owner}, who has to clear it first"
+                ))
+            },
+        )
+    }
+
     /// Returns why a caller who is limited to apps may not make a change within them, or `None` if it may.
-    pub(crate) fn app_refusal(&self, grant: &Grant, proposal: &Proposal) -> Option<String> {
+    pub(crate) fn app_refusal(
+        &self,
+        actor: &str,
+        grant: &Grant,
+        proposal: &Proposal,
+    ) -> Option<String> {
         match &proposal.command {
             Command::PutConfig(put) if put.app().is_some() && proposal.details.accepted.contains(&Risk::EndsDrain) => {
-                Some("--accept ends-drain could end the drain of a site: clear the app's own drains first".to_owned())
+                Some("only an operator without limits can accept ends-drain: keep the IDs and regions of drained endpoints".to_owned())
             }
             // An automatic rollback may restore names that another caller had added.
-            Command::PutConfig(put) if !proposal.is_rollback() => self.claim_refusal(grant, put),
+            Command::PutConfig(put) if !proposal.is_rollback() => self.dropped_override(put).or_else(|| self.claim_refusal(actor, grant, put)),
             // A weight in one pool replaces the runtime weight of the whole region.
             Command::SetWeight(set) if set.weight.is_some() && !grant.regions.contains(&set.region) => {
                 let site = self.weights.regions.get(&set.region)?;

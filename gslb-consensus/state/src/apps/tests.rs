@@ -1,6 +1,6 @@
 //! Tests the ownership, history and rights of apps.
 
-use crate::bench::{Bench, drain, drill, endpoint, in_pool, put, read, region, user, weigh};
+use crate::bench::{Bench, clear, drain, drill, endpoint, in_pool, put, read, region, user, weigh};
 use crate::command::{PutConfig, StageChunk};
 use crate::drill::StartDrill;
 use crate::history::{ConfirmConfig, Revert, RevertTarget, Rollback};
@@ -334,4 +334,36 @@ fn a_team_changes_only_its_app() {
     assert_eq!(bench.state.audit.verify(), Ok(()));
     let grant = bench.state.grant_for("team", Proof::UserCertificate).unwrap();
     assert_eq!(bench.state.authorize("team", &grant, &drill_in("shop").into()), Ok(()));
+}
+
+#[test]
+fn a_team_cannot_obstruct_operators() {
+    let mut bench = cluster();
+    bench.done(drain(endpoint("shop-iad")));
+    let (code, message) = bench.refused_as(Proof::UserCertificate, "team", put_app("shop", ""));
+    assert!(
+        code == RefusalCode::Forbidden && message.contains("would end the drain by ann"),
+        "{message}"
+    );
+    bench.done(clear(endpoint("shop-iad")));
+
+    let in_shop = StartDrill { pool: "shop".parse().ok(), ..drill("iad") };
+    bench.done_as(Proof::UserCertificate, "team", Command::StartDrill(in_shop));
+    assert_eq!(bench.refused(drain(in_pool("shop", "iad"))).0, RefusalCode::Drill);
+    bench.done(drain(region("iad")));
+    assert!(bench.state.drills.running.is_empty());
+}
+
+#[test]
+fn a_team_restores_only_the_names_that_it_removed_itself() {
+    for (remover, is_allowed) in [("team", true), ("ann", false)] {
+        let mut bench = cluster();
+        bench.done(put_app("shop", &(service("shop", 1) + &name("legacy", "shop"))));
+        bench.done_as(Proof::AdminCertificate, remover, put_app("shop", ""));
+        let undo = revert(Some("shop"), RevertTarget::Undo(bench.state.revision()));
+        assert_eq!(
+            matches!(bench.send_as(Proof::UserCertificate, "team", undo), Reply::Done { .. }),
+            is_allowed
+        );
+    }
 }

@@ -57,7 +57,18 @@ impl TrafficFile {
                 let exported = exported_revision(&text).filter(|_| zone.is_none());
                 Ok(Self { exported, config: Arc::new(config), tolerated, warnings, zone: None })
             }
-            Err(errors) => Err(CtlError::InvalidConfig(errors.0)),
+            Err(Faults(mut errors)) => {
+                if zone.is_none()
+                    && !(text.contains("zones") || text.contains("regions"))
+                    && text.contains("pools")
+                {
+                    errors.push(Fault::new(
+                        "",
+                        "the file has no zones or regions; if it is an app, add --app NAME",
+                    ));
+                }
+                Err(CtlError::InvalidConfig(errors))
+            }
         }
     }
 

@@ -134,7 +134,8 @@ async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact>
 
 /// Returns whether a revert may remove names without acceptance.
 fn is_free_revert(changes: &Changes, case: &Case) -> bool {
-    let (Some(PutConfig { past: Some(past), config, .. }), before) = (case.put(), &case.before)
+    let (Some(PutConfig { past: Some(past), config, ownership, .. }), before) =
+        (case.put(), &case.before)
     else {
         return false;
     };
@@ -143,8 +144,12 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
     let is_recent = undone.is_some_and(|it| now_ms(before) < it.at_ms + RECENT_APPLY_MS);
     // The node never served a configuration that crashed it.
     let is_unserved = changes.context.pending.borrow().failed.contains(&ServingPart::Configuration);
-    // One undo too many must not remove the last zone.
-    (is_recent && !config.zones.is_empty())
+    // One undo too many must not remove the last zone, or a whole app.
+    let keeps_app = case
+        .proposal
+        .app()
+        .is_none_or(|app| ownership.as_ref().is_some_and(|it| it.owners.has(app)));
+    (is_recent && !config.zones.is_empty() && keeps_app)
         || is_unserved
         || before.rule(&Rule::MaxRemoval).is_none()
 }

@@ -10,7 +10,7 @@ use gslb_api::{
     AppLine, AppsReply, ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine,
 };
 use gslb_model::apps::{Owners, describe_owner};
-use gslb_model::document::input::closest;
+
 use gslb_model::limits::APP_SOURCE_BYTES_MAX;
 use gslb_model::{AppId, Config, document};
 use gslb_state::command::PutConfig;
@@ -51,7 +51,7 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
 /// document, so that its sender sees no difference.
 pub(crate) async fn get(Path(app): Path<String>, Read { state, .. }: Read) -> Result<Json<Value>> {
     let app = parse(&app)?;
-    check_exists(&state, &app)?;
+    state.check_app(&app)?;
     if let Some(source) = state.apps.sources.get(&app) {
         return serde_json::from_str(source).map(Json).map_err(ApiError::internal);
     }
@@ -104,19 +104,6 @@ async fn for_app(changes: &Changes, app: &str, params: ConfigParams) -> Result<C
 
 fn parse(app: &str) -> Result<AppId> {
     app.parse().map_err(|error| ApiError::bad_request(format!("the app {app:?}: {error}")))
-}
-
-/// Fails if there is no such app, because an empty list would look as if all its objects were healthy.
-pub(crate) fn check_exists(state: &State, app: &AppId) -> Result<()> {
-    if state.apps.owners.has(app) {
-        return Ok(());
-    }
-    let hint = match closest(app.as_str(), state.apps.owners.apps().into_iter().map(AppId::as_str))
-    {
-        Some(similar) => format!("; did you mean {similar}?"),
-        None => ": gslbctl app list shows the apps, which only members know".to_owned(),
-    };
-    Err(ApiError::not_found(format!("there is no app {app}{hint}")))
 }
 
 /// Returns a change for each object that `put` adopts.

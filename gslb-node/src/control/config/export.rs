@@ -1,7 +1,7 @@
 //! API handlers that export the configuration, or one policy, as a traffic file.
 
+use super::dynamic_records;
 use super::notes::runtime_notes;
-use super::{apps, dynamic_records};
 use crate::context::{ApiError, Context, Params, Read, Result};
 use axum::Json;
 use axum::extract::Path;
@@ -28,7 +28,7 @@ pub(crate) async fn export(
     let mut notes = runtime_notes(&state, &state.config, app.as_ref());
     match &app {
         Some(_) if all => return Err(ApiError::bad_request("`app` and `all` exclude each other")),
-        Some(app) => apps::check_exists(&state, app)?,
+        Some(app) => state.check_app(app)?,
         None => {
             notes.extend(dynamic_records::export_comments(&state));
             let apps = state.apps.owners.apps().into_iter().filter(|_| !all);

@@ -1,6 +1,5 @@
 //! API handlers that list, compare and undo recent changes.
 
-use super::apps;
 use super::diff::diff;
 use super::replace::{Source, replace};
 use super::revision::parse_revision;
@@ -46,7 +45,7 @@ pub(crate) async fn list(
 fn history_of(state: &State, owner: Option<&AppId>) -> Result<AppliedConfigs> {
     let own = state.applied.of(owner);
     if let Some(app) = owner.filter(|_| own.iter().next().is_none()) {
-        apps::check_exists(state, app)?;
+        state.check_app(app)?;
     }
     Ok(own)
 }

@@ -129,7 +129,7 @@ async fn open_case(
         Source::NoObjects => {
             // A repeated request gets its first reply.
             if before.sessions.cached_reply(operator.origin.client, operator.origin.seq).is_none() {
-                owner.map_or(Ok(()), |app| apps::check_exists(&before, app))?;
+                owner.map_or(Ok(()), |app| before.check_app(app))?;
             }
             (put(Arc::default()), Vec::new())
         }

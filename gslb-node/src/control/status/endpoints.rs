@@ -33,7 +33,7 @@ pub(crate) async fn health(
         name: state.nodes.get(node).map_or_else(|| format!("node {node}"), |r| r.name.clone()),
         live: probing_node.live,
     };
-    let filter = EndpointFilter::new(&state, &params)?;
+    let filter = EndpointFilter::new(state, &params)?;
     let mut frozen = frozen(state);
     let held: BTreeSet<&str> =
         frozen.iter().flat_map(|pool| &pool.held).map(String::as_str).collect();

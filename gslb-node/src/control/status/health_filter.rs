@@ -1,7 +1,7 @@
 //! Filters the endpoints of a health request by region, pool and state.
 
 use crate::context::{ApiError, Result};
-use crate::control::config::apps::check_exists;
+
 use gslb_api::{HealthParams, HealthState};
 use gslb_model::{AppId, Endpoint, Pool, PoolId, RegionId};
 use gslb_state::State;
@@ -60,7 +60,7 @@ pub(super) fn selected_pools(
 ) -> Result<Option<BTreeSet<PoolId>>> {
     let listed = parse_ids("pool", list, &state.config.pools)?;
     let Some(app) = app else { return Ok(Some(listed).filter(|pools| !pools.is_empty())) };
-    check_exists(state, app)?;
+    state.check_app(app)?;
     let own = state.apps.pools_of(app).filter(|pool| listed.is_empty() || listed.contains(*pool));
     Ok(Some(own.cloned().collect()))
 }
