@@ -19,7 +19,7 @@ use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::AddressAction;
-use gslb_state::{Command, OverrideKind, OverrideTarget, Revision, State};
+use gslb_state::{Command, Override, OverrideKind, OverrideTarget, Revision, State};
 use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -379,7 +379,7 @@ fn no_effect_reason(
         }
     }
     if !pools().any(|pool| is_up(before, pool) || is_up(after, pool)) {
-        return outage_reason(before, region);
+        return outage_reason(if command.clears_overrides() { after } else { before }, region);
     }
     match shares.get(region) {
         Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => {
@@ -397,7 +397,13 @@ fn no_effect_reason(
 /// its pools both before and after the change.
 fn outage_reason(state: &State, region: &RegionId) -> String {
     let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
-    match region_override.filter(|set| set.kind != OverrideKind::ForceUp) {
+    let takes_out = |set: &&Override| set.kind != OverrideKind::ForceUp;
+    // Narrower overrides are the reason only if they cover every endpoint.
+    let endpoints = state.config.endpoints().filter(|(_, it)| it.is_in(region));
+    let narrower: Option<Vec<&Override>> = endpoints
+        .map(|(pool, it)| Some(state.override_for(pool, it)?.0).filter(takes_out))
+        .collect();
+    match region_override.filter(takes_out).or_else(|| narrower?.first().copied()) {
         Some(set) => {
             let action = if set.kind == OverrideKind::Drain { "drained" } else { "forced down" };
             format!("{region} was {action} already, by {} ({})", set.owner, set.reason)
