@@ -1,8 +1,8 @@
 //! Finds the apps that a command affects, and the limits of a caller whose rights come from an app.
 
+use crate::command::PutConfig;
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
-use crate::command::PutConfig;
 use crate::safety::Risk;
 use crate::{Command, Feature, Grant, Override, Proposal, State};
 use gslb_model::{AppId, PoolId, RegionId};

@@ -48,7 +48,7 @@ pub(super) fn runtime_notes(state: &State, next: &Config, owner: Option<&AppId>)
             ),
         }
     });
-    let lost = state.overrides.iter().filter(|(target, _)| !target.exists(next));
+    let lost = state.all_overrides().filter(|(target, _)| !target.exists(next));
     let lost = lost.map(|(target, set)| {
         let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
         format!("the {kind} on {target} (by {owner}: {reason}) ends, because {target} is no longer declared")
