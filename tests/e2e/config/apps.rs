@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::sync::mpsc;
 
 const TEAMS: usize = 20;
-/// The number of applies per team. `GSLB_APPLIES` replaces it.
+/// The number of applies per team, unless `GSLB_APPLIES` is set.
 const APPLIES: usize = 4;
 
 fn app(team: usize, version: usize) -> String {
