@@ -6,6 +6,10 @@ global:
   evaluation_interval: 15s
 rule_files:
   - alerts.yml
+alerting:
+  alertmanagers:
+    - static_configs:
+        - targets: ["127.0.0.1:9093"]
 scrape_configs:
   - job_name: gslb
     scheme: https

@@ -12,6 +12,7 @@ use crate::dnssec::Dnssec;
 use crate::geoip::Geoip;
 use crate::health::Probes;
 use crate::hosts::HostNames;
+use crate::incidents::Incidents;
 use crate::latency::LatencyTables;
 use crate::probe_first::ProbeFirst;
 use crate::serving::Serving;
@@ -35,6 +36,7 @@ pub(crate) struct Features {
     pub(crate) dnssec: Arc<Dnssec>,
     pub(crate) geoip: Arc<Geoip>,
     pub(crate) host_names: Arc<HostNames>,
+    pub(crate) incidents: Arc<Incidents>,
     pub(crate) latency: Arc<LatencyTables>,
     pub(crate) probe_first: Arc<ProbeFirst>,
     pub(crate) probes: Arc<Probes>,

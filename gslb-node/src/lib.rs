@@ -22,6 +22,7 @@ mod compiling;
 pub mod config;
 mod context;
 mod control;
+mod day_files;
 pub mod demo;
 mod dns;
 mod dnssec;
@@ -32,6 +33,7 @@ mod features;
 mod geoip;
 mod health;
 pub mod hosts;
+mod incidents;
 pub mod join;
 mod latency;
 mod leader;
@@ -47,6 +49,7 @@ pub mod telemetry;
 mod trial;
 mod tsig;
 mod watched_files;
+mod webhooks;
 mod zones;
 
 /// Entry points to private parsers for the fuzz targets in `tests/fuzz`. This is not a stable API.

@@ -49,6 +49,7 @@ pub mod name_server;
 pub mod node;
 pub mod operator;
 pub mod process;
+pub mod receiver;
 pub mod registers;
 pub mod standalone;
 pub mod tally;

@@ -109,6 +109,7 @@ generations! {
             Under manual failback, AAAA queries stay in the tier of A queries.",
         StackedOverrides: "A drain or `force down` no longer replaces that of another author. The target stays out \
             until the last one ends.",
+        Webhooks: "Webhooks can announce incidents.",
     ]
 }
 

@@ -158,6 +158,11 @@ pub const INVITES_MAX: usize = 100;
 pub const INVITE_MS_MAX: u64 = 7 * 24 * 3_600_000;
 /// Lifetime of a certificate signed with the issuing key, in ms (90 days).
 pub const CERTIFICATE_MS: u64 = 90 * 24 * 3_600_000;
+/// Maximum number of webhooks.
+pub const WEBHOOKS_MAX: usize = 500;
+/// Maximum number of messages that wait for one webhook. A further message displaces the oldest.
+pub const WEBHOOK_QUEUE_MAX: usize = 50;
+
 /// Maximum size of an encrypted secret, in bytes.
 pub const SEALED_LEN_MAX: usize = 16 << 10;
 /// Maximum number of zones and regions in the scope of one role.

@@ -1,6 +1,22 @@
-//! Formats timestamps for display. The replicated state stores them in ms since the Unix epoch.
+//! Formats and parses timestamps. The replicated state stores them in ms since the Unix epoch.
 
+use crate::document::units::parse_ms;
 use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+
+/// Parses a point in time, given as a duration before `now_ms` or as an ISO 8601 date with an optional time. A time
+/// without an offset is in UTC.
+pub fn parse_moment(text: &str, now_ms: u64) -> Result<u64, String> {
+    let text = text.trim();
+    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
+    match text.parse::<Timestamp>().ok().or_else(in_utc) {
+        Some(moment) => Ok(u64::try_from(moment.as_millisecond()).unwrap_or(0)),
+        None => parse_ms(text).map(|ago_ms| now_ms.saturating_sub(ago_ms)).map_err(|_| {
+            format!("expected a duration such as 2h or 90d, or a time in UTC such as 2026-12-30T04:15, not {text:?}")
+        }),
+    }
+}
 
 pub fn utc(ms: u64) -> String {
     let moment = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
@@ -53,5 +69,16 @@ mod tests {
         ] {
             assert_eq!(format_timestamps(text), expected);
         }
+    }
+
+    #[test]
+    fn moments_are_durations_or_dates() {
+        const NOON: u64 = 1_797_768_000_000;
+        for text in ["2026-12-20T12:00", "2026-12-20 12:00:00Z", "2026-12-20T13:00+01:00", " 2h"] {
+            assert_eq!(parse_moment(text, NOON + 7_200_000), Ok(NOON), "{text}");
+        }
+        assert_eq!(parse_moment("2026-12-20", 0), Ok(NOON - 43_200_000));
+        assert_eq!(parse_moment(&utc(NOON), 0), Ok(NOON));
+        assert!(parse_moment("yesterday", NOON).unwrap_err().contains("such as 2h"));
     }
 }

@@ -57,6 +57,7 @@ pub mod takeover;
 pub mod traffic;
 pub mod trail;
 pub mod tsig;
+pub mod webhooks;
 
 mod apply;
 mod audit_text;

@@ -22,6 +22,7 @@ use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
 use crate::traffic::slow_start::SlowStarts;
 use crate::tsig::TsigKeys;
+use crate::webhooks::{Outboxes, Webhooks};
 use crate::{
     Access, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation, HealthTable,
     HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
@@ -161,6 +162,9 @@ state! {
         /// The budget that each member last reported.
         72 budgets: Arc<BTreeMap<u64, Budget>>, derived;
         82 apps: Arc<Apps>, keep;
+        83 webhooks: Arc<Webhooks>, keep;
+        /// The open incidents and the undelivered messages of each webhook.
+        84 outboxes: Arc<Outboxes>, derived;
     }
 }
 

@@ -128,6 +128,11 @@ mod tests {
             crate::DegradedCause::KNOWN,
             "failed_probes, slow_probes, failed_requests, cooldown",
         );
+        assert_released(crate::IncidentCause::KNOWN, "site, app, pool");
+        assert_released(
+            crate::PastEventKind::KNOWN,
+            "down, up, answers, incident, resolved, change, drill, unknown",
+        );
         assert_released(crate::Uplink::KNOWN, "up, down, unknown");
         assert_released(crate::FindingSeverity::KNOWN, "note, warning, critical");
         assert_released(
@@ -143,7 +148,7 @@ mod tests {
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
              secondary, zone_keys, certificate, xdp, upgrade_unfinished, \
-             uplink_down, references, site_loss, failover_split, witness_memory",
+             uplink_down, references, site_loss, failover_split, witness_memory, webhook",
         );
         assert_released(
             ErrorCode::KNOWN,

@@ -46,6 +46,7 @@ mod latency;
 mod message;
 mod monitor;
 pub mod node;
+mod notify;
 pub mod print;
 mod read;
 mod record;

@@ -17,6 +17,7 @@ pub(crate) fn new_change(change: &ChangeRequest) -> Option<&'static str> {
         ChangeRequest::AcknowledgeEmergency(_) => Some("`emergency acknowledge`"),
         ChangeRequest::Node(request) if request.witness => Some("`--witness`"),
         ChangeRequest::Invite(request) if request.witness => Some("`--witness`"),
+        ChangeRequest::Webhook(_) | ChangeRequest::RemoveWebhook(_) => Some("`notify`"),
         ChangeRequest::Shift(_) => Some("`shift`"),
         ChangeRequest::Confirm(_) => Some("`confirm`"),
         ChangeRequest::DefaultRules(_) => Some("`rule add-defaults`"),

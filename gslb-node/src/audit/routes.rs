@@ -30,7 +30,9 @@ pub(crate) async fn audit(
         None => 0,
         Some(text) => now_ms.saturating_sub(duration("since", text)?),
     };
-    let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX);
+    // With a filter, only one more record shows whether the list is cut. Without one, the record numbers do.
+    let extra = usize::from(params.since.is_some() || params.app.is_some());
+    let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX) + extra;
     let searched = if params.app.is_some() { SEARCHED_FOR_APP_MAX } else { limit };
     let newest = |entries: &mut dyn DoubleEndedIterator<Item = AuditLine>| {
         let selected = entries.rev().take_while(|line| line.at_ms >= since_ms);
@@ -41,7 +43,7 @@ pub(crate) async fn audit(
         lines
     };
     let line = |entry: &AuditEntry| audit_line(entry, &state);
-    let entries = if state_covers_request(&state.audit, since_ms, searched) {
+    let mut entries = if state_covers_request(&state.audit, since_ms, searched) {
         newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
     } else {
         let from_files = audit.trail.newest(since_ms, searched).await.map_err(storage_error)?;
@@ -56,7 +58,10 @@ pub(crate) async fn audit(
     if let Some(app) = params.app.as_ref().filter(|_| entries.is_empty()) {
         state.check_app(app)?;
     }
-    Ok(Json(AuditReply { revision: state.revision(), read: label, now_ms, entries }))
+    let has_older = extra > 0 || entries.first().is_some_and(|oldest| oldest.number > 1);
+    let is_cut = entries.len() == limit && has_older;
+    entries.drain(..if is_cut { extra } else { 0 });
+    Ok(Json(AuditReply { revision: state.revision(), read: label, now_ms, entries, is_cut }))
 }
 
 /// Returns whether the replicated state holds all requested records, so that the trail files need not be read.

@@ -8,15 +8,14 @@
 //! was not running. Reading skips lines that were truncated by a crash. It also skips lines outside the requested
 //! period, which may be out of order if the clock was set back.
 
+use crate::day_files::DayFiles;
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::region_loss::{DAY_S, HISTORY_DAYS, WeekLoads};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::io;
+use std::path::Path;
 
 /// Number of days to retain, including today.
 const RETENTION_DAYS: u64 = 8;
@@ -51,45 +50,22 @@ struct MinuteAnswers {
 
 /// The directory of the history files. Clones use the same directory.
 #[derive(Clone, Debug)]
-pub(crate) struct LoadHistory(Arc<Path>);
+pub(crate) struct LoadHistory(DayFiles);
 
 impl LoadHistory {
     pub(crate) fn new(directory: &Path) -> Self {
-        Self(Arc::from(directory))
-    }
-
-    fn file(&self, day: u64) -> PathBuf {
-        let at = i64::try_from(day * DAY_S).ok().and_then(|s| jiff::Timestamp::from_second(s).ok());
-        self.0.join(format!("{}.jsonl", at.unwrap_or_default().strftime("%Y-%m-%d")))
+        Self(DayFiles::new(directory))
     }
 
     /// Appends a minute. Removes expired files when it starts the file of a new day.
     pub(crate) fn add(&self, minute: &LoadMinute) -> io::Result<()> {
         let day = minute.at / DAY_S;
-        let path = self.file(day);
-        if !path.exists() {
-            fs::create_dir_all(&self.0)?;
-            self.remove_before(day.saturating_sub(RETENTION_DAYS - 1))?;
+        match self.0.bytes(day) {
+            0 => self.0.remove_before(day.saturating_sub(RETENTION_DAYS - 1))?,
+            DAY_BYTES_MAX.. => return Ok(()),
+            _ => {}
         }
-        let mut file = OpenOptions::new().create(true).append(true).open(&path)?;
-        if file.metadata()?.len() >= DAY_BYTES_MAX {
-            return Ok(());
-        }
-        let mut line = serde_json::to_string(minute)?;
-        line.push('\n');
-        file.write_all(line.as_bytes())
-    }
-
-    fn remove_before(&self, day: u64) -> io::Result<()> {
-        // The file names are ISO dates, which sort chronologically.
-        let oldest = self.file(day);
-        for entry in fs::read_dir(&self.0)? {
-            let path = entry?.path();
-            if path.extension().is_some_and(|extension| extension == "jsonl") && path < oldest {
-                fs::remove_file(path)?;
-            }
-        }
-        Ok(())
+        self.0.append(day, [minute])
     }
 
     /// Returns the recorded minutes in `from_s..to_s`, in seconds since the Unix epoch.
@@ -122,13 +98,7 @@ impl LoadHistory {
         mut each: impl FnMut(T),
     ) -> io::Result<()> {
         for day in from_s / DAY_S..=to_s / DAY_S {
-            let text = match fs::read(self.file(day)) {
-                Ok(text) => text,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(error) => return Err(error),
-            };
-            let lines = text.split(|byte| *byte == b'\n');
-            lines.filter_map(|line| serde_json::from_slice(line).ok()).for_each(&mut each);
+            self.0.read(day)?.into_iter().for_each(&mut each);
         }
         Ok(())
     }
@@ -137,6 +107,8 @@ impl LoadHistory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs::{self, OpenOptions};
+    use std::io::Write as _;
 
     /// 20 December 2026, 00:00 UTC.
     const DAY: u64 = 1_797_724_800;
@@ -161,7 +133,7 @@ mod tests {
         history.add(&first).unwrap();
         let today = dir.path().join("load/2026-12-20.jsonl");
         let mut file = OpenOptions::new().append(true).open(&today).unwrap();
-        file.write_all(b"{\"at\":17977\n").unwrap();
+        file.write_all(b"{\"at\":17977").unwrap();
         history.add(&last).unwrap();
         let all = history.between(DAY - 60, DAY + 61).unwrap();
         assert_eq!(all, [before, first.clone(), last]);
@@ -178,7 +150,7 @@ mod tests {
         }
         assert_eq!(history.between(DAY, DAY + 10 * DAY_S).unwrap().len(), 8);
         assert!(dir.path().join("notes.txt").exists());
-        let last = history.file(DAY / DAY_S + 9);
+        let last = history.0.file(DAY / DAY_S + 9);
         OpenOptions::new().write(true).open(&last).unwrap().set_len(DAY_BYTES_MAX).unwrap();
         history.add(&minute(DAY + 9 * DAY_S + 60, 1)).unwrap();
         assert_eq!(fs::metadata(&last).unwrap().len(), DAY_BYTES_MAX);

@@ -78,6 +78,7 @@ fn add_non_raft_files(dir: &Path, report: &mut DataReport) {
             ),
             "dnstap" | "queries" => (Verdict::Skipped, "logged queries".to_owned()),
             "emergency" => (Verdict::Skipped, "emergency changes".to_owned()),
+            "events" => (Verdict::Skipped, "the history of incidents".to_owned()),
             "failovers" => (Verdict::Skipped, "failovers without a quorum".to_owned()),
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
             "upgraded-from" => (Verdict::Skipped, "the format before the upgrade".to_owned()),

@@ -244,7 +244,7 @@ fn print_next_steps(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
 fn print_lost_keys(zones: &[String], keys: &[String], o: Output) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
-        o.line(&format!("these keys for DNS updates are lost: {keys}. Add them again (gslbctl key add), or restore"));
+        o.line(&format!("these keys for DNS updates or webhooks are lost: {keys}. Add them again (gslbctl key add, notify add), or restore"));
         o.line("again with --cluster-key, if you have the cluster.key that the cluster had then.");
     }
     if !zones.is_empty() {
@@ -276,16 +276,18 @@ fn seal_keys(
         keys.iter().find_map(open)?.seal(own.as_ref()?).ok()
     });
     let mut lost_keys = Vec::new();
-    Arc::make_mut(&mut backup.state.tsig_keys).retain(|name, key| {
-        let purpose = ClusterKey::TSIG_SECRET;
-        let secret = keys.iter().find_map(|known| known.open(purpose, &key.sealed).ok());
-        let sealed =
+    // Returns whether the secret can be kept.
+    let mut reseal = |name: String, purpose: &str, sealed: &mut Vec<u8>| {
+        let secret = keys.iter().find_map(|known| known.open(purpose, sealed).ok());
+        let new =
             secret.zip(own.as_ref()).and_then(|(secret, own)| own.seal(purpose, &secret).ok());
-        match sealed {
-            Some(sealed) => key.sealed = sealed,
-            None => lost_keys.push(name.to_string()),
-        }
-        !lost_keys.contains(&name.to_string())
+        lost_keys.extend(new.is_none().then_some(name));
+        new.map(|new| *sealed = new).is_some()
+    };
+    Arc::make_mut(&mut backup.state.tsig_keys)
+        .retain(|name, key| reseal(name.to_string(), ClusterKey::TSIG_SECRET, &mut key.sealed));
+    Arc::make_mut(&mut backup.state.webhooks).retain(|name, it| {
+        reseal(format!("webhook {name}"), ClusterKey::WEBHOOK_SECRET, &mut it.sealed)
     });
     Ok((lost.iter().map(ToString::to_string).collect(), lost_keys))
 }

@@ -1,5 +1,6 @@
 //! Formats names, lists and durations for messages.
 
+use gslb_model::DnsName;
 use gslb_model::text::abbreviated_list;
 use gslb_state::State;
 use std::fmt::Display;
@@ -16,6 +17,23 @@ pub(crate) fn attribution(owner: &str, reason: &str) -> String {
 
 pub(crate) fn first_and_more(items: impl IntoIterator<Item: Display>) -> String {
     abbreviated_list(items, 1)
+}
+
+/// Lists up to three items in full, as in `a, b and c`. Counts the others of a longer list, which are `plural`.
+pub(crate) fn format_list(items: &[impl Display], conjunction: &str, plural: &str) -> String {
+    match items {
+        [] => String::new(),
+        [one] => one.to_string(),
+        [first, last] => format!("{first} {conjunction} {last}"),
+        [first, second, last] => format!("{first}, {second} {conjunction} {last}"),
+        [first, rest @ ..] => format!("{first} {conjunction} {} more {plural}", rest.len()),
+    }
+}
+
+/// Returns a name without its trailing dot, as users type it.
+pub(crate) fn without_dot(name: &DnsName) -> String {
+    let text = name.to_string();
+    text.strip_suffix('.').filter(|rest| !rest.is_empty()).unwrap_or(&text).to_owned()
 }
 
 /// Formats a duration in a single unit. Uses the largest unit that gives a value of at least 2, so 90 seconds is `90

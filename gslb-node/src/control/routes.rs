@@ -17,7 +17,7 @@ use crate::latency::LatencyTables;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
 use crate::{
     anycast, audit, backups, capacity, certificates, dns, dnssec, drills, emergency, geoip, health,
-    hosts, latency, probe_first, query_log, takeover, tsig, zones,
+    hosts, incidents, latency, probe_first, query_log, takeover, tsig, webhooks, zones,
 };
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
@@ -101,6 +101,10 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/health", get(endpoints::health))
         .route("/v1/turns", get(health::routes::transitions))
         .route("/v1/pulses/{endpoint}", post(health::routes::heartbeat))
+        .route("/v1/events", get(incidents::history::routes::events))
+        .route("/v1/report", get(incidents::history::routes::report))
+        .route("/v1/webhooks", get(webhooks::routes::list))
+        .route("/v1/webhooks/{name}/test", post(webhooks::routes::test))
         .route("/v1/explain", get(explain::explain))
         .route("/v1/queries", get(query_log::routes::queries))
         .route("/v1/latency", get(latency::routes::latency))
@@ -182,6 +186,7 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
                 .post(hosts::peers::look_up_for_peer),
         )
         .route(&format!("{}{{sha256}}", geoip::routes::PEER_PATH), get(geoip::routes::piece))
+        .route(incidents::history::fill::PEER_PATH, get(incidents::history::fill::page))
         .route(NOTIFIED_PATH, post(zones::secondary::notify::from_peer))
         .route(SENT_PATH, get(async |zones: Arc<Zones>| Json(zones.transfers_sent())))
         .route(

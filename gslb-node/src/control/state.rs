@@ -21,6 +21,7 @@ use crate::features::Features;
 use crate::geoip::Geoip;
 use crate::health::Probes;
 use crate::hosts::HostNames;
+use crate::incidents::Incidents;
 use crate::latency::LatencyTables;
 use crate::probe_first::ProbeFirst;
 use crate::query_log::QueryLogs;
@@ -115,6 +116,7 @@ extractors! {
     Features => features,
     Geoip => features.geoip,
     HostNames => features.host_names,
+    Incidents => features.incidents,
     LatencyTables => features.latency,
     ProbeFirst => features.probe_first,
     Probes => features.probes,

@@ -32,6 +32,15 @@ pub(crate) struct ClusterFailure {
 }
 
 impl ClusterServfail {
+    /// Keeps only the failures that affect the steered names of a state.
+    pub(crate) fn retain_names_of(&mut self, state: &State) {
+        let names = &state.config.names;
+        self.failures.retain(|ClusterFailure { line, .. }| match line.whole_zone {
+            true => names.keys().any(|name| name.is_in(&line.zone)),
+            false => names.contains_key(&line.name),
+        });
+    }
+
     pub(crate) fn new(nodes: &[NodeStatus]) -> Self {
         let (mut merged, mut queries) = (BTreeMap::new(), 0_u64);
         for report in reachable_reports(nodes) {

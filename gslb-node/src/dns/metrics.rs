@@ -4,6 +4,7 @@ use super::server::Dns;
 use crate::telemetry::{Exposition, Labels, by};
 use gslb_data_path::answer::Counters;
 use gslb_data_path::answer::counters::Count;
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -34,6 +35,12 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     out.counters("dns_cookies", help, by("result", by_cookie))?;
     let by_region = by("region", dns.answers());
     out.counters("dns_steered", "Steered answers, by region", by_region)?;
+    let by_pool = by("pool", dns.pool_answers.lock().ignore_poison().counts());
+    out.counters(
+        "dns_pool_answers",
+        "Steered answers, by pool, estimated from sampled queries",
+        by_pool,
+    )?;
     type Pick = fn(&Counters) -> &Count;
     let totals: [(&str, &str, Pick); 10] = [
         ("truncated", "Truncated answers (TC)", |c| &c.truncated),

@@ -10,6 +10,7 @@ mod answer_rates;
 pub(crate) mod cluster_servfail;
 pub(crate) mod cookies;
 pub(crate) mod metrics;
+mod pool_answers;
 pub(crate) mod sampler;
 pub(crate) mod server;
 mod servfail;

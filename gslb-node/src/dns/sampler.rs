@@ -61,9 +61,12 @@ impl Sampler {
         loop {
             tick.tick().await;
             let (now_s, mut batch) = (started.elapsed().as_secs(), Vec::new());
-            let queries = steered.count(dns.total(Counters::steered));
-            let every =
-                if samples_clients { steered.one_in(queries, SAMPLES_PER_SECOND) } else { 0 };
+            let steered_queries = steered.count(dns.total(Counters::steered));
+            let every = if samples_clients {
+                steered.one_in(steered_queries, SAMPLES_PER_SECOND)
+            } else {
+                0
+            };
             for ring in dns.samples() {
                 ring.take(&mut batch);
                 ring.sample_one_in(every);
@@ -75,15 +78,19 @@ impl Sampler {
                         spawn_blocking(move || shortened_ttls(&state)).await.unwrap_or_default();
                 }
                 let mut sample = self.steered.lock().ignore_poison();
-                sample.add(now_s, queries, &batch);
+                sample.add(now_s, steered_queries, &batch);
                 sample.note_short_ttls(&shortened);
             }
             let queries = all.count(dns.total(|counters| counters.by_type().map(|(_, n)| n).sum()));
             let every = all.one_in(queries, QUESTIONS_PER_SECOND);
             dns.questions().iter().for_each(|ring| ring.sample_one_in(every));
-            let sampler = self.clone();
+            let (sampler, dns, state) = (self.clone(), Arc::clone(&dns), cluster.effective_state());
+            let count = move || {
+                drop(sampler.collect_questions());
+                dns.pool_answers.lock().ignore_poison().add(&state, steered_queries, &batch);
+            };
             // Thousands of name lookups take some ms, so use the blocking pool.
-            if let Err(error) = spawn_blocking(move || drop(sampler.collect_questions())).await {
+            if let Err(error) = spawn_blocking(count).await {
                 tracing::error!(%error, "cannot count the sampled queries");
             }
         }

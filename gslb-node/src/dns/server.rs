@@ -26,6 +26,7 @@ pub(crate) struct Dns {
     pub(crate) logs: Arc<QueryLogs>,
     pub(super) rates: Rates,
     pub(super) failures: Mutex<Failures>,
+    pub(super) pool_answers: Mutex<super::pool_answers::PoolAnswers>,
     config: ServeConfig,
     publication: Arc<Publication>,
     running: Mutex<Option<Running>>,
@@ -84,8 +85,8 @@ impl Dns {
         publication: &Arc<Publication>,
     ) -> Self {
         let (logs, publication) = (Arc::new(logs), Arc::clone(publication));
-        let (rates, failures) = (Rates::default(), Mutex::default());
-        Self { logs, rates, failures, config, publication, running: Mutex::default() }
+        let (rates, failures, pool_answers) = Default::default();
+        Self { logs, rates, failures, pool_answers, config, publication, running: Mutex::default() }
     }
 
     /// Returns the configured listen addresses.

@@ -4,13 +4,15 @@ use super::cluster_key::member_unable_to_decrypt;
 use crate::context::Context;
 use crate::tsig;
 use crate::tsig::keys::KeyRotation;
+use crate::webhooks::receiver::Receiver;
 use gslb_api::{ErrorCode, ImportedKey, Keys, RequestError};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_identity::{ClusterKey, Identity, IdentityError, ZoneKey};
 use gslb_model::digest::unhex;
-use gslb_model::{DnsName, SigningAlgorithm};
+use gslb_model::{AppId, DnsName, SigningAlgorithm};
 use gslb_state::State;
 use gslb_state::dnssec::{SealZoneKeys, Zsk};
+use gslb_state::webhooks::NewWebhook;
 use std::collections::BTreeSet;
 
 /// Maximum number of attempts to generate a key with an unused key tag. Tags can collide, because they have only 16
@@ -37,6 +39,17 @@ impl Keys for KeyGenerator<'_> {
     fn seal_tsig(&self, secret: &[u8]) -> Result<Vec<u8>, RequestError> {
         check_all_members_can_decrypt(self.0)?;
         tsig::keys::seal(&own_cluster_key(self.0)?, secret).map_err(cannot_sign)
+    }
+
+    fn seal_webhook(
+        &self,
+        url: &str,
+        key: &[u8],
+        app: Option<AppId>,
+    ) -> Result<NewWebhook, RequestError> {
+        let (receiver, host) = Receiver::new(url, key).map_err(RequestError::bad_request)?;
+        let sealed = receiver.seal(&own_cluster_key(self.0)?).map_err(cannot_sign)?;
+        Ok(NewWebhook { sealed, host, app })
     }
 
     fn next_key(

@@ -10,7 +10,7 @@ use crate::control::admission::propose;
 use crate::control::changes::Changes;
 use crate::drills::leader::Supervisor;
 use crate::features::Features;
-use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, rollback, zones};
+use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, rollback, webhooks, zones};
 use futures::{FutureExt, TryFutureExt};
 use gslb_consensus::raft::Role;
 use std::sync::Arc;
@@ -35,6 +35,8 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = until_leading(context, false) => {}
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor) => return,
+            () = webhooks::queue::lead(context, &features.incidents) => return,
+            () = webhooks::deliver::lead(context) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,

@@ -440,6 +440,14 @@ impl RunningNode {
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
+            let Features { incidents, probes, serving, .. } = &*self.features;
+            let serving = Arc::clone(serving);
+            self.tasks.spawn(
+                Arc::clone(incidents)
+                    .watch(move || serving.subtracted(), Arc::clone(&probes.measures)),
+            );
+            self.tasks.spawn(Arc::clone(incidents).fill_gaps());
+            self.tasks.spawn(crate::webhooks::quorum::watch(Arc::clone(context)));
             self.tasks.spawn(leader::lead(
                 Arc::clone(&self.features),
                 Arc::clone(reports),

@@ -11,6 +11,7 @@ use crate::features::Features;
 use crate::geoip::Geoip;
 use crate::geoip::rollout::GeoipRollout;
 use crate::health::Probes;
+use crate::incidents::Incidents;
 use crate::latency::LatencyTables;
 use crate::probe_first::ProbeFirst;
 use crate::serving::Lanes;
@@ -76,6 +77,7 @@ impl Wiring<'_> {
             dns: Arc::new(new_dns(Arc::new(DnsRequests::new(zones.clone())))?),
             dnssec: Arc::new(Dnssec::new(context(), serving.keys.clone())),
             host_names: Arc::default(),
+            incidents: Arc::new(Incidents::new(context(), self.data)),
             latency: Arc::new(LatencyTables::new(context(), geoip.clone())),
             probe_first: Arc::new(ProbeFirst::new(context())),
             trial_runner,

@@ -2,6 +2,7 @@
 
 use gslb_api::BalancerLoad;
 use gslb_clock as clock;
+use gslb_model::EndpointId;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -49,6 +50,8 @@ struct Window {
     next: usize,
     /// Time at which the load was last reported.
     load_reported_at: Option<Instant>,
+    /// The time of the first probe in the current series of failures, in ms since 1970.
+    failing_since_ms: Option<u64>,
     /// The latest values, except for those that are computed from `results` on demand.
     known: Measured,
 }
@@ -59,6 +62,9 @@ impl Window {
     fn record(&mut self, observation: &Observation, phase: Phase, flaps: u32) {
         let took = u32::try_from(observation.took.as_micros()).unwrap_or(FAILURE - 1);
         let result = if observation.ok { took.min(FAILURE - 1) } else { FAILURE };
+        let started_ms = || clock::unix_ms().saturating_sub(u64::from(took) / 1_000);
+        self.failing_since_ms =
+            (!observation.ok).then(|| self.failing_since_ms.unwrap_or_else(started_ms));
         let known = &mut self.known;
         if observation.ok {
             let step = (i64::from(result) - i64::from(known.rtt_us_ewma)) / 8;
@@ -136,6 +142,13 @@ impl Measures {
         self.with(|targets| {
             targets.iter().map(|(id, window)| (id.clone(), window.measured())).collect()
         })
+    }
+
+    /// Returns the time at which the probes of each failing endpoint began to fail, in ms since 1970.
+    pub(crate) fn first_failures(&self) -> BTreeMap<EndpointId, u64> {
+        let since =
+            |((id, _), window): (&TargetId, &Window)| Some((id.clone(), window.failing_since_ms?));
+        self.with(|targets| targets.iter().filter_map(since).collect())
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<TargetId, Window>) -> T) -> T {

@@ -1,10 +1,10 @@
-//! The secrets of TSIG keys, encrypted with the cluster key.
+//! The secrets of TSIG keys, encrypted with the cluster key. A rotation of that key also covers the webhooks.
 
 use crate::context::{ApiError, Context};
 use aws_lc_rs::hmac;
 use gslb_identity::{ClusterKey, Identity, IdentityError};
 use gslb_model::DnsName;
-use gslb_state::tsig::{SealTsigKeys, SetTsigKey, TsigAlgorithm, TsigKey};
+use gslb_state::tsig::{SealTsigKeys, SetTsigKey, TsigAlgorithm};
 use gslb_state::{Command, State};
 
 const PURPOSE: &str = ClusterKey::TSIG_SECRET;
@@ -82,49 +82,60 @@ pub(crate) struct KeyRotation<'a> {
     pub(crate) next: &'a ClusterKey,
 }
 
-/// Encrypts all TSIG secrets under both the current and the next cluster key, so that a node with either key can
+/// Returns the encrypted secrets of the TSIG keys and webhooks, each with its purpose.
+pub(crate) fn sealed_secrets(state: &State) -> impl Iterator<Item = (&'static str, &[u8])> {
+    let webhooks =
+        state.webhooks.values().map(|it| (ClusterKey::WEBHOOK_SECRET, it.sealed.as_slice()));
+    state.tsig_keys.values().map(|key| (PURPOSE, key.sealed.as_slice())).chain(webhooks)
+}
+
+/// Encrypts all these secrets under both the current and the next cluster key, so that a node with either key can
 /// decrypt them.
 pub(crate) fn seal_for_both(
     state: &State,
     KeyRotation { cluster, next }: KeyRotation<'_>,
     reason: String,
 ) -> Result<SealTsigKeys, IdentityError> {
-    seal_all(state, cluster, reason, |secret| cluster.seal_for_both(next, PURPOSE, secret))
+    seal_all(state, cluster, reason, |purpose, secret| cluster.seal_for_both(next, purpose, secret))
 }
 
-/// Encrypts the TSIG secrets under this node's cluster key only, to finish a key rotation. Returns `None` if no secret
-/// is encrypted under two keys, or on an error.
+/// Encrypts the secrets under this node's cluster key only, to finish a key rotation. Returns `None` if no secret is
+/// encrypted under two keys, or on an error.
 pub(crate) fn seal_for_one(state: &State, identity: &Identity) -> Option<SealTsigKeys> {
-    if !state.tsig_keys.values().any(|key| ClusterKey::is_for_both(&key.sealed)) {
+    if !sealed_secrets(state).any(|(_, sealed)| ClusterKey::is_for_both(sealed)) {
         return None;
     }
     let cluster = identity.cluster_key().ok().flatten()?;
     let reason = "every node has the new cluster.key".to_owned();
-    seal_all(state, &cluster, reason, |secret| seal(&cluster, secret)).ok()
+    seal_all(state, &cluster, reason, |purpose, secret| cluster.seal(purpose, secret)).ok()
 }
 
 /// Returns whether `next` is acceptable as the next cluster key. During an unfinished rotation, only the new key of
 /// that rotation is acceptable.
 pub(crate) fn is_valid_next_key(state: &State, next: &ClusterKey) -> bool {
-    let decrypts = |key: &TsigKey| {
-        !ClusterKey::is_for_both(&key.sealed) || next.open(PURPOSE, &key.sealed).is_ok()
-    };
-    state.tsig_keys.values().all(decrypts)
+    sealed_secrets(state).all(|(purpose, sealed)| {
+        !ClusterKey::is_for_both(sealed) || next.open(purpose, sealed).is_ok()
+    })
 }
 
 fn seal_all(
     state: &State,
     cluster: &ClusterKey,
     reason: String,
-    seal: impl Fn(&[u8]) -> Result<Vec<u8>, IdentityError>,
+    seal: impl Fn(&str, &[u8]) -> Result<Vec<u8>, IdentityError>,
 ) -> Result<SealTsigKeys, IdentityError> {
-    let reseal = |(name, key): (&DnsName, &TsigKey)| {
-        // If a secret cannot be decrypted, leave it unchanged, so that it does not block the rotation of the other
-        // secrets.
-        let secret = cluster.open(PURPOSE, &key.sealed).ok();
-        let sealed = secret.map(|secret| seal(&secret)).transpose()?;
-        Ok((name.clone(), sealed.unwrap_or_else(|| key.sealed.clone())))
+    // If a secret cannot be decrypted, leave it unchanged, so that it does not block the rotation of the other secrets.
+    let reseal = |purpose, sealed: &[u8]| {
+        cluster
+            .open(purpose, sealed)
+            .map_or_else(|_| Ok(sealed.to_vec()), |secret| seal(purpose, &secret))
     };
-    let sealed = state.tsig_keys.iter().map(reseal).collect::<Result<_, _>>()?;
-    Ok(SealTsigKeys { sealed, reason })
+    let mut all = SealTsigKeys { sealed: [].into(), reason, webhooks: [].into() };
+    for (name, key) in state.tsig_keys.iter() {
+        all.sealed.insert(name.clone(), reseal(PURPOSE, &key.sealed)?);
+    }
+    for (name, webhook) in state.webhooks.iter() {
+        all.webhooks.insert(name.clone(), reseal(ClusterKey::WEBHOOK_SECRET, &webhook.sealed)?);
+    }
+    Ok(all)
 }

@@ -1,4 +1,4 @@
-//! Tests the scrape configuration with a real Prometheus, which scrapes a node and raises an alert.
+//! Tests the samples with a real Prometheus, which scrapes a node and raises an alert, and a real Alertmanager.
 
 use super::alerts::rules;
 use crate::traffic;
@@ -6,6 +6,7 @@ use gslb_slowdown::scaled_count;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::operator::list;
 use gslb_tests::process::Process;
+use gslb_tests::receiver::{Receiver, Request};
 use gslb_tests::{loopback, programs, tree, wait};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -29,11 +30,12 @@ impl Prometheus {
         let targets = r#""10.0.0.1:8053", "10.0.0.2:8053", "10.0.0.3:8053""#;
         assert!(sample.contains(targets), "{sample}");
         let config = sample.replace(targets, &format!("{:?}", cluster.nodes[0].api()));
+        let address = format!("{}:9090", loopback::fresh());
+        let config = config.replace("127.0.0.1:9093", &alertmanager_address(&address));
         cluster.write("prometheus.yml", config.replace("15s", interval));
         let rules = rules();
         let quick = rules.lines().filter(|line| !line.trim().starts_with("for:"));
         cluster.write("alerts.yml", quick.collect::<Vec<_>>().join("\n"));
-        let address = format!("{}:9090", loopback::fresh());
         let mut command = Command::new("prometheus");
         command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=db"]);
         command.current_dir(dir).arg(format!("--web.listen-address={address}"));
@@ -41,6 +43,26 @@ impl Prometheus {
             _process: Process::start("prometheus", &mut command, &dir.join("prometheus.log")),
             address,
         }
+    }
+
+    /// Starts Alertmanager with the sample route, but without its delays. It sends pages and chat messages to `receiver`.
+    fn start_alertmanager(&self, cluster: &Cluster, receiver: &Receiver) -> Process {
+        let sample =
+            fs::read_to_string(tree::root().join("deploy/monitoring/alertmanager.yml")).unwrap();
+        let config = sample
+            .replace("https://events.pagerduty.com/v2/enqueue", &receiver.url("/pager"))
+            .replace("https://hooks.slack.com/services/YOUR/WEBHOOK", &receiver.url("/chat"));
+        assert!(!config.contains("https://"), "{config}");
+        cluster.write("alertmanager.yml", config.replace(": 10s", ": 0s").replace(": 1m", ": 1s"));
+        let mut command = Command::new("prometheus-alertmanager");
+        command.args([
+            "--config.file=alertmanager.yml",
+            "--storage.path=am",
+            "--cluster.listen-address=",
+        ]);
+        command.arg(format!("--web.listen-address={}", alertmanager_address(&self.address)));
+        let log = cluster.directory().join("alertmanager.log");
+        Process::start("alertmanager", command.current_dir(cluster.directory()), &log)
     }
 
     /// Calls the HTTP API with parameters of the form `name=value`, and returns the data of the reply.
@@ -58,11 +80,26 @@ impl Prometheus {
     }
 }
 
+fn alertmanager_address(prometheus: &str) -> String {
+    prometheus.replace(":9090", ":9093")
+}
+
 #[test]
 fn prometheus_scrapes_node_and_raises_alert() {
-    let Some(()) = programs::need(&["prometheus", "curl"]) else { return };
+    let Some(()) = programs::need(&["prometheus", "prometheus-alertmanager", "curl"]) else {
+        return;
+    };
     let (cluster, servers) = traffic::probed(1);
     let prometheus = Prometheus::start(&cluster, "1s");
+    let receiver = Receiver::start();
+    let mut alertmanager = prometheus.start_alertmanager(&cluster, &receiver);
+    alertmanager.wait_for("Listening");
+    let wait_for_page = |action: &str| {
+        let pages = || Vec::from_iter(receiver.requests("/pager").iter().map(Request::json));
+        wait::until_matches(action, pages, |all| {
+            all.iter().any(|page| page["event_action"] == action)
+        })
+    };
     let series = |query: &str| {
         let data = prometheus.get("query", &[&format!("query={query}")]).unwrap_or_default();
         list(&data["result"]).to_vec()
@@ -80,6 +117,9 @@ fn prometheus_scrapes_node_and_raises_alert() {
     servers[0].answer_with(503);
     let expected = BTreeSet::from(["GslbRegionDown".to_owned()]);
     wait::until_matches("the region's alert", firing, |firing| *firing == expected);
+    let pages = wait_for_page("trigger");
+    assert!(pages[0]["payload"]["summary"].as_str().unwrap().contains("fra"), "{pages:?}");
     servers[0].answer_with(200);
     wait::until_matches("no alert again", firing, BTreeSet::is_empty);
+    assert!(wait_for_page("resolve").iter().all(|page| page["dedup_key"] == pages[0]["dedup_key"]));
 }

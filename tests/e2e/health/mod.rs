@@ -13,6 +13,7 @@ mod failback;
 mod haproxy;
 mod host_lookups;
 mod host_names;
+mod incidents;
 mod own_aliases;
 mod policies;
 mod probing_nodes;

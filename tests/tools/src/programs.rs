@@ -113,6 +113,13 @@ pub fn python_environment() -> PathBuf {
     target().0.join("python")
 }
 
+/// Returns the absolute path of a package in the Python virtual environment. [`need`] accepts it in place of a program.
+pub fn python_package(name: &str) -> String {
+    let versions = std::fs::read_dir(python_environment().join("lib")).into_iter().flatten();
+    let lib = versions.flatten().next().map_or_else(python_environment, |version| version.path());
+    lib.join("site-packages").join(name).join("__init__.py").display().to_string()
+}
+
 /// Returns the conda environment in which `cargo verify --conda` installs the programs from conda-forge.
 pub fn conda_environment() -> PathBuf {
     target().0.join("conda")

@@ -8,7 +8,7 @@ use crate::{
     Feature, Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
     audit_retention, config, dnssec, drill, emergency, generation, geoip, health, history, hosts,
     joining, latency, nodes, records, safety, secondaries, secondary_zones, sites, takeover,
-    traffic, tsig,
+    traffic, tsig, webhooks,
 };
 use gslb_model::check::required_generation;
 use serde::de::{Error as _, SeqAccess, Visitor};
@@ -227,6 +227,10 @@ commands! {
     180 = UpdateRecords(records::UpdateRecords): OPERATING own undo reason;
     181 = SetTsigKey(tsig::SetTsigKey): ADMINISTRATION cluster undo reason;
     182 = SealTsigKeys(tsig::SealTsigKeys): ADMINISTRATION cluster final reason;
+    // The secret of a removed webhook must not return.
+    282 = SetWebhook(webhooks::SetWebhook): ADMINISTRATION cluster final reason;
+    283 = QueueMessages(webhooks::QueueMessages): REPORT cluster final silent;
+    284 = NoteDelivery(webhooks::NoteDelivery): REPORT cluster final silent;
     190 = SetSecondary(secondaries::SetSecondary): ADMINISTRATION cluster undo reason;
     191 = RaiseSerials(secondaries::RaiseSerials): REPORT cluster final silent;
     242 = AdvanceSerials(secondaries::AdvanceSerials): REPORT cluster final silent;

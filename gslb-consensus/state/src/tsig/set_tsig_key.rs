@@ -138,7 +138,11 @@ mod tests {
         assert_eq!(sealed(&bench), b"one");
         let seal = |name: &str| {
             let sealed = [(name.parse().unwrap(), b"two".to_vec())].into();
-            Command::SealTsigKeys(SealTsigKeys { sealed, reason: String::new() })
+            Command::SealTsigKeys(SealTsigKeys {
+                sealed,
+                reason: String::new(),
+                webhooks: [].into(),
+            })
         };
         bench.refused_because(seal("other."), RefusalCode::Conflict, "meanwhile");
         bench.done(seal("acme."));

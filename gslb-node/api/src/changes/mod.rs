@@ -18,6 +18,7 @@ pub use cluster::min_sites::MinSitesRequest;
 pub use cluster::node::{NewNode, RemoveNodeRequest};
 pub use cluster::node_role::SeatRequest;
 pub use cluster::site_route::{RouteWord, SiteRouteRequest};
+pub use cluster::webhook::{RemoveWebhookRequest, WEBHOOK_SECRET_PREFIX, WebhookRequest};
 pub use dnssec::disable_zone::{DisableZoneRequest, UnsignZoneRequest, ds_seen_absent, ds_ttl_ms};
 pub use dnssec::hide_names::HideNamesRequest;
 pub use dnssec::rollover::{RolloverRequest, RolloverStep};
@@ -46,8 +47,9 @@ pub use zones::tsig_key::{KeyRequest, RemoveKeyRequest};
 
 use super::{ErrorBody, ErrorCode, ParentLine};
 use gslb_model::document::units::parse_ms;
-use gslb_model::{DnsName, SigningAlgorithm};
+use gslb_model::{AppId, DnsName, SigningAlgorithm};
 use gslb_state::dnssec::Zsk;
+use gslb_state::webhooks::NewWebhook;
 use gslb_state::{LastChange, Proposal, Revision, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -182,6 +184,12 @@ changes! {
         /// Revokes a bearer token.
         #[at(DELETE, "/v1/tokens/{name}")]
         RemoveToken(RemoveTokenRequest),
+        /// Adds or replaces a webhook that announces incidents.
+        #[at(PUT, "/v1/webhooks/{name}")]
+        Webhook(WebhookRequest),
+        /// Removes a webhook.
+        #[at(DELETE, "/v1/webhooks/{name}")]
+        RemoveWebhook(RemoveWebhookRequest),
         /// Sets how long the nodes keep audit records.
         #[at(PUT, "/v1/audit/retention")]
         AuditRetention(AuditRetentionRequest),
@@ -295,6 +303,9 @@ pub struct RequestContext<'a> {
 pub trait Keys {
     /// Encrypts the secret of a TSIG key with the cluster key.
     fn seal_tsig(&self, secret: &[u8]) -> Result<Vec<u8>>;
+
+    /// Checks the URL of a webhook, and encrypts it together with the signing key.
+    fn seal_webhook(&self, url: &str, key: &[u8], app: Option<AppId>) -> Result<NewWebhook>;
 
     /// Generates the next key of a signed zone. `algorithm` defaults to the zone's current algorithm.
     fn next_key(&self, zone: &DnsName, algorithm: Option<SigningAlgorithm>) -> Result<Zsk>;

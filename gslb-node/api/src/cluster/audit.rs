@@ -36,6 +36,9 @@ pub struct AuditReply {
     pub now_ms: u64,
     /// The accepted changes.
     pub entries: Vec<AuditLine>,
+    /// Whether the limit omits older records that match. Absent if it omits none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cut: bool,
 }
 
 /// The audit record of an accepted change.

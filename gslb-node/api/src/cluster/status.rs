@@ -1,12 +1,25 @@
 //! The status overview of the whole cluster.
 
 use crate::{
-    BalancerLoad, ClientsNow, ClientsState, CriticalSite, DownEndpoint, DrillReport, EmergencyLine,
-    HealthState, LossSummary, MeasuredLatency, NodeLine, NodeReport, OldMeaning, OverrideLine,
-    ReadLabel, RollbackLine, StayingNames, revision,
+    BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
+    EmergencyLine, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine, NodeReport,
+    OldMeaning, OverrideLine, ReadLabel, RollbackLine, StayingNames, revision,
 };
+use gslb_model::AppId;
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
+
+/// The parameters of `GET /v1/status`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StatusParams {
+    /// The consistency level of the read.
+    #[serde(default)]
+    pub consistency: Consistency,
+    /// Limits the status to the names and pools of this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
+}
 
 /// The response to `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,6 +27,12 @@ pub struct StatusReply {
     /// A one-sentence summary, which states either that all is well or how clients are affected.
     #[serde(default)]
     pub summary: String,
+    /// The app to which the status is limited. Absent for the whole cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
+    /// The current failures, grouped by their cause, with the worst effect on clients first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incidents: Vec<IncidentLine>,
     /// The health of the answers that clients currently get. Absent if there are no steered names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsNow>,
@@ -187,6 +206,9 @@ pub struct RegionStatus {
     pub id: String,
     /// The health state of the region.
     pub state: HealthState,
+    /// The state without the few pools that fail or are drained on their own. Absent if it equals `state`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site_state: Option<HealthState>,
     /// The region's effective weight in pools that have no pool-specific weight.
     pub weight: u16,
     /// The weight declared in the traffic file.
@@ -221,11 +243,16 @@ pub struct RegionStatus {
 }
 
 impl RegionStatus {
+    /// Returns the state of the place itself, to which single applications make no difference.
+    pub fn own_state(&self) -> HealthState {
+        self.site_state.unwrap_or(self.state)
+    }
+
     /// Returns the state for people, which is `Degraded` if the region needs degraded endpoints to be up in a pool.
     pub fn condition(&self) -> HealthState {
         let needs_degraded =
             |pool: &RegionPool| pool.up.saturating_sub(pool.degraded) < pool.min_healthy.into();
-        self.state
+        self.own_state()
             .or_degraded(self.pools.iter().any(|pool| pool.degraded > 0 && needs_degraded(pool)))
     }
 }
@@ -350,5 +377,6 @@ string_enum! {
         SiteLoss = "site_loss",
         FailoverSplit = "failover_split",
         WitnessMemory = "witness_memory",
+        Webhook = "webhook",
     }
 }

@@ -79,6 +79,9 @@ pub struct NameLine {
     pub name: DnsName,
     /// The ID of the name's pool, or of its main pool if it has several.
     pub pool: String,
+    /// The app that owns the name. Absent for a name of the main file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The entries of a name with several pools. Absent if the name has one pool for all clients.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<NamePool>,
@@ -172,6 +175,11 @@ string_enum! {
 }
 
 impl AnswerState {
+    /// Returns whether all clients get working endpoints.
+    pub fn is_healthy(&self) -> bool {
+        self.rank() >= Self::Degraded.rank()
+    }
+
     /// Returns the position of the state in a list with the worst state first.
     pub fn rank(&self) -> u8 {
         match self {

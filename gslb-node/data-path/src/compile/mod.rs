@@ -53,7 +53,7 @@ pub use decision::table::{Answers, Drawn, Table, TableBuilder, WeightedAnswer};
 pub use dnssec::signed_names::{SigningBacklog, SigningLimit};
 pub use maps::{Map, MissingMap};
 pub use names::{Names, NamesBuilder, SteeredId};
-pub(crate) use pool::changed_pools::changed_pools;
+pub use pool::changed_pools::changed_pools;
 pub use pool::steered_records::SteeredRecords;
 pub use published::{Published, Steered};
 pub use signing::{Sign, Signing, ZoneKey, ZoneKeys};

@@ -28,6 +28,7 @@ use crate::key::KeyCommand;
 use crate::latency::LatencyCommand;
 use crate::monitor::MonitorCommand;
 use crate::node::NodeCommand;
+use crate::notify::NotifyCommand;
 use crate::print::Output;
 use crate::record::RecordCommand;
 use crate::replay::Replay;
@@ -35,7 +36,7 @@ use crate::rule::RuleCommand;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
 use crate::show::status_check::CheckResult;
-use crate::show::{audit, events, explain, health, names, queries, region_loss, status};
+use crate::show::{audit, events, explain, health, names, queries, region_loss, report, status};
 use crate::snapshot::{Restore, SnapshotCommand};
 use crate::top::Top;
 use crate::traffic::{
@@ -117,6 +118,9 @@ commands! {
         Doctor(Doctor),
         Health(health::Health),
         Events(events::Events),
+        Report(report::Report),
+        #[command(subcommand)]
+        Notify(NotifyCommand),
         Top(Top),
         Api(Api),
         Unfreeze(unfreeze::Unfreeze),

@@ -13,10 +13,10 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         &[
             ("status, region-loss", "Show the overall health; forecast a region's loss"),
             ("health", "Show the state of every endpoint, and the reason"),
-            ("explain", "Explain why a client gets its answer"),
+            ("explain, queries", "Explain a client's answer; search the query log"),
             ("names, pools", "List steered names or pools, with their answers"),
             ("top, console", "Open the live view in the terminal or in a browser"),
-            ("events, queries", "Show recent events; search the query log"),
+            ("events, report", "Show a timeline of events; report availability"),
             ("doctor", "Check ports, clocks, certificates and delegations"),
         ],
     ),
@@ -57,7 +57,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("cluster, node", "Create or take over a cluster; add and remove nodes"),
             ("snapshot", "Save, inspect and restore backups"),
             ("user, token, whoami", "Manage users and API tokens; show your own role"),
-            ("audit", "Show and verify the audit trail"),
+            ("audit, notify", "Show the audit trail; announce incidents to webhooks"),
         ],
     ),
     (

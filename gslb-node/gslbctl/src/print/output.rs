@@ -187,6 +187,14 @@ impl Output {
         let _ = writeln!(std::io::stderr().lock(), "{}", sanitize(text, &[]));
     }
 
+    /// Reports that a list is incomplete. With `--json`, the note goes to standard error.
+    pub(crate) fn cut_note(self, text: &str) {
+        match self.json {
+            true => self.diagnostic(&format!("note: {text}")),
+            false => self.paragraph(Tone::Faint, &format!("... {text}")),
+        }
+    }
+
     /// Like `progress`, but also prints to a file or a pipe, where the message explains a delay in a pipeline's log.
     pub fn logged_progress(self, text: &str) {
         if !self.json {

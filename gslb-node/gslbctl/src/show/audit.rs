@@ -2,7 +2,7 @@
 
 use super::audit_retention::Retention;
 use super::audit_verify::Verify;
-use crate::print::{Cell, Table, format_timestamps, utc};
+use crate::print::{Cell, Table, format_timestamps, plural, utc};
 use crate::read::{Read, print_staleness};
 use crate::values::duration;
 use crate::{Result, Session};
@@ -22,7 +22,7 @@ The audit trail records every accepted change by a user or a node, and every exp
 of the previous record, so `audit verify` detects tampering.
 
 The newest 1,000 records are replicated. Each node keeps older records in its data directory, within the limits of \
-`audit retention`. Health check results are not recorded; see `gslbctl health --history`.
+`audit retention`. Health check results are not recorded; see `gslbctl events --since`.
 
 Examples:
   gslbctl audit
@@ -65,7 +65,14 @@ impl Audit {
         session.output.show(&reply, |o| {
             o.table(&table(&reply.entries));
             print_staleness(o, reply.revision, &reply.read);
-        })
+        })?;
+        if reply.is_cut {
+            let shown = plural(reply.entries.len(), "change");
+            session.output.cut_note(&format!(
+                "only the newest {shown} of more: raise --limit, to at most 10000"
+            ));
+        }
+        Ok(())
     }
 }
 

@@ -1,12 +1,14 @@
 //! The `gslbctl events` command, which lists health transitions, changes and warnings in chronological order.
 
+use super::period::Period;
 use crate::client::{Client, REQUEST_TIMEOUT};
-use crate::print::{Output, Tone, format_timestamps, utc};
+use crate::print::{Output, Tone, format_timestamps, plural, utc};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{
-    AuditLine, AuditParams, AuditReply, HealthState, ReadParams, StatusReply, TurnLine, TurnsReply,
+    AuditLine, AuditParams, AuditReply, EventsReply, HealthState, PastEventKind, ReadParams,
+    StatusReply, TurnLine, TurnsReply,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,21 +21,28 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of past changes that each poll fetches.
 const CHANGES_MAX: usize = 1_000;
 
+/// Number of past events that are shown without `--limit`.
+const DEFAULT_LIMIT: usize = 20;
+
 /// Show health transitions, changes and warnings in chronological order.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-With --json, each event is printed on one line.
+With --json, each event is printed on one line. With --since, --until, --name or --app, the events come from the stored \
+history of up to 400 days, which also has incidents and the answers of each name.
 
 Examples:
+  gslbctl events --name www.shop.example --since 2026-12-30T02:00 --until 1h
   gslbctl events --follow
   gslbctl events --follow --json | jq 'select(.kind == \"down\")'")]
 pub struct Events {
     /// Keep printing new events until you press Ctrl-C.
-    #[arg(long, short)]
+    #[arg(long, short, conflicts_with = "period")]
     follow: bool,
-    /// The maximum number of past events, 0 to 1000. The current warnings are printed after them.
-    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(0..=1000))]
-    limit: u16,
+    /// The maximum number of past events, 0 to 10000 [default: 20, or 10000 from the stored history].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(0..=10_000))]
+    limit: Option<u16>,
+    #[command(flatten)]
+    period: Period,
     #[command(flatten)]
     read: Read,
 }
@@ -88,9 +97,17 @@ impl Events {
     /// Prints past events, and with `--follow` also new events as they occur.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
-        let read = self.read.params();
+        if self.period.is_set() {
+            let reply =
+                self.period.fetch(&client, "/v1/events", self.limit.map(usize::from)).await?;
+            return print_stored(&reply, output);
+        }
+        let (read, limit) = (self.read.params(), self.limit.map_or(DEFAULT_LIMIT, usize::from));
         let mut last = observe(&client, &read, CHANGES_MAX, REQUEST_TIMEOUT).await?;
-        let past = last.events.iter().rev().take(self.limit.into()).collect::<Vec<_>>();
+        let past = last.events.iter().rev().take(limit).collect::<Vec<_>>();
+        if limit > 0 && last.events.len() > limit {
+            output.cut_note("older events are omitted: raise --limit, or use --since");
+        }
         past.into_iter()
             .rev()
             .try_for_each(|event| print_event(event, &utc(event.at_ms), output))?;
@@ -173,6 +190,32 @@ pub(crate) fn stable_text(warning: &str) -> String {
     warning.split(' ').filter(stays).collect::<Vec<_>>().join(" ")
 }
 
+fn print_stored(reply: &EventsReply, output: Output) -> Result<()> {
+    if reply.omitted > 0 {
+        let omitted = plural(reply.omitted, "older event");
+        output.cut_note(&format!("{omitted} omitted: raise --limit, or use --until"));
+    }
+    if reply.events.is_empty() && reply.omitted == 0 && !output.json {
+        output.line("no events in that period");
+    }
+    reply.events.iter().try_for_each(|event| {
+        if output.json {
+            return output.json_line(event);
+        }
+        print_line(stored_tone(&event.kind), &utc(event.at_ms), &event.what, &event.detail, output);
+        Ok(())
+    })
+}
+
+pub(crate) fn stored_tone(kind: &PastEventKind) -> Tone {
+    match kind {
+        PastEventKind::Up | PastEventKind::Resolved => Tone::Good,
+        PastEventKind::Down | PastEventKind::Incident => Tone::Bad,
+        PastEventKind::Unknown => Tone::Faint,
+        _ => Tone::Plain,
+    }
+}
+
 fn print_event(event: &Event, time: &str, output: Output) -> Result<()> {
     if output.json {
         return output.json_line(event);
@@ -183,10 +226,13 @@ fn print_event(event: &Event, time: &str, output: Output) -> Result<()> {
         Kind::Warning => Tone::Warn,
         Kind::Change => Tone::Plain,
     };
-    let detail =
-        if event.detail.is_empty() { String::new() } else { format!(" ({})", event.detail) };
-    output.paragraph(tone, &format!("{time}  {}{detail}", event.what));
+    print_line(tone, time, &event.what, &event.detail, output);
     Ok(())
+}
+
+fn print_line(tone: Tone, time: &str, what: &str, detail: &str, output: Output) {
+    let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
+    output.paragraph(tone, &format!("{time}  {what}{detail}"));
 }
 
 #[cfg(test)]

@@ -7,12 +7,15 @@ use super::watch::Watch;
 use crate::config::rollback::{print_blocked, print_pending};
 use crate::latency::status as latency;
 use crate::node::xdp;
-use crate::print::{Output, Tone, count, plural};
+use crate::print::{Output, Tone, ago, count, plural};
 use crate::read::{Read, print_staleness};
 use crate::traffic::{describe_override, target};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ClientsState, CriticalSite, DownEndpoint, OverrideScope, StatusReply, WarningCode};
+use gslb_api::{
+    ClientsState, CriticalSite, DownEndpoint, OverrideScope, StatusParams, StatusReply, WarningCode,
+};
+use gslb_model::AppId;
 use std::collections::BTreeMap;
 
 /// Show the overall health, warnings, regions and nodes.
@@ -25,6 +28,7 @@ its TTL.
 Examples:
   gslbctl status
   gslbctl status --watch                     # refresh every 2 s
+  gslbctl status --app shop --check          # judge only one app
   gslbctl status --wide                      # add revisions and GeoIP databases
   gslbctl status --json | jq '.warnings'
   gslbctl status --consistency linearizable  # fails without a quorum
@@ -37,11 +41,14 @@ pub struct Status {
     /// Print a one-line summary and the warnings. The exit code is 0 (ok), 1 (warning), 2 (critical) or 3 (unknown).
     #[arg(long, conflicts_with = "watch")]
     check: bool,
+    /// Show only the names and pools of this app. --check then ignores other apps and the nodes.
+    #[arg(long)]
+    app: Option<AppId>,
 }
 
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let params = self.read.params();
+        let params = StatusParams { consistency: self.read.params().consistency, app: self.app };
         if self.check {
             let reply = async { session.client()?.get("/v1/status", &params).await }.await;
             let verdict = reply.map_or_else(
@@ -92,6 +99,7 @@ fn print_status(reply: &StatusReply, o: Output) {
             false => print_blocked(rollback, o),
         }
     }
+    print_incidents(reply, o);
     print_warnings(reply, o);
     print_notes(reply, o);
     if !reply.down.is_empty() {
@@ -107,6 +115,9 @@ fn print_status(reply: &StatusReply, o: Output) {
     if let Some(table) = balancers(&reply.regions) {
         o.table_below(&table);
     }
+    if reply.app.is_some() {
+        return print_staleness(o, reply.revision, &reply.read);
+    }
     o.table_below(&nodes(&reply.nodes));
     if let Some(note) = CriticalSite::note(&reply.critical_sites) {
         o.paragraph(Tone::Plain, &format!("Note: {note}"));
@@ -118,6 +129,23 @@ fn print_status(reply: &StatusReply, o: Output) {
         o.table_below(&table);
     }
     print_staleness(o, reply.revision, &reply.read);
+}
+
+fn print_incidents(reply: &StatusReply, o: Output) {
+    let listed_max = if o.screen().is_some() { LIST_ROWS_MAX } else { usize::MAX };
+    if !reply.incidents.is_empty() {
+        o.line("");
+    }
+    for incident in reply.incidents.iter().take(listed_max) {
+        let tone = if incident.harms_clients() { Tone::Bad } else { Tone::Warn };
+        let since = if incident.since_ms > 0 {
+            format!(", {}", ago(incident.since_ms, reply.now_ms))
+        } else {
+            String::new()
+        };
+        o.paragraph(tone, &format!("Incident{since}: {}.", incident.text));
+    }
+    print_omitted(reply.incidents.len().saturating_sub(listed_max), "--wide shows all", o);
 }
 
 fn print_notes(reply: &StatusReply, o: Output) {

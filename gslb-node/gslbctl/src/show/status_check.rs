@@ -27,6 +27,8 @@ pub(crate) enum Severity {
 pub(crate) struct CheckResult {
     pub(crate) state: Severity,
     pub(crate) summary: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    incidents: Vec<String>,
     warnings: Vec<String>,
     /// Nagios performance data, such as `nodes_up=3;;;0;3`.
     #[serde(skip)]
@@ -46,12 +48,19 @@ impl CheckResult {
         let (nodes, down, warnings) = (reply.nodes.len(), reply.down.len(), reply.warnings.len());
         let figures =
             format!("nodes_up={reachable};;;0;{nodes} endpoints_down={down} warnings={warnings}");
-        Self { state, summary, warnings: reply.warnings.clone(), figures }
+        let incidents = reply.incidents.iter().map(|incident| incident.text.clone()).collect();
+        Self { state, summary, incidents, warnings: reply.warnings.clone(), figures }
     }
 
     pub(crate) fn unknown(error: &CtlError) -> Self {
         let (summary, warnings) = (error.summary(), Vec::new());
-        Self { state: Severity::Unknown, summary, warnings, figures: String::new() }
+        Self {
+            state: Severity::Unknown,
+            summary,
+            incidents: Vec::new(),
+            warnings,
+            figures: String::new(),
+        }
     }
 
     /// Prints the result. For any state but OK, returns an error that carries the exit code.
@@ -62,7 +71,8 @@ impl CheckResult {
             let state = format!("{:?}", self.state).to_uppercase();
             let bar = if self.figures.is_empty() { "" } else { " | " };
             o.line(&format!("GSLB {state} - {}{bar}{}", text(&self.summary), self.figures));
-            self.warnings.iter().for_each(|warning| o.styled_line(Tone::Warn, &text(warning)));
+            let lines = self.incidents.iter().chain(&self.warnings);
+            lines.for_each(|line| o.styled_line(Tone::Warn, &text(line)));
         })?;
         match self.state {
             Severity::Ok => Ok(()),
@@ -87,6 +97,9 @@ fn severity(reply: &StatusReply) -> Severity {
     if clients == Some(ClientsState::Unknown) || feed.is_some_and(|feed| feed.upstream.is_none()) {
         return Severity::Unknown;
     }
+    if reply.app.is_some() {
+        return app_severity(reply);
+    }
     let mut reports = reply.nodes.iter().filter_map(|node| node.report.as_ref());
     let has_region = |state| reply.regions.iter().any(|region| region.state == state);
     let is_critical = !has_quorum(reply)
@@ -102,6 +115,23 @@ fn severity(reply: &StatusReply) -> Severity {
         // An observer does not warn about unreachable members, so check reachability here.
         && reply.nodes.iter().all(|node| node.heard)
         && !has_region(HealthState::Unknown)
+    {
+        Severity::Ok
+    } else {
+        Severity::Warning
+    }
+}
+
+/// Determines the severity for one app. Without a quorum, the node's view of the app may be outdated.
+fn app_severity(reply: &StatusReply) -> Severity {
+    let is_unknown = |region: &gslb_api::RegionStatus| region.state == HealthState::Unknown;
+    if reply.has_failing_clients() || !reply.texts(&FindingSeverity::Critical).is_empty() {
+        Severity::Critical
+    } else if !has_quorum(reply) {
+        Severity::Unknown
+    } else if reply.warnings.is_empty()
+        && reply.down.is_empty()
+        && !reply.regions.iter().any(is_unknown)
     {
         Severity::Ok
     } else {

@@ -291,6 +291,7 @@ n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
         let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"CHG-1","owner":"ann",
             "since_ms":0,"expires_ms":60000,"changed":"1.41"}"#;
         let region = RegionStatus {
+            site_state: None,
             id: "fra".into(),
             state: HealthState::Up,
             weight: 20,

@@ -6,6 +6,7 @@ use crate::client::Client;
 use crate::print::{Output, Table, utc};
 use crate::read::print_staleness;
 use gslb_api::{ReadParams, TurnsReply};
+use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
 
 /// Prints the committed health transitions, with their votes and reasons.
 pub(super) async fn history(client: &Client, params: ReadParams, output: Output) -> Result<()> {
@@ -27,5 +28,9 @@ pub(super) async fn history(client: &Client, params: ReadParams, output: Output)
         }
         o.table(&table);
         print_staleness(o, reply.revision, &reply.read);
-    })
+    })?;
+    if reply.turns.len() >= HEALTH_TRANSITIONS_MAX {
+        output.cut_note("older transitions are omitted: gslbctl events --since 7d");
+    }
+    Ok(())
 }

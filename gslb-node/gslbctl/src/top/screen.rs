@@ -156,8 +156,9 @@ fn draw_warnings_and_events(frame: &mut Frame<'_>, area: Rect, facts: &ClusterDa
         0..110 => Layout::vertical(halves).areas(area),
         _ => Layout::horizontal(halves).areas(area),
     };
-    let warnings: Vec<String> =
-        facts.latest.status.warnings.iter().map(|warning| format!("• {warning}")).collect();
+    let status = &facts.latest.status;
+    let problems = status.incidents.iter().map(|incident| &incident.text).chain(&status.warnings);
+    let warnings: Vec<String> = problems.map(|problem| format!("• {problem}")).collect();
     draw_text(frame, left, " Needs a look ", &warnings);
     let event = |event: &crate::show::events::Event| {
         let tone = match event.kind {

@@ -143,6 +143,7 @@ async fn already_removed_note(
         Command::RemoveToken(remove) => Some(Removal::ExpiredToken(&remove.name)),
         Command::RemoveInvite(remove) => Some(Removal::ExpiredInvite(&remove.name)),
         Command::SetTsigKey(set) if set.key.is_none() => None,
+        Command::SetWebhook(set) if set.webhook.is_none() => None,
         Command::SetSecondary(set) if set.secondary.is_none() => None,
         Command::SetRule(set) if set.rule.is_none() => None,
         // A confirmation removes the pending rollback.

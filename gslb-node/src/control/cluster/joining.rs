@@ -74,7 +74,8 @@ fn reseal_commands(
     request: &IssuerRequest,
 ) -> Result<Vec<Command>> {
     let state = context.cluster.state();
-    if state.dnssec.is_empty() && state.tsig_keys.is_empty() {
+    let has_secrets = tsig::keys::sealed_secrets(&state).next().is_some();
+    if state.dnssec.is_empty() && !has_secrets {
         return Ok(Vec::new());
     }
     let cluster = context.identity.cluster_key().ok().flatten();
@@ -103,7 +104,7 @@ fn reseal_commands(
         let both = seal_for_both(&state, keys, request.reason.clone());
         commands.push(Command::SealZoneKeys(both.map_err(ApiError::conflict)?));
     }
-    if !state.tsig_keys.is_empty() {
+    if has_secrets {
         let both = tsig::keys::seal_for_both(&state, keys, request.reason.clone());
         commands.push(Command::SealTsigKeys(both.map_err(ApiError::conflict)?));
     }

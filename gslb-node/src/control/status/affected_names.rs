@@ -1,5 +1,6 @@
 //! Orders the names in the first line of `status` by their query rates, and selects the problem to report.
 
+use crate::context::text::without_dot;
 use gslb_data_path::demand::QueryRates;
 use gslb_model::DnsName;
 use std::collections::BTreeSet;
@@ -32,11 +33,9 @@ pub(super) fn format_leading(names: &[&DnsName]) -> String {
 
 /// Returns the first name, followed by the number of remaining names.
 pub(crate) fn format_names(names: &[&DnsName]) -> String {
-    // Omit the trailing dot, as users do when they type a name.
-    let first = names.first().map_or_else(String::new, ToString::to_string);
-    let first = first.strip_suffix('.').filter(|name| !name.is_empty()).unwrap_or(&first);
+    let first = names.first().map_or_else(String::new, |name| without_dot(name));
     match names.len() {
-        0 | 1 => first.to_owned(),
+        0 | 1 => first,
         2 => format!("{first} and 1 more name"),
         all => format!("{first} and {} more names", all - 1),
     }

@@ -14,13 +14,15 @@
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
+use crate::incidents::conditions::with_only;
+use crate::incidents::grouping::{self, Incident};
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
 use gslb_data_path::demand::{
     Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
 };
-use gslb_model::{DnsName, EndpointId};
+use gslb_model::{AppId, DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
 use gslb_state::{Checks, State};
 use gslb_sync::IgnorePoison;
@@ -39,6 +41,8 @@ pub(crate) struct CurrentAnswers {
     pub(crate) clients: Option<ClientsNow>,
     /// Endpoints that are in answers although they fail their health checks.
     pub(crate) failing: BTreeSet<EndpointId>,
+    /// The incidents, with the worst effect on clients first.
+    pub(crate) incidents: Vec<Incident>,
     /// The recent query rates of the cluster. Empty if collecting the demand timed out.
     pub(crate) rates: QueryRates,
     /// The load of the regions. `None` if no region declares a capacity, or if no queries were sampled.
@@ -59,6 +63,21 @@ impl CurrentAnswers {
             servfail,
         };
         inputs.answers(|state| Arc::new(Cells::uniform(state)))
+    }
+}
+
+impl CurrentAnswers {
+    /// Returns the answers of one app's names. Its clients count equally for every name and country.
+    pub(crate) fn of_app(&self, app: &AppId) -> Self {
+        let names = self.state.apps.owners.names.iter().filter(|(_, owner)| *owner == app);
+        let (state, checks) =
+            (Arc::new(with_only(&self.state, names.map(|(name, _)| name))), self.checks.clone());
+        let answers =
+            ClientAnswers::new(&Cells::uniform(&state), &state, &checks, &BTreeSet::new());
+        let clients = answers.as_ref().map(|answers| clients_now(&answers.shares, false));
+        let incidents = self.incidents.iter().filter_map(|incident| incident.of_app(app)).collect();
+        let (failing, rates) = (answers.unwrap_or_default().failing, self.rates.clone());
+        Self { state, checks, clients, failing, incidents, rates, loads: None }
     }
 }
 
@@ -101,7 +120,8 @@ impl Inputs {
         let failing = uniform.unwrap_or_default().failing;
         let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
         let loads = cells.map(|cells| cells.loads(&state));
-        CurrentAnswers { state, checks, clients, failing, rates, loads }
+        let incidents = grouping::current(&state, &checks);
+        CurrentAnswers { state, checks, clients, failing, incidents, rates, loads }
     }
 }
 

@@ -124,6 +124,7 @@ impl Inputs<'_> {
         NameLine {
             name: steered.name.clone(),
             pool: steered.pool.to_string(),
+            app: self.state.apps.owners.names.get(&steered.name).cloned(),
             pools: self.name_pools(steered),
             policy: steered.policy.as_ref().map(ToString::to_string),
             zone: self.state.config.zone_of(&steered.name).map(|zone| zone.name.clone()),

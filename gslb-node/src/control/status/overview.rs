@@ -6,6 +6,7 @@ use super::own_report::feed_line;
 use super::regions::{regions, runtime_weight_line};
 use super::summary::SummaryInputs;
 use crate::capacity::balancers::by_region;
+use crate::context::ApiError;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
@@ -16,16 +17,19 @@ use crate::features::Features;
 use crate::health::remarks::Remarks;
 use crate::health::routes::covering_measurements;
 use crate::hosts::peers::collect_lookups;
+use crate::incidents::grouping::Incident;
 use crate::members::quorum::critical_sites;
 use crate::{drills, emergency, latency};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, OldMeaning, ReadLabel, ReadParams, RollbackLine, ShiftLine,
-    StatusReply, WeightLine, WeightsReply,
+    ClientsNow, ClientsState, OldMeaning, OverrideScope, ReadLabel, ReadParams, RollbackLine,
+    ShiftLine, StatusParams, StatusReply, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
+use gslb_state::State;
 use std::sync::Arc;
+use tokio::task::spawn_blocking;
 
 /// `GET /v1/status`: returns the warnings, regions and nodes of the cluster. Requests a fresh report from every node
 /// first.
@@ -33,8 +37,10 @@ pub(crate) async fn status(
     features: Arc<Features>,
     reports: Arc<Reports>,
     clients: Arc<Clients>,
-    Params(params): Params<ReadParams>,
+    Params(params): Params<StatusParams>,
 ) -> Result<Json<StatusReply>> {
+    let app = params.app.as_ref();
+    app.into_iter().try_for_each(|app| features.context.cluster.state().check_app(app))?;
     // Each of these requests takes a round trip to the most distant node.
     let (at, lookups, measurements, read) = tokio::join!(
         refresh_reports(&features.context),
@@ -47,15 +53,26 @@ pub(crate) async fn status(
     let (members, observers) = known_nodes(&reports, &effective, &raft).await;
     let nodes = [&*members, &*observers].concat();
     let serving = serving_nodes(&nodes);
-    let answers = clients.current_answers(effective).await;
+    let mut answers = clients.current_answers(effective).await;
+    let now_ms = now_ms(&answers.state);
+    let mut suspects = Suspects::find(&clients.recent_changes, &answers, now_ms).await;
+    let mut servfail = ClusterServfail::new(&nodes);
+    if let Some(app) = app.cloned() {
+        answers = Arc::new(
+            spawn_blocking(move || answers.of_app(&app)).await.map_err(ApiError::internal)?,
+        );
+        suspects.retain_pools_of(&answers.state);
+        servfail.retain_names_of(&answers.state);
+    }
     let balancer_probes = features.capacity.balancer_probes(&answers.state).await;
     let balancers = by_region(&answers.state, &balancer_probes);
     let (state, regions) = (&*answers.state, regions(&answers, &nodes, &balancers));
-    let (now_ms, stays) = (now_ms(state), stuck_names(state));
-    let suspects = Suspects::find(&clients.recent_changes, &answers.state, now_ms).await;
+    let stays = stuck_names(state);
     let emergency = emergency::lines::noteworthy(&features.context);
     let view = ClusterView {
         state,
+        app,
+        servfail: &servfail,
         revision: at,
         now_ms,
         regions: &regions,
@@ -70,7 +87,33 @@ pub(crate) async fn status(
         balancer_probes: &balancer_probes,
         remarks: &Remarks::new(&measurements),
     };
-    Ok(Json(status_reply(&features, &view, &answers, &raft, read)))
+    let reply = status_reply(&features, &view, &answers, &raft, read);
+    Ok(Json(if app.is_some() { without_other_apps(reply, state) } else { reply }))
+}
+
+/// Removes the parts of a status that do not concern the pools in `state`.
+fn without_other_apps(mut reply: StatusReply, state: &State) -> StatusReply {
+    let config = &state.config;
+    reply.regions.retain(|region| !region.pools.is_empty());
+    let has_region = |id: &str| reply.regions.iter().any(|region| region.id == id);
+    let has_pool =
+        |pool: &Option<String>| pool.as_deref().is_none_or(|id| config.pools.contains_key(id));
+    reply.overrides.retain(|set| match set.scope {
+        OverrideScope::Endpoint => {
+            set.target.parse().is_ok_and(|id| config.endpoint(&id).is_some())
+        }
+        _ => has_region(&set.target) && has_pool(&set.pool),
+    });
+    reply.drills.retain(|drill| has_region(&drill.region) && has_pool(&drill.pool));
+    reply.app_rollbacks.retain(|rollback| rollback.app == reply.app);
+    StatusReply {
+        region_loss: None,
+        rollback: None,
+        latency: None,
+        old_meaning: None,
+        critical_sites: Vec::new(),
+        ..reply
+    }
 }
 
 /// Builds the status from the collected view of the cluster.
@@ -85,10 +128,9 @@ fn status_reply(
     let (is_quorum_lost, coded_warnings) = view.warnings(features, raft);
     let findings = view.findings(&coded_warnings, is_quorum_lost);
     let (codes, warnings): (Vec<_>, Vec<_>) = coded_warnings.into_iter().unzip();
-    let (down, servfail) =
-        (down_endpoints(answers, &features.probes.lines()), ClusterServfail::new(nodes));
+    let down = down_endpoints(answers, &features.probes.lines());
     let inputs = SummaryInputs {
-        servfail: &servfail,
+        servfail: view.servfail,
         answers,
         now_ms,
         regions,
@@ -102,6 +144,8 @@ fn status_reply(
     };
     StatusReply {
         summary: emergency::warnings::lead_summary(view.emergency, inputs.summary()),
+        app: view.app.cloned(),
+        incidents: answers.incidents.iter().map(Incident::line).collect(),
         clients: clients_now(&inputs),
         region_loss: features.capacity.loss_summary(state),
         cluster: features.context.identity.cluster.clone(),

@@ -4,15 +4,18 @@ use super::clients::CurrentAnswers;
 use super::endpoints::override_line;
 use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use crate::context::reports::answers_by_region;
+use crate::context::text::first_and_more;
+use crate::incidents::grouping::Incident;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, Region, RegionId};
+use gslb_state::webhooks::Cause;
 use gslb_state::{
     CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State,
     StateSource, WeightKey,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Status of a region, collected over all pools.
 #[derive(Default)]
@@ -42,6 +45,7 @@ pub(crate) fn regions(
     };
     let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
     let (mut gathered, standbys) = (gather(current), stopped_standbys(state));
+    let with_own_incident = pools_with_own_incident(&current.incidents);
     // A standby pool that is switched off does not count for the state of its regions.
     let counts = |it: &&RegionPool| it.is_up || standbys.iter().all(|id| id.as_str() != it.pool);
     let status = |region: &Region| {
@@ -58,17 +62,26 @@ pub(crate) fn regions(
         let counted =
             Vec::from_iter(pools.iter().filter(|it| override_kind.is_some() || counts(it)));
         let is_sound = pools.iter().all(|pool| pool.sound >= usize::from(pool.min_healthy));
+        let state_of = |pools: &[&RegionPool]| match (
+            health_state(pools, override_kind),
+            full_drill(state, &region.id),
+        ) {
+            (HealthState::Down, Some(_)) => HealthState::Drill,
+            (HealthState::Down, None) if is_drilled => HealthState::Drill,
+            // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
+            // region keeps serving the pools that have no other region.
+            (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
+            (HealthState::Partial, None) if is_site_drilled && is_sound => HealthState::Drill,
+            (state, _) => state,
+        };
+        let (overall, of_site) = (
+            state_of(&counted),
+            state_of(&without_exceptions(&counted, &with_own_incident, override_kind)),
+        );
         RegionStatus {
             id: region.id.to_string(),
-            state: match (health_state(&counted, override_kind), full_drill(state, &region.id)) {
-                (HealthState::Down, Some(_)) => HealthState::Drill,
-                (HealthState::Down, None) if is_drilled => HealthState::Drill,
-                // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
-                // region keeps serving the pools that have no other region.
-                (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
-                (HealthState::Partial, None) if is_site_drilled && is_sound => HealthState::Drill,
-                (state, _) => state,
-            },
+            state: overall,
+            site_state: (of_site != overall).then_some(of_site),
             weight: state.region_weight(&region.id),
             declared: region.weight,
             runtime: runtime_weight_line(state, &(None, region.id.clone())),
@@ -90,6 +103,26 @@ pub(crate) fn regions(
         }
     };
     state.config.regions.values().map(AsRef::as_ref).map(status).collect()
+}
+
+/// Returns the pools of the applications that have an incident of their own.
+fn pools_with_own_incident(incidents: &[Incident]) -> BTreeSet<&str> {
+    let own = incidents.iter().filter(|incident| !matches!(incident.cause, Cause::Site(_)));
+    own.flat_map(|incident| &incident.failures).map(|failure| failure.pool.as_str()).collect()
+}
+
+/// Omits the pools that fail or are drained on their own, if they are a minority.
+fn without_exceptions<'p>(
+    pools: &[&'p RegionPool],
+    with_own_incident: &BTreeSet<&str>,
+    override_kind: Option<OverrideKind>,
+) -> Vec<&'p RegionPool> {
+    let is_exception = |pool: &RegionPool| {
+        let is_taken_out = !pool.is_up && pool.sound >= usize::from(pool.min_healthy);
+        with_own_incident.contains(pool.pool.as_str()) || (is_taken_out && override_kind.is_none())
+    };
+    let others = Vec::from_iter(pools.iter().copied().filter(|pool| !is_exception(pool)));
+    if others.len() * 2 > pools.len() { others } else { pools.to_vec() }
 }
 
 fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
@@ -214,8 +247,20 @@ fn round_to_tenth(value: f64) -> f64 {
 }
 
 pub(crate) fn region_warnings(regions: &[RegionStatus]) -> Vec<String> {
-    let warnings = regions.iter().filter_map(|RegionStatus { id, state, .. }| {
+    let warnings = regions.iter().filter_map(|region| {
+        let (id, state) = (&region.id, region.own_state());
         Some(match state {
+            HealthState::Up | HealthState::Unknown
+                if matches!(region.state, HealthState::Failing | HealthState::Partial) =>
+            {
+                let is_exception = |pool: &&RegionPool| {
+                    !pool.is_up || pool.sound < usize::from(pool.min_healthy) || pool.failing > 0
+                };
+                let pools =
+                    first_and_more(region.pools.iter().filter(is_exception).map(|pool| &pool.pool));
+                format!("region {id} is up, except in pool {pools}")
+            }
+            HealthState::Down if region.site_state.is_some() => format!("region {id} is down"),
             HealthState::Failing => {
                 format!("region {id} fails its health checks and still gets clients")
             }

@@ -6,6 +6,7 @@ use super::affected_names::{
 use super::clients::CurrentAnswers;
 use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
+use crate::context::text::format_list;
 use crate::context::text::format_span;
 use crate::control::warnings::fences;
 use crate::control::warnings::suspects::Suspects;
@@ -21,6 +22,7 @@ use gslb_data_path::outlook::moved;
 use gslb_data_path::outlook::shortage::{all_down_names, fenced_clients};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
+use gslb_state::webhooks::Cause;
 use gslb_state::{OverrideKind, OverrideTarget, StateSource};
 use std::collections::BTreeSet;
 
@@ -92,7 +94,11 @@ impl SummaryInputs<'_> {
         let impact = self.client_impact();
         let Some((raft, when_stale)) = self.lost_quorum else {
             return impact
-                .map(|impact| impact + &self.suspects.headline())
+                .map(|impact| {
+                    impact
+                        + &self.other_incidents()
+                        + &self.suspects.headline(&self.answers.incidents)
+                })
                 .unwrap_or_else(|| self.summary_without_outage());
         };
         let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
@@ -101,6 +107,18 @@ impl SummaryInputs<'_> {
         match impact {
             Some(impact) => format!("{refusal}. {impact}"),
             None => format!("{refusal}; {}.", when_stale.describe()),
+        }
+    }
+
+    /// Names the incidents that follow the worst one, whose effect the summary describes.
+    fn other_incidents(&self) -> String {
+        let incidents = &self.answers.incidents;
+        match incidents.first().filter(|worst| worst.line().harms_clients()).and(incidents.get(1)) {
+            Some(second) if incidents.len() == 2 => format!(" Also, {}.", second.title()),
+            Some(second) => {
+                format!(" Also, {}; {} incidents in all.", second.title(), incidents.len())
+            }
+            None => String::new(),
         }
     }
 
@@ -348,7 +366,7 @@ impl SummaryInputs<'_> {
         }
         let gets = match instead.as_slice() {
             [] => "fewer regions".to_owned(),
-            some => format_regions(some, "or"),
+            some => format_list(some, "or", "regions"),
         };
         let reasons: Vec<String> =
             away.iter().take(LISTED_REGIONS_MAX).map(|region| self.move_reason(region)).collect();
@@ -360,7 +378,7 @@ impl SummaryInputs<'_> {
         (!moved.is_empty()).then(|| {
             format!(
                 "{clients} of {names} get {gets} instead of {}: {}.",
-                format_regions(&away, "and"),
+                format_list(&away, "and", "regions"),
                 reasons.join(", ")
             )
         })
@@ -371,7 +389,7 @@ impl SummaryInputs<'_> {
         let state = &*self.answers.state;
         let since = |ms: u64| format_span(self.now_ms.saturating_sub(ms) / 1_000);
         let status = self.regions.iter().find(|status| status.id == region.as_str());
-        let health_state = status.map(|status| status.state).unwrap_or_default();
+        let health_state = status.map(RegionStatus::own_state).unwrap_or_default();
         let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
         match (health_state, region_override) {
             (_, Some(set)) if set.kind != OverrideKind::ForceUp => {
@@ -384,6 +402,9 @@ impl SummaryInputs<'_> {
                 format!("{region} is {health_state} by an operator")
             }
             (HealthState::Drill, _) => format!("{region} is out of service for a drill"),
+            _ if let Some(reason) = status.and_then(|status| self.exception_in(status, region)) => {
+                reason
+            }
             (HealthState::Down | HealthState::Partial, _) => {
                 let endpoints =
                     state.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
@@ -427,23 +448,33 @@ impl SummaryInputs<'_> {
         }
     }
 
+    /// Describes the application that fails or is drained in a region that is up for the others.
+    fn exception_in(&self, status: &RegionStatus, region: &RegionId) -> Option<String> {
+        let site = Cause::Site(region.clone());
+        status.site_state.filter(|state| *state == HealthState::Up)?;
+        if let Some(incident) =
+            self.answers.incidents.iter().find(|incident| incident.covers(&site))
+        {
+            return Some(incident.title());
+        }
+        let state = &*self.answers.state;
+        let pool =
+            state.config.pools.get(status.pools.iter().find(|pool| !pool.is_up)?.pool.as_str())?;
+        let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+        let how = match endpoints.find_map(|endpoint| state.override_for(pool, endpoint)) {
+            Some((set, _)) => {
+                format!("was taken out of {region} {}{}", self.ago(set.since_ms), set_by(set))
+            }
+            None => format!("is out of service in {region}"),
+        };
+        Some(format!("pool {} {how}", pool.id))
+    }
+
     fn ago(&self, ms: u64) -> String {
         match self.now_ms.saturating_sub(ms) {
             0..1_000 => "just now".to_owned(),
             ago => format!("{} ago", format_span(ago / 1_000)),
         }
-    }
-}
-
-fn format_regions(regions: &[&RegionId], conjunction: &str) -> String {
-    match regions {
-        [] => String::new(),
-        [one] => one.to_string(),
-        [first @ .., last] if first.len() < LISTED_REGIONS_MAX => {
-            let first: Vec<&str> = first.iter().map(|id| id.as_str()).collect();
-            format!("{} {conjunction} {last}", first.join(", "))
-        }
-        [first, rest @ ..] => format!("{first} {conjunction} {} more regions", rest.len()),
     }
 }
 

@@ -67,6 +67,9 @@ DELETE /v1/tokens/{t}
 POST /v1/upgrade/finish {}
 PUT /v1/users/{team} {"grant":{"role":"operator"}}
 DELETE /v1/users/{other}
+PUT /v1/webhooks/{w} {"url":"http://127.0.0.1:1/","secret":"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=","app":"shop"}
+DELETE /v1/webhooks/{w}
+POST /v1/webhooks/{w}/test
 POST /v1/weights {"region":"fra","weight":1}
 POST /v1/weights {"region":"fra","pool":"pay","weight":1}
 POST /v1/zones/{g.example}/accept {}

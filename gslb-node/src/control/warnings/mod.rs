@@ -23,7 +23,7 @@ use crate::members::Members;
 use crate::takeover::overview::Overview;
 use crate::{
     anycast, capacity, certificates, dns, dnssec, drills, emergency, geoip, health, hosts, members,
-    rollback, serving, trial, zones,
+    rollback, serving, trial, webhooks, zones,
 };
 use gslb_api::released_text::split_command;
 use gslb_api::{
@@ -31,9 +31,28 @@ use gslb_api::{
     StatusFinding, StayingNames, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
+use gslb_model::AppId;
 use gslb_state::{Revision, State};
 use std::collections::BTreeMap;
 use suspects::Suspects;
+
+/// The findings that the status of one app has. They follow from the names and pools in the state.
+const ABOUT_AN_APP: [WarningCode; 14] = [
+    WarningCode::SuspectChange,
+    WarningCode::AllDown,
+    WarningCode::FenceDown,
+    WarningCode::Servfail,
+    WarningCode::PoolOut,
+    WarningCode::RegionOut,
+    WarningCode::DegradedServed,
+    WarningCode::Degraded,
+    WarningCode::NamesStay,
+    WarningCode::FamilyOut,
+    WarningCode::RegionLeft,
+    WarningCode::TierShort,
+    WarningCode::ForcedUp,
+    WarningCode::Webhook,
+];
 
 /// The warnings that end with a command that changes the replicated state.
 const ADVISING_A_CHANGE: [WarningCode; 5] = [
@@ -46,6 +65,8 @@ const ADVISING_A_CHANGE: [WarningCode; 5] = [
 
 pub(crate) struct ClusterView<'a> {
     pub(crate) state: &'a State,
+    /// The app to which the state and the warnings are limited.
+    pub(crate) app: Option<&'a AppId>,
     /// Revision of the replicated state when the nodes were polled.
     pub(crate) revision: Revision,
     pub(crate) now_ms: u64,
@@ -59,6 +80,7 @@ pub(crate) struct ClusterView<'a> {
     pub(crate) stays: &'a [StayingNames],
     pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
+    pub(crate) servfail: &'a ClusterServfail,
     /// The members' results for the host names of endpoints.
     pub(crate) lookups: &'a hosts::Reports,
     pub(crate) balancer_probes: &'a [capacity::balancers::ProbeResult],
@@ -99,7 +121,7 @@ impl ClusterView<'_> {
             (WarningCode::UplinkDown, site_warnings::uplink_warnings(state, nodes)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::FenceDown, fences::warnings(state)),
-            (WarningCode::Servfail, ClusterServfail::new(nodes).warnings(state)),
+            (WarningCode::Servfail, self.servfail.warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
             (WarningCode::TransferHeld, zones::warnings::held_warnings(state)),
             (WarningCode::TransferLoss, zones::warnings::loss_warnings(state, now_ms)),
@@ -133,7 +155,12 @@ impl ClusterView<'_> {
         ];
         let groups =
             groups.into_iter().chain(self.minor_warnings(features, hidden.record_warnings()));
+        let groups = groups.filter(|(code, _)| self.includes(code));
         (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
+    }
+
+    fn includes(&self, code: &WarningCode) -> bool {
+        self.app.is_none() || ABOUT_AN_APP.contains(code)
     }
 
     /// Returns `warnings` with their severity, followed by the notes. Notes are not warnings, because every released
@@ -145,7 +172,11 @@ impl ClusterView<'_> {
     ) -> Vec<StatusFinding> {
         let has_lost_voter =
             self.members.iter().any(|it| !it.heard && it.node.member == MemberKind::Voter);
-        let down = self.regions.iter().filter(|region| region.state == HealthState::Down);
+        // An app that has left a region has no critical problem.
+        let down = self
+            .regions
+            .iter()
+            .filter(|region| region.state == HealthState::Down && self.app.is_none());
         let mut critical = regions::region_warnings(&Vec::from_iter(down.cloned()));
         // The first alarm about members describes the quorum.
         let alarm = warnings.iter().find(|(code, _)| *code == WarningCode::Node);
@@ -170,8 +201,9 @@ impl ClusterView<'_> {
             ),
             (WarningCode::PartialWeight, self.remarks.share_notes(self.state)),
             (WarningCode::Probe, self.remarks.probe_findings(self.state, &FindingSeverity::Note)),
+            (WarningCode::Webhook, webhooks::routes::notes(self.state, self.app)),
         ];
-        let notes = flatten(notes, false).into_iter();
+        let notes = flatten(notes, false).into_iter().filter(|(code, _)| self.includes(code));
         warnings
             .chain(notes.map(|(code, text)| StatusFinding {
                 code,

@@ -1,10 +1,13 @@
 //! Names the recent changes after which answers got worse, each with the command that reverts it.
 
 use crate::context::text::{attribution, first_and_more, format_span};
+use crate::control::status::clients::CurrentAnswers;
+use crate::incidents::grouping::Incident;
 use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::State;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
+use gslb_state::webhooks::Cause;
 use gslb_sync::IgnorePoison;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -22,22 +25,42 @@ impl Suspects {
     /// Finds the suspects on the blocking pool, because reconstructing an earlier configuration can be slow.
     pub(crate) async fn find(
         cache: &Arc<Mutex<RecentChanges>>,
-        state: &Arc<State>,
+        answers: &Arc<CurrentAnswers>,
         now_ms: u64,
     ) -> Self {
-        let (cache, state) = (Arc::clone(cache), Arc::clone(state));
+        let (cache, answers) = (Arc::clone(cache), Arc::clone(answers));
         let work = move || {
-            let mut list = cache.lock().ignore_poison().suspects(&state, now_ms);
-            drop_standbys(&mut list, &state);
-            add_overrides(&mut list, &state, now_ms);
+            let state = &answers.state;
+            let mut list = cache.lock().ignore_poison().suspects(state, now_ms);
+            drop_site_failures(&mut list, &answers.incidents);
+            drop_standbys(&mut list, state);
+            add_overrides(&mut list, state, now_ms);
             list
         };
         Self { list: spawn_blocking(work).await.unwrap_or_default(), now_ms }
     }
 
-    /// Returns the sentence that the summary line appends to its description of the effect on clients.
-    pub(crate) fn headline(&self) -> String {
-        self.list.first().map_or_else(String::new, |suspect| {
+    /// Keeps only the symptoms in the pools of a state.
+    pub(crate) fn retain_pools_of(&mut self, state: &State) {
+        let is_kept = |symptom: &Symptom| {
+            symptom.pool().is_some_and(|id| state.config.pools.contains_key(id))
+        };
+        self.list.iter_mut().for_each(|suspect| suspect.symptoms.retain(is_kept));
+        self.list.retain(|suspect| !suspect.symptoms.is_empty());
+    }
+
+    /// Returns the sentence that the summary line appends to its description of the worst incident. It names only a
+    /// change that has touched that incident.
+    pub(crate) fn headline(&self, incidents: &[Incident]) -> String {
+        let is_elsewhere = |pool: &PoolId| {
+            let has_pool =
+                |incident: &Incident| incident.failures.iter().any(|it| it.pool == *pool);
+            incidents.iter().position(has_pool).is_some_and(|position| position > 0)
+        };
+        let is_related = |suspect: &&Suspect| {
+            !suspect.symptoms.iter().all(|it| it.pool().is_some_and(is_elsewhere))
+        };
+        self.list.iter().find(is_related).map_or_else(String::new, |suspect| {
             format!(
                 " Answers got worse after change {}: gslbctl {}",
                 suspect.revision, suspect.way_back
@@ -82,6 +105,28 @@ impl Suspects {
         let by = by.replace(": gslbctl ", ", gslbctl ");
         let ago = format_span(self.now_ms.saturating_sub(suspect.at_ms) / 1_000);
         format!("change {}, made {ago} ago{by}", suspect.revision)
+    }
+}
+
+/// Drops the symptoms that the failure of a site explains. A change that touched most of the failed pools may have
+/// caused that failure, and stays a suspect. So does a change that has left a pool without a working region.
+fn drop_site_failures(list: &mut [Suspect], incidents: &[Incident]) {
+    let pools_of = |incident: &Incident| {
+        BTreeSet::from_iter(incident.failures.iter().map(|it| it.pool.clone()))
+    };
+    let (sites, own): (Vec<_>, Vec<_>) =
+        incidents.iter().partition(|it| matches!(it.cause, Cause::Site(_)));
+    let own = BTreeSet::from_iter(own.into_iter().flat_map(pools_of));
+    for failed in sites.into_iter().map(pools_of) {
+        let is_explained = |symptom: &Symptom| {
+            !matches!(symptom, Symptom::PoolDown(_))
+                && symptom.pool().is_some_and(|id| failed.contains(id) && !own.contains(id))
+        };
+        for suspect in list.iter_mut() {
+            if suspect.symptoms.iter().filter(|it| is_explained(it)).count() * 2 <= failed.len() {
+                suspect.symptoms.retain(|symptom| !is_explained(symptom));
+            }
+        }
     }
 }
 

@@ -66,6 +66,10 @@ impl TlsSettings {
         self.client_config(options, Alpn::Dns)
     }
 
+    pub(crate) fn for_webhooks(&self) -> Result<Arc<ClientConfig>, String> {
+        self.client_config(&TlsOptions::default(), Alpn::Http1)
+    }
+
     /// Returns the TLS configuration for a check, which trusts the monitor's own `ca`, the system's CAs, or any
     /// certificate.
     pub(super) fn client_config(

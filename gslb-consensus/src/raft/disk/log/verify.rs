@@ -21,13 +21,14 @@ use crate::raft::disk::snapshots::{NEXT_BRANCH, SnapshotFile, check_owner, file_
 use crate::raft::types::LogId;
 
 /// The entries of the data directory that do not belong to Raft. Each entry is verified by the module that owns it.
-pub const NON_RAFT_ENTRIES: [&str; 14] = [
+pub const NON_RAFT_ENTRIES: [&str; 15] = [
     "audit",
     "backups",
     "builds",
     "discarded",
     "dnstap",
     "emergency",
+    "events",
     "failovers",
     "load",
     "places",

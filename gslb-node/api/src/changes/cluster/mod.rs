@@ -8,3 +8,4 @@ pub(super) mod min_sites;
 pub(super) mod node;
 pub(super) mod node_role;
 pub(super) mod site_route;
+pub(super) mod webhook;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// Returns the pools whose view may differ between two states, or `None` if any pool may be affected.
 ///
 /// This function must compare every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
-pub(crate) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
+pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let has_weights =
         |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
     let Traffic {

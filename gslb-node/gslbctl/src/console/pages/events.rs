@@ -1,11 +1,16 @@
 //! The timeline of recent events, which merges operator changes and health transitions.
 
+use crate::client::Client;
 use crate::console::frame::Failure;
 use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
 use crate::print::format_timestamps;
 use crate::show::events;
-use gslb_api::{AuditLine, AuditParams, AuditReply, HistoryReply, TurnLine, TurnsReply};
+use gslb_api::{
+    AuditLine, AuditParams, AuditReply, EventsReply, HistoryReply, PastEvent, PastEventKind,
+    PeriodParams, TurnLine, TurnsReply,
+};
+use gslb_model::DnsName;
 use gslb_state::Revision;
 use std::collections::BTreeSet;
 
@@ -14,6 +19,9 @@ use std::collections::BTreeSet;
 const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
 const NAMED_ENDPOINTS_MAX: usize = 3;
+
+/// Maximum number of stored events on the page of a name.
+const STORED_EVENTS_MAX: usize = 50;
 
 pub(in crate::console) struct EventLine {
     pub(in crate::console) at_ms: u64,
@@ -87,6 +95,27 @@ pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
         })
     };
     lines.chunk_by(is_together).filter_map(event).collect()
+}
+
+/// The newest events of the last week, newest first.
+pub(super) struct Timeline {
+    pub(super) events: Vec<EventLine>,
+    /// The number of older events in that week.
+    pub(super) omitted: usize,
+}
+
+/// Fetches the stored history of a name. Returns `None` if the node has none.
+pub(super) async fn stored(client: &Client, name: &DnsName) -> Option<Timeline> {
+    let (since, name) = (Some("7d".to_owned()), Some(name.clone()));
+    let params =
+        PeriodParams { since, name, limit: Some(STORED_EVENTS_MAX), ..PeriodParams::default() };
+    let EventsReply { events, omitted } = client.get("/v1/events", &params).await.ok()?;
+    let line = |PastEvent { at_ms, kind, what, detail }| {
+        let is_manual = [PastEventKind::Change, PastEventKind::Drill].contains(&kind);
+        let mark = if is_manual { Mark::Hand } else { Mark::of_tone(events::stored_tone(&kind)) };
+        EventLine { at_ms, mark, what, detail, undo: None }
+    };
+    Some(Timeline { events: events.into_iter().rev().map(line).collect(), omitted })
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use super::mark::Mark;
 use crate::console::filter::Filter;
 use crate::traffic;
 use gslb_api::{HealthState, RegionPool, RegionStatus};
+use gslb_model::text::abbreviated_list;
 
 /// The condition of a region, with the worst effect on clients first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +43,7 @@ impl Level {
     fn of(region: &RegionStatus) -> Self {
         let fails = |pool: &RegionPool| pool.sound < usize::from(pool.min_healthy).min(pool.of);
         let used = region.used_percent.unwrap_or_default();
-        match region.state {
+        match region.own_state() {
             HealthState::Failing => Self::Failing,
             HealthState::Unknown => Self::Unknown,
             HealthState::Down => Self::Down,
@@ -60,7 +61,11 @@ impl Level {
             HealthState::Up if used > 100.0 || region.kept_per_mille.is_some() => Self::Overloaded,
             HealthState::Up if bar::is_nearly_full(used) => Self::NearlyFull,
             HealthState::Up
-                if region.pools.iter().any(|pool| pool.sound < pool.of || pool.degraded > 0) =>
+                if region.site_state.is_none()
+                    && region
+                        .pools
+                        .iter()
+                        .any(|pool| pool.sound < pool.of || pool.degraded > 0) =>
             {
                 Self::Degraded
             }
@@ -75,7 +80,15 @@ fn manual_action(region: &RegionStatus) -> Option<String> {
         (HealthState::Drill, _) => Some("in a drill".to_owned()),
         (HealthState::Drained | HealthState::ForcedDown, _) => Some(region.state.to_string()),
         (_, Some(entry)) => Some(traffic::word(entry.kind).to_owned()),
-        _ => (region.weight != region.declared).then(|| format!("at weight {}", region.weight)),
+        _ if region.weight != region.declared => Some(format!("at weight {}", region.weight)),
+        _ => {
+            let is_out =
+                |pool: &&RegionPool| !pool.is_up && pool.sound >= usize::from(pool.min_healthy);
+            let pools =
+                abbreviated_list(region.pools.iter().filter(is_out).map(|pool| &pool.pool), 1);
+            (region.site_state.is_some() && !pools.is_empty())
+                .then(|| format!("out of pool {pools}"))
+        }
     }
 }
 

@@ -45,6 +45,7 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("faketime", "faketime", "nodes whose clocks are wrong"),
     ("xz", "xz-utils", "the packed binaries of released versions"),
     ("prometheus", "prometheus", "alerts and dashboards"),
+    ("prometheus-alertmanager", "prometheus-alertmanager", "the route for paging"),
     ("bird", "bird2", "anycast routes of three sites"),
     ("vtysh", "frr", "anycast routes with FRR"),
     ("gobgpd", "gobgpd", "anycast routes with GoBGP"),
@@ -82,8 +83,11 @@ impl Missing {
         let lacks = |program: &str| programs::find(program).is_none();
         let missing = NEEDED.iter().filter(|(program, ..)| lacks(program));
         let mut debian = BTreeMap::from_iter(missing.map(|(_, name, purpose)| (*name, *purpose)));
-        let (python, axe) =
-            (PYTHON_PROGRAMS.into_iter().any(lacks), lacks(&programs::axe_script()));
+        let (python, axe) = (
+            PYTHON_PROGRAMS.into_iter().any(lacks)
+                || lacks(&programs::python_package("standardwebhooks")),
+            lacks(&programs::axe_script()),
+        );
         if python && !succeeds(Command::new("python3").args(["-c", "import ensurepip"])) {
             debian.insert("python3-venv", "the programs from PyPI");
         }
@@ -188,6 +192,7 @@ const SERVICES: &[&str] = &[
     "nsd",
     "knot",
     "prometheus",
+    "prometheus-alertmanager",
     "bird2",
     "frr",
     "gobgpd",

@@ -2,6 +2,7 @@
 
 use super::table::{self, Share};
 use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::pages::events::{Timeline, stored};
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::paged::Paged;
 use crate::show::names::{fetch_names, format_rate, format_rcodes};
@@ -18,13 +19,19 @@ struct NamePage<'s> {
     line: &'s NameLine,
     shares: Paged<Share<'s>>,
     example_client: &'static str,
+    /// The stored history of the name. `None` if the node has none, such as an observer.
+    history: Option<Timeline>,
 }
 
 pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> Page {
     let filter = &visit.filter;
     let name = parse_segment(&name)?;
     let params = NamesParams { contains: name.to_string(), ..NamesParams::default() };
-    let (status, reply) = tokio::join!(visit.status(), fetch_names(visit.client(), &params));
+    let (status, reply, history) = tokio::join!(
+        visit.status(),
+        fetch_names(visit.client(), &params),
+        stored(visit.client(), &name)
+    );
     let (status, reply) = (status?, reply?);
     let Some(line) = reply.names.iter().find(|line| line.name == name) else {
         let message = format!("there is no steered name {}", label(&name));
@@ -42,6 +49,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
         line,
         shares: Paged::new(shares, "page", filter),
         example_client: example_client(line),
+        history,
     })
 }
 

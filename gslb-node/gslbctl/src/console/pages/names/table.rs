@@ -27,7 +27,12 @@ pub(super) fn matches(line: &NameLine, filter: &Filter) -> bool {
         [&name].into_iter().chain(line.pool_ids()).chain(&line.policy).chain(&status.regions);
     let fields =
         fields.chain(&line.unused_regions).chain(&status.answers).chain(status.rcodes.keys());
-    filter.matches(fields.map(String::as_str).chain([status.state.as_str()]))
+    filter.matches(
+        fields
+            .map(String::as_str)
+            .chain([status.state.as_str()])
+            .chain(line.app.iter().map(|app| app.as_str())),
+    )
 }
 
 pub(super) fn mark(line: &NameLine) -> Mark {

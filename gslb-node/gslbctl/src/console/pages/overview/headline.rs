@@ -4,7 +4,7 @@ use crate::console::widgets::condition::{Condition, Level};
 use crate::console::widgets::mark::Mark;
 use crate::print::plural;
 use crate::show::status_check::has_quorum;
-use gslb_api::{ClientsState, HealthState, StatusReply, WarningCode, percent};
+use gslb_api::{ClientsState, HealthState, IncidentCause, StatusReply, WarningCode, percent};
 
 pub(super) struct Headline {
     pub(super) mark: Mark,
@@ -15,6 +15,14 @@ pub(super) struct Headline {
 
 impl Headline {
     pub(super) fn new(status: &StatusReply) -> Self {
+        let headline = Self::of_scope(status);
+        match &status.app {
+            Some(app) => Self { cause: format!("{app}: {}", headline.cause), ..headline },
+            None => headline,
+        }
+    }
+
+    fn of_scope(status: &StatusReply) -> Self {
         let has = |code| status.codes.contains(&code);
         if status.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Unknown) {
             return Self::plain(Mark::Unknown, "The queried node has outdated data");
@@ -39,6 +47,15 @@ impl Headline {
         match (regions, harm) {
             _ if has(WarningCode::UnconfirmedLoss) => {
                 Self::plain(mark, "An apply broke answers that clients use")
+            }
+            (_, effect)
+                if let Some(worst) =
+                    status.incidents.first().filter(|it| it.cause != IncidentCause::Site) =>
+            {
+                Self {
+                    effect: effect.or_else(|| rerouted(status)),
+                    ..Self::plain(mark, &worst.title)
+                }
             }
             (Some(regions), effect @ Some(_)) if explains_harm(&regions) => {
                 Self { mark, effect, ..regions }
@@ -77,7 +94,8 @@ impl Headline {
     }
 
     fn with_healthy_regions(status: &StatusReply) -> Self {
-        let up = status.regions.iter().filter(|region| region.state == HealthState::Up).count();
+        let up =
+            status.regions.iter().filter(|region| region.own_state() == HealthState::Up).count();
         let cause = match up {
             0 => "No region is in use".to_owned(),
             1 => "1 region is up".to_owned(),

@@ -75,7 +75,7 @@ fn away(clients: Option<&ClientsNow>) -> Figure {
 }
 
 fn regions_up(status: &StatusReply) -> Figure {
-    let up = status.regions.iter().filter(|region| region.state == HealthState::Up).count();
+    let up = status.regions.iter().filter(|region| region.own_state() == HealthState::Up).count();
     let queries = rate(status.regions.iter().map(|region| region.answers_per_second).sum());
     let nodes = status.serving_nodes().count();
     Figure {

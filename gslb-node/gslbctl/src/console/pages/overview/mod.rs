@@ -1,7 +1,7 @@
 //! The overview page: the effect on clients, its causes, the map and all regions.
 //!
 //! ```text
-//! status --> headline, key_figures                  (always the whole cluster)
+//! status --> headline, key_figures                  (the whole cluster, or the app that the filter names)
 //!        `-> filter --> problems, warnings, regions
 //! ```
 
@@ -12,13 +12,14 @@ mod regions;
 mod warnings;
 
 use super::events::{EventLine, latest};
+use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::map::{self, Flow};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
 use axum::extract::Query;
-use gslb_api::{EmergencyDelivery, ErrorCode, TrafficReply};
+use gslb_api::{EmergencyDelivery, ErrorCode, StatusParams, StatusReply, TrafficReply};
 use gslb_sync::IgnorePoison;
 use headline::Headline;
 use key_figures::Figure;
@@ -66,14 +67,26 @@ pub(in crate::console) struct Params {
     emergency: Option<String>,
 }
 
+/// Returns the status of an app, if the filter is exactly the name of one.
+async fn app_status(visit: &Visit) -> Option<StatusReply> {
+    let params =
+        StatusParams { app: Some(visit.filter.text().parse().ok()?), ..StatusParams::default() };
+    visit.client().get("/v1/status", &params).await.ok()
+}
+
 pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Params>) -> Page {
     let filter = &visit.filter;
-    let (status, traffic, events) = tokio::join!(
+    let (status, of_app, traffic, events) = tokio::join!(
         visit.status(),
+        app_status(&visit),
         visit.client().get::<TrafficReply>("/v1/traffic", &()),
         latest(&visit.console),
     );
     let (status, mut events) = (status?, events?);
+    // The status of an app is already limited to that app.
+    let no_filter = Filter::default();
+    let (shown, filter_of_shown) =
+        of_app.as_ref().map_or((&status, filter), |of_app| (of_app, &no_filter));
     let traffic = match traffic {
         Err(error) if error.body().code == ErrorCode::Unreachable => return Err(error.into()),
         // Older nodes lack this API route, so the page omits the map.
@@ -88,7 +101,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
     });
     events.retain(|event| filter.matches([&event.what, &event.detail]));
     events.truncate(EVENTS_MAX);
-    let mut regions = Regions::new(&status, traffic, filter);
+    let mut regions = Regions::new(shown, traffic, filter_of_shown);
     if regions.is_table() {
         regions.add_history(&visit.console.loads().await, status.now_ms);
     }
@@ -96,11 +109,11 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
     let delivery = visit.console.last_emergency.lock().ignore_poison().clone();
     render(&Overview {
         frame: visit.frame("overview", &status),
-        headline: Headline::new(&status),
+        headline: Headline::new(shown),
         notice,
         delivery: delivery.filter(|last| params.emergency.as_ref() == Some(&last.id)),
-        figures: key_figures::figures(&status),
-        problems: Problems::new(&status, filter),
+        figures: key_figures::figures(shown),
+        problems: Problems::new(shown, filter_of_shown),
         flows: traffic.map(|traffic| map::flows(&status, traffic, &selected)).unwrap_or_default(),
         busiest_name: traffic.and_then(|traffic| traffic.busiest_name.as_deref()).unwrap_or(""),
         regions,

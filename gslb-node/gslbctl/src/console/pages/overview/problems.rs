@@ -1,11 +1,13 @@
-//! The problem list: the critical warnings, the regions that need attention, worst first, and the other warnings.
+//! The problem list: the incidents, the critical warnings, the regions that need attention, and the other warnings.
 
 use super::warnings::{self, Warning};
 use crate::console::filter::Filter;
 use crate::console::widgets::condition::{Condition, Level};
+use crate::console::widgets::mark::Mark;
 use crate::print::{minute, utc};
 use crate::traffic::describe_override;
-use gslb_api::{OverrideScope, RegionPool, StatusReply};
+use gslb_api::{IncidentCause, IncidentLine, OverrideScope, RegionPool, StatusReply};
+use gslb_model::{AppId, PoolId, RegionId};
 
 /// Numbers of regions and warnings that are visible until the user expands the list.
 const REGIONS_SHOWN: usize = 6;
@@ -13,6 +15,7 @@ const WARNINGS_SHOWN: usize = 3;
 const DAY_MS: u64 = 86_400_000;
 
 pub(super) struct Problems<'s> {
+    pub(super) incidents: Folded<IncidentProblem<'s>>,
     pub(super) critical: Vec<Warning>,
     pub(super) regions: Folded<RegionProblem<'s>>,
     pub(super) warnings: Folded<Warning>,
@@ -33,6 +36,37 @@ impl<T> Folded<T> {
     }
 }
 
+pub(super) struct IncidentProblem<'s> {
+    pub(super) line: &'s IncidentLine,
+    pub(super) mark: Mark,
+    /// The page with the details.
+    pub(super) link: String,
+    pub(super) since: Option<String>,
+}
+
+impl<'s> IncidentProblem<'s> {
+    fn new(line: &'s IncidentLine, now_ms: u64) -> Self {
+        let link = match line.pools.first().filter(|_| line.cause != IncidentCause::Site) {
+            Some(pool) => format!("/pools/{pool}"),
+            None => format!("/regions/{}", line.subject),
+        };
+        let mark = if line.harms_clients() { Mark::Failing } else { Mark::Down };
+        Self {
+            line,
+            mark,
+            link,
+            since: (line.since_ms > 0).then(|| format_since(line.since_ms, now_ms)),
+        }
+    }
+
+    fn matches(&self, filter: &Filter) -> bool {
+        let IncidentLine { text, apps, pools, names, regions, .. } = self.line;
+        let ids = apps.iter().map(AppId::as_str).chain(pools.iter().map(PoolId::as_str));
+        filter.matches(ids.chain(regions.iter().map(RegionId::as_str)).chain([text.as_str()]))
+            || filter.matches(names.iter().map(ToString::to_string))
+    }
+}
+
 pub(super) struct RegionProblem<'s> {
     pub(super) condition: Condition<'s>,
     pub(super) details: Vec<String>,
@@ -45,16 +79,21 @@ impl<'s> Problems<'s> {
         let conditions = status.regions.iter().map(Condition::of);
         let mut regions: Vec<_> = conditions.filter(Condition::is_problem).collect();
         let mut warnings = warnings::merged(status);
-        let total = regions.len() + warnings.len();
+        let mut incidents = Vec::from_iter(
+            status.incidents.iter().map(|it| IncidentProblem::new(it, status.now_ms)),
+        );
+        let total = incidents.len() + regions.len() + warnings.len();
+        incidents.retain(|incident| incident.matches(filter));
         regions.retain(|condition| condition.matches(filter));
         warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
         regions.sort_by_key(|condition| condition.level);
-        let filtered_out = total - regions.len() - warnings.len();
+        let filtered_out = total - incidents.len() - regions.len() - warnings.len();
         let regions = regions.into_iter().map(|condition| describe(condition, status)).collect();
         let critical =
             warnings.extract_if(.., |warning| warning.is_critical).take(WARNINGS_SHOWN).collect();
         Self {
+            incidents: Folded::new(incidents, REGIONS_SHOWN),
             critical,
             regions: Folded::new(regions, REGIONS_SHOWN),
             warnings: Folded::new(warnings, WARNINGS_SHOWN),
@@ -63,7 +102,8 @@ impl<'s> Problems<'s> {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.critical.is_empty()
+        self.incidents.shown.is_empty()
+            && self.critical.is_empty()
             && self.regions.shown.is_empty()
             && self.warnings.shown.is_empty()
             && self.filtered_out == 0
@@ -105,10 +145,13 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
         details.push(format!("drill {} by {}: {}", drill.id, drill.owner, drill.reason));
         starts.push(drill.started_ms);
     }
-    let since =
-        failed_ms.or(starts.into_iter().min()).map(|ms| match status.now_ms.saturating_sub(ms) {
-            ..DAY_MS => minute(ms),
-            _ => utc(ms).chars().take(10).collect(),
-        });
+    let since = failed_ms.or(starts.into_iter().min()).map(|ms| format_since(ms, status.now_ms));
     RegionProblem { condition, details, since }
+}
+
+fn format_since(ms: u64, now_ms: u64) -> String {
+    match now_ms.saturating_sub(ms) {
+        ..DAY_MS => minute(ms),
+        _ => utc(ms).chars().take(10).collect(),
+    }
 }

@@ -1,0 +1,53 @@
+//! The current incidents.
+
+use crate::AnswerState;
+use gslb_model::{AppId, DnsName, PoolId, RegionId};
+use serde::{Deserialize, Serialize};
+
+/// Failures that have a common cause.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IncidentLine {
+    /// An ID that follows from the oldest failure. Webhooks and the history keep the first ID of an incident.
+    pub id: String,
+    /// The kind of cause: `site`, `app`, or `pool` for a pool of the main file.
+    pub cause: IncidentCause,
+    /// The ID of the site, app or pool.
+    pub subject: String,
+    /// The cause in a few words, for people.
+    pub title: String,
+    /// The effect on clients and a typical error, for people.
+    pub detail: String,
+    /// The title and the details in one sentence.
+    pub text: String,
+    /// The worst answer that clients get: `servfail`, `nodata`, `failing`, `fallback`, or `degraded` if all clients get
+    /// working endpoints.
+    pub effect: AnswerState,
+    /// The time of the oldest failure, in ms since 1970; 0 if it is unknown.
+    pub since_ms: u64,
+    /// The sites of the failures.
+    pub regions: Vec<RegionId>,
+    /// The affected apps.
+    pub apps: Vec<AppId>,
+    /// The affected pools.
+    pub pools: Vec<PoolId>,
+    /// The affected steered names, worst answer first; at most 20.
+    pub names: Vec<DnsName>,
+    /// The number of affected steered names.
+    pub name_count: usize,
+}
+
+impl IncidentLine {
+    /// Returns whether some clients get no working endpoint.
+    pub fn harms_clients(&self) -> bool {
+        !self.effect.is_healthy()
+    }
+}
+
+string_enum! {
+    /// The kind of cause of an [`IncidentLine`].
+    pub enum IncidentCause {
+        Site = "site",
+        App = "app",
+        Pool = "pool",
+    }
+}

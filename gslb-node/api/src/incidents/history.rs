@@ -1,0 +1,106 @@
+//! The timeline of past events, and the availability report.
+
+use gslb_model::{AppId, DnsName};
+use serde::{Deserialize, Serialize};
+
+/// The maximum number of events in one response.
+pub const EVENTS_MAX: usize = 10_000;
+
+/// The parameters of `GET /v1/events` and `GET /v1/report`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PeriodParams {
+    /// The start of the period: a duration before now such as `2h`, or a time such as `2026-12-30T04:15Z`. The default
+    /// is 30 days before the end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<String>,
+    /// The end of the period, in the same form. The default is now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+    /// Returns only what concerns this steered name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<DnsName>,
+    /// Returns only what concerns this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
+    /// The maximum number of events, at most 10000. The newest events are returned. A report is always complete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<usize>,
+}
+
+/// The response to `GET /v1/events`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventsReply {
+    /// The events, oldest first.
+    pub events: Vec<PastEvent>,
+    /// The number of older events in the period that the limit omits.
+    pub omitted: usize,
+}
+
+/// One entry of the timeline.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PastEvent {
+    /// The time of the event, in ms since 1970.
+    pub at_ms: u64,
+    /// The kind of event: `down` or `up` for an endpoint, `answers` for a name, `incident`, `resolved`, `change`,
+    /// `drill`, or `unknown` for the start of a period without data.
+    pub kind: PastEventKind,
+    /// What happened, for people.
+    pub what: String,
+    /// The reason, for people. It may be empty.
+    pub detail: String,
+}
+
+string_enum! {
+    /// The kind of a [`PastEvent`].
+    pub enum PastEventKind {
+        Down = "down",
+        Up = "up",
+        Answers = "answers",
+        Incident = "incident",
+        Resolved = "resolved",
+        Change = "change",
+        Drill = "drill",
+        Unknown = "unknown",
+    }
+}
+
+/// The response to `GET /v1/report`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AvailabilityReply {
+    /// The start of the period, in ms since 1970.
+    pub from_ms: u64,
+    /// The end of the period, in ms since 1970.
+    pub to_ms: u64,
+    /// The part of the period without data, in ms. It counts as neither healthy nor unhealthy.
+    pub unknown_ms: u64,
+    /// The apps. An app has the times of its worst name.
+    pub apps: Vec<Availability>,
+    /// The steered names that existed in the period, worst first.
+    pub names: Vec<Availability>,
+}
+
+/// The availability of an app or a steered name.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Availability {
+    /// The app; null for a name of the main file.
+    pub app: Option<AppId>,
+    /// The steered name; null for an app as a whole.
+    pub name: Option<DnsName>,
+    /// The time in which all clients got working endpoints, in ms.
+    pub healthy_ms: u64,
+    /// The time in which some clients got failing endpoints, the fallback or no address, in ms.
+    pub unhealthy_ms: u64,
+    /// The healthy part of these two times, in percent, rounded down to three decimals; null if both are 0.
+    pub healthy_percent: Option<f64>,
+    /// The number of incidents.
+    pub incidents: u64,
+    /// The number of failures after which clients got other regions or pools.
+    pub failovers: u64,
+    /// The median time from the first failed probe until the answers changed, in ms; null without a measurement.
+    pub failover_median_ms: Option<u64>,
+    /// The longest such time, in ms; null without a measurement.
+    pub failover_max_ms: Option<u64>,
+    /// The number of drills.
+    pub drills: u64,
+}

@@ -1,0 +1,137 @@
+//! Summarises what the clients of a steered name get.
+
+use gslb_api::AnswerState;
+use gslb_data_path::demand::{Cells, possible_answers};
+use gslb_data_path::outlook::AnswerQuality;
+use gslb_model::host_name::HostName;
+use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
+use gslb_state::{CheckResult, Checks, State, StateSource};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub(crate) type Conditions = BTreeMap<DnsName, Condition>;
+
+/// The answers of one steered name. The history stores this type.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Condition {
+    /// The worst answer. It is `Degraded` if all clients get working endpoints although a region has failed.
+    pub(crate) state: AnswerState,
+    /// The regions that some client gets.
+    pub(crate) regions: BTreeSet<RegionId>,
+    pub(crate) pools: BTreeSet<PoolId>,
+    /// The pools that no client gets.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) idle: BTreeSet<PoolId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) app: Option<AppId>,
+}
+
+/// Returns whether an endpoint fails its health checks, or the uplink of its site has failed.
+pub(super) fn is_failing(state: &State, checks: &Checks, pool: &Pool, endpoint: &Endpoint) -> bool {
+    checks.result(pool, endpoint) == CheckResult::Failing
+        || (!state.offline_regions.is_empty()
+            && state.endpoint_state(pool, endpoint).1 == StateSource::Uplink)
+}
+
+/// Returns the regions of a pool in which too few endpoints work.
+pub(super) fn failed_regions<'p>(
+    state: &State,
+    checks: &Checks,
+    pool: &'p Pool,
+) -> Vec<&'p RegionId> {
+    let works = |endpoint: &Endpoint| !is_failing(state, checks, pool, endpoint);
+    if pool.endpoints.iter().all(works) {
+        return Vec::new();
+    }
+    let regions = state.regions_if(pool, works).into_iter();
+    regions.filter(|(_, counts)| !counts.is_up()).map(|(region, _)| region).collect()
+}
+
+/// Returns the pools of a name, followed by its fallback pool.
+pub(super) fn pools_of<'c>(
+    config: &'c Config,
+    name: &'c SteeredName,
+) -> impl Iterator<Item = &'c PoolId> {
+    let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
+    name.pool_ids().chain(policy.and_then(|policy| policy.all_down.pool()))
+}
+
+/// Returns a state that has only `names`, and the pools and nested names on which their answers depend.
+pub(crate) fn with_only<'n>(state: &State, names: impl IntoIterator<Item = &'n DnsName>) -> State {
+    let Config { zones, regions, monitors, policies, places, .. } = &*state.config;
+    let mut wanted = Vec::from_iter(names.into_iter().cloned());
+    let (mut names, mut pools) = (BTreeMap::new(), BTreeMap::new());
+    while let Some(name) = wanted.pop() {
+        let Some(steered) = state.config.names.get(&name) else { continue };
+        names.insert(name, Arc::clone(steered));
+        for pool in pools_of(&state.config, steered).filter_map(|id| state.config.pools.get(id)) {
+            if pools.insert(pool.id.clone(), Arc::clone(pool)).is_some() {
+                continue;
+            }
+            for host in pool.endpoints.iter().filter_map(|endpoint| state.alias_of(endpoint)) {
+                if let HostName::Steered(nested) = state.host_name(host) {
+                    wanted.push(nested);
+                }
+            }
+        }
+    }
+    let config = Config {
+        zones: zones.clone(),
+        regions: regions.clone(),
+        monitors: monitors.clone(),
+        policies: policies.clone(),
+        places: Arc::clone(places),
+        names: names.into(),
+        pools: pools.into(),
+    };
+    State { config: Arc::new(config), ..state.clone() }
+}
+
+/// Computes the conditions of `names`, and of the names that are nested in them.
+pub(super) fn conditions<'n>(
+    state: &State,
+    checks: &Checks,
+    names: impl IntoIterator<Item = &'n DnsName>,
+) -> Conditions {
+    let (state, mut all) = (with_only(state, names), Conditions::new());
+    for group in possible_answers(&state, checks, &Cells::uniform(&state), &Cells::default()) {
+        let pools = group
+            .pools
+            .iter()
+            .filter_map(|(id, share)| Some((state.config.pools.get(*id)?, *share)));
+        let (mut used, mut has_failure) = (BTreeSet::new(), false);
+        for (pool, share) in pools {
+            let endpoints = &state.with_addresses(pool).endpoints;
+            let is_used = endpoints.iter().any(|it| group.targets.contains(&it.target));
+            used.extend((is_used || group.pools.len() == 1).then_some(&pool.id));
+            has_failure |=
+                (is_used || share > 0.0) && !failed_regions(&state, checks, pool).is_empty();
+        }
+        let answer = match group.worst {
+            AnswerQuality::Healthy | AnswerQuality::Unchecked if has_failure => {
+                AnswerState::Degraded
+            }
+            AnswerQuality::Healthy | AnswerQuality::Unchecked => AnswerState::Ok,
+            AnswerQuality::Fallback => AnswerState::Fallback,
+            AnswerQuality::Failing => AnswerState::Failing,
+            AnswerQuality::Nodata => AnswerState::Nodata,
+            AnswerQuality::Servfail => AnswerState::Servfail,
+        };
+        // A name with `sources` is in several groups.
+        for name in &group.names {
+            let condition = all.entry(name.name.clone()).or_insert_with(|| {
+                let pools = BTreeSet::from_iter(name.pool_ids().cloned());
+                let app = state.apps.owners.names.get(&name.name).cloned();
+                let (regions, idle) = (BTreeSet::new(), pools.clone());
+                Condition { state: AnswerState::Ok, regions, pools, idle, app }
+            });
+            if answer.rank() < condition.state.rank() {
+                condition.state = answer.clone();
+            }
+            condition.regions.extend(group.regions.iter().cloned());
+            condition.idle.retain(|pool| !used.contains(pool));
+        }
+    }
+    all
+}

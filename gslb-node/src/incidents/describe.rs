@@ -1,0 +1,103 @@
+//! Describes an incident for people and for the API.
+
+use super::grouping::Incident;
+use crate::context::text::{first_and_more, format_list, without_dot};
+use aws_lc_rs::digest::{SHA256, digest};
+use gslb_api::{AnswerState, IncidentCause, IncidentLine};
+use gslb_model::digest::hex;
+use gslb_state::webhooks::Cause;
+use std::collections::BTreeSet;
+
+/// Maximum number of names that an incident lists.
+const NAMES_MAX: usize = 20;
+
+/// Returns the words for what clients get.
+pub(super) fn describe_answer(answer: &AnswerState) -> &'static str {
+    match answer {
+        AnswerState::Servfail => "SERVFAIL",
+        AnswerState::Nodata => "no address",
+        AnswerState::Failing => "failing endpoints",
+        AnswerState::Fallback => "the fallback",
+        _ => "working endpoints",
+    }
+}
+
+impl Incident {
+    /// Returns an ID that all nodes derive alike, from the oldest failure.
+    pub(super) fn id(&self) -> String {
+        let oldest =
+            self.failures.first().map(|it| format!("{} {} {}", it.since_ms, it.pool, it.site));
+        hex(digest(&SHA256, oldest.unwrap_or_default().as_bytes())
+            .as_ref()
+            .get(..6)
+            .unwrap_or_default())
+    }
+
+    /// Returns the time of the oldest failure, if the state has one.
+    pub(super) fn since_ms(&self) -> Option<u64> {
+        self.failures.iter().map(|failure| failure.since_ms).find(|ms| *ms > 0)
+    }
+
+    pub(crate) fn title(&self) -> String {
+        match (&self.cause, self.extent) {
+            (Cause::Site(site), (_, 1)) => format!("{site} is down"),
+            (Cause::Site(site), (failed, all)) if failed == all => {
+                format!("{site} is down for all {all} applications")
+            }
+            (Cause::Site(site), (failed, all)) => {
+                format!("{site} fails for {failed} of {all} applications")
+            }
+            (application, _) => {
+                let sites = BTreeSet::from_iter(self.failures.iter().map(|failure| &failure.site));
+                format!(
+                    "{application} fails in {}",
+                    format_list(&Vec::from_iter(sites), "and", "sites")
+                )
+            }
+        }
+    }
+
+    pub(crate) fn line(&self) -> IncidentLine {
+        let (title, effect) = (self.title(), self.effect());
+        let names = self
+            .answers()
+            .map(|(name, answer)| (answer.rank().min(AnswerState::Degraded.rank()), name));
+        let names = BTreeSet::from_iter(names);
+        let worst = names.iter().filter(|(rank, _)| *rank == effect.rank());
+        let clients = match first_and_more(worst.map(|(_, name)| without_dot(name))) {
+            _ if names.is_empty() => String::new(),
+            names => format!("; clients of {names} get {}", describe_answer(&effect)),
+        };
+        let error = self.failures.iter().find(|failure| !failure.error.is_empty());
+        let error = error.map(|failure| format!(" ({})", failure.error)).unwrap_or_default();
+        let (cause, subject) = match &self.cause {
+            Cause::Site(site) => (IncidentCause::Site, site.to_string()),
+            Cause::App(app) => (IncidentCause::App, app.to_string()),
+            Cause::Pool(pool) => (IncidentCause::Pool, pool.to_string()),
+        };
+        let apps = self.failures.iter().filter_map(|failure| match &failure.application {
+            Cause::App(app) => Some(app),
+            _ => None,
+        });
+        IncidentLine {
+            id: self.id(),
+            cause,
+            subject,
+            text: format!("{title}{error}{clients}"),
+            detail: format!("{}{error}", clients.trim_start_matches("; ")).trim_start().to_owned(),
+            title,
+            effect,
+            since_ms: self.since_ms().unwrap_or(0),
+            regions: sorted(self.failures.iter().map(|failure| &failure.site)),
+            apps: sorted(apps),
+            pools: sorted(self.failures.iter().map(|failure| &failure.pool)),
+            names: names.iter().take(NAMES_MAX).map(|(_, name)| (*name).clone()).collect(),
+            name_count: names.len(),
+        }
+    }
+}
+
+/// Returns the distinct items in order.
+fn sorted<'i, T: Ord + Clone + 'i>(items: impl Iterator<Item = &'i T>) -> Vec<T> {
+    BTreeSet::from_iter(items).into_iter().cloned().collect()
+}

@@ -1,0 +1,270 @@
+//! Groups the failed regions of all pools by their cause.
+//!
+//! A site is the cause if it fails for most of its applications. It is also the cause if it fails for two applications
+//! that work elsewhere, because probes find the failures of a lost site one after another. Any other failure belongs to
+//! its application, which is an app or a pool of the main file.
+
+use super::conditions::{Conditions, conditions, failed_regions, is_failing};
+use gslb_api::AnswerState;
+use gslb_data_path::outlook::shortage::stopped_standbys;
+use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
+use gslb_state::webhooks::Cause;
+use gslb_state::{Checks, OverrideKind, State};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The failure of one pool at one site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Failure {
+    pub(crate) since_ms: u64,
+    pub(crate) pool: PoolId,
+    pub(crate) site: RegionId,
+    /// The app of the pool, or else the pool itself.
+    pub(super) application: Cause,
+    /// The error of one failed endpoint. It may be empty.
+    pub(super) error: String,
+    /// Whether the application also has an incident of its own, which then accounts for its clients.
+    pub(super) is_secondary: bool,
+    /// The names that use the pool, each with its worst answer.
+    pub(super) names: Arc<[(DnsName, AnswerState)]>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Incident {
+    pub(crate) cause: Cause,
+    /// The failures, oldest first, and secondary failures last. Never empty.
+    pub(crate) failures: Vec<Failure>,
+    /// For a site, the number of its applications that fail, and the number of all its applications.
+    pub(super) extent: (usize, usize),
+}
+
+impl Incident {
+    /// Returns whether the failures include those of a site or application.
+    pub(crate) fn covers(&self, cause: &Cause) -> bool {
+        self.failures.iter().any(|failure| match cause {
+            Cause::Site(site) => failure.site == *site,
+            application => failure.application == *application,
+        })
+    }
+
+    /// Returns the part of the incident that concerns an app, if any.
+    pub(crate) fn of_app(&self, app: &AppId) -> Option<Self> {
+        let app = Cause::App(app.clone());
+        let failures =
+            Vec::from_iter(self.failures.iter().filter(|it| it.application == app).cloned());
+        let (cause, extent) = (self.cause.clone(), self.extent);
+        (!failures.is_empty()).then_some(Self { cause, failures, extent })
+    }
+
+    /// Returns the affected names with their worst answers, except for those of secondary failures.
+    pub(super) fn answers(&self) -> impl Iterator<Item = &(DnsName, AnswerState)> {
+        self.failures.iter().filter(|it| !it.is_secondary).flat_map(|it| it.names.iter())
+    }
+
+    /// Returns the worst answer that clients get because of this incident.
+    pub(super) fn effect(&self) -> AnswerState {
+        let answers = self.answers().map(|(_, answer)| answer).filter(|it| !it.is_healthy());
+        answers.min_by_key(|answer| answer.rank()).cloned().unwrap_or(AnswerState::Degraded)
+    }
+}
+
+/// Returns the incidents of a state, with the worst effect on clients first.
+pub(crate) fn current(state: &State, checks: &Checks) -> Vec<Incident> {
+    let failed = failed_pools(state, checks);
+    let names = state.config.names.values().take_while(|_| !failed.is_empty());
+    let names = names.filter(|name| name.pool_ids().any(|pool| failed.contains(pool)));
+    group(state, checks, &failed, &conditions(state, checks, names.map(|name| &name.name)))
+}
+
+/// Like [`current`], but uses the known conditions of all names.
+pub(super) fn with_conditions(state: &State, checks: &Checks, all: &Conditions) -> Vec<Incident> {
+    group(state, checks, &failed_pools(state, checks), all)
+}
+
+/// Returns the pools with a failed region, except for standbys that no client needs.
+fn failed_pools<'s>(state: &'s State, checks: &Checks) -> BTreeSet<&'s PoolId> {
+    if !checks.have_failures() && state.offline_regions.is_empty() {
+        return BTreeSet::new();
+    }
+    let standbys = stopped_standbys(state);
+    let pools = state.config.pools.values().filter(|pool| !standbys.contains(&pool.id));
+    pools.filter(|pool| !failed_regions(state, checks, pool).is_empty()).map(|it| &it.id).collect()
+}
+
+fn application(state: &State, pool: &PoolId) -> Cause {
+    state
+        .apps
+        .owner_of_pool(pool)
+        .map_or_else(|| Cause::Pool(pool.clone()), |app| Cause::App(app.clone()))
+}
+
+fn group(
+    state: &State,
+    checks: &Checks,
+    failed: &BTreeSet<&PoolId>,
+    conditions: &Conditions,
+) -> Vec<Incident> {
+    let mut names: BTreeMap<&PoolId, Vec<(DnsName, AnswerState)>> = BTreeMap::new();
+    for (name, condition) in conditions.iter().take_while(|_| !failed.is_empty()) {
+        for pool in condition.pools.iter().filter(|pool| failed.contains(pool)) {
+            names.entry(pool).or_default().push((name.clone(), condition.state.clone()));
+        }
+    }
+    let pools =
+        names.into_iter().filter_map(|(id, names)| Some((state.config.pools.get(id)?, names)));
+    let failures = Vec::from_iter(
+        pools.flat_map(|(pool, names)| failures(state, checks, pool, &names.into())),
+    );
+    if failures.is_empty() {
+        return Vec::new();
+    }
+    let sites = failed_sites(state, &failures);
+    let elsewhere = failures.iter().filter(|failure| !sites.contains_key(&failure.site));
+    let with_own = BTreeSet::from_iter(elsewhere.map(|failure| failure.application.clone()));
+    let mut by_cause: BTreeMap<Cause, Vec<Failure>> = BTreeMap::new();
+    for failure in failures {
+        let is_secondary = with_own.contains(&failure.application);
+        if sites.contains_key(&failure.site) {
+            let cause = Cause::Site(failure.site.clone());
+            by_cause.entry(cause).or_default().push(Failure { is_secondary, ..failure });
+        } else {
+            by_cause.entry(failure.application.clone()).or_default().push(failure);
+        }
+    }
+    let mut incidents = Vec::from_iter(by_cause.into_iter().map(|(cause, mut failures)| {
+        failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
+        let extent = match &cause {
+            Cause::Site(site) => sites.get(site).copied().unwrap_or_default(),
+            _ => (1, 1),
+        };
+        Incident { cause, failures, extent }
+    }));
+    incidents.sort_by_cached_key(|it| (it.effect().rank(), Reverse(it.answers().count())));
+    incidents
+}
+
+/// Returns the failures of a pool. A failure that began during a drain is planned, unless clients suffer from it.
+fn failures(
+    state: &State,
+    checks: &Checks,
+    pool: &Pool,
+    names: &Arc<[(DnsName, AnswerState)]>,
+) -> Vec<Failure> {
+    let since_ms = |endpoint: &Endpoint| {
+        let health = state.health.agreed.get(&endpoint.id);
+        let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
+        failed_ms.or(state.brakes.since(&pool.id))
+    };
+    let is_harmless = names.iter().all(|(_, answer)| answer.is_healthy());
+    let is_planned = |endpoint: &Endpoint| {
+        state.override_for(pool, endpoint).is_some_and(|(set, _)| {
+            set.kind != OverrideKind::ForceUp && since_ms(endpoint) > Some(set.since_ms)
+        })
+    };
+    let (regions, mut by_site) = (failed_regions(state, checks, pool), BTreeMap::new());
+    for endpoint in pool.endpoints.iter().filter(|it| regions.contains(&&it.region)) {
+        if is_failing(state, checks, pool, endpoint) && !(is_harmless && is_planned(endpoint)) {
+            by_site.entry(endpoint.physical_region()).or_insert_with(Vec::new).push(endpoint);
+        }
+    }
+    let failure = |(site, endpoints): (&RegionId, Vec<&Endpoint>)| Failure {
+        // The failure of an uplink or a nested name has no time in the state.
+        since_ms: endpoints.iter().filter_map(|it| since_ms(it)).max().unwrap_or(0),
+        pool: pool.id.clone(),
+        site: site.clone(),
+        application: application(state, &pool.id),
+        error: endpoints.first().map(|endpoint| error_of(state, endpoint)).unwrap_or_default(),
+        is_secondary: false,
+        names: Arc::clone(names),
+    };
+    by_site.into_iter().map(failure).collect()
+}
+
+/// Returns the error that one node has reported for a failed endpoint.
+pub(super) fn error_of(state: &State, endpoint: &Endpoint) -> String {
+    let mut votes =
+        state.health.votes.get(&endpoint.id).into_iter().flat_map(|votes| votes.values());
+    match votes.find(|vote| !vote.up) {
+        Some(vote) => vote.reason.clone(),
+        None if state.offline_regions.contains(endpoint.physical_region()) => {
+            "its uplink is down".to_owned()
+        }
+        None => String::new(),
+    }
+}
+
+/// Returns the sites that are causes, each with the numbers of its failing applications and of all its applications.
+fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usize, usize)> {
+    let mut declared: BTreeMap<Cause, BTreeSet<&RegionId>> = BTreeMap::new();
+    for pool in state.config.pools.values() {
+        let monitored = pool.endpoints.iter().filter(|endpoint| pool.is_monitored(endpoint));
+        let sites = declared.entry(application(state, &pool.id)).or_default();
+        sites.extend(monitored.map(Endpoint::physical_region));
+    }
+    let mut failing: BTreeMap<&Cause, BTreeSet<&RegionId>> = BTreeMap::new();
+    for failure in failures {
+        failing.entry(&failure.application).or_default().insert(&failure.site);
+    }
+    let is_cause = |site: &RegionId| {
+        let here = Vec::from_iter(failing.iter().filter(|(_, sites)| sites.contains(site)));
+        let all = declared.values().filter(|sites| sites.contains(site)).count().max(here.len());
+        let working_elsewhere = here.iter().filter(|(application, failed)| {
+            declared.get(**application).is_some_and(|sites| !sites.is_subset(failed))
+        });
+        // A site's only application is the cause if it fails at other sites too.
+        let is_only_application = matches!(here.as_slice(), [(_, sites)] if sites.len() > 1);
+        let is_most = here.len() * 2 > all && !is_only_application;
+        (is_most || working_elsewhere.count() >= 2).then(|| (site.clone(), (here.len(), all)))
+    };
+    BTreeSet::from_iter(failures.iter().map(|it| &it.site))
+        .into_iter()
+        .filter_map(is_cause)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::incidents::scene::Scene;
+
+    #[test]
+    fn a_lost_site_and_a_broken_app_are_two_incidents() {
+        let mut scene = Scene::new(40);
+        assert_eq!(scene.texts(), [""; 0]);
+        scene.fail(0..40, "fra");
+        scene.fail([7], "iad");
+        scene.fail([7], "sin");
+        let expected = [
+            "app a7 fails in iad and sin (HTTP 503); clients of a7.g.example get failing endpoints",
+            "fra is down for all 40 applications (HTTP 503); clients of a0.g.example and 38 more get working endpoints",
+        ];
+        assert_eq!(scene.texts(), expected);
+    }
+
+    #[test]
+    fn the_cause_follows_the_pattern_of_failures() {
+        let titles = |apps: usize, failures: &[(usize, &str)]| {
+            let mut scene = Scene::new(apps);
+            failures.iter().for_each(|(app, site)| scene.fail([*app], site));
+            Vec::from_iter(scene.incidents().iter().map(|incident| incident.title()))
+        };
+        assert_eq!(titles(1, &[(0, "fra")]), ["fra is down"]);
+        assert_eq!(titles(1, &[(0, "fra"), (0, "iad")]), ["app a0 fails in fra and iad"]);
+        assert_eq!(titles(2, &[(0, "fra")]), ["app a0 fails in fra"]);
+        assert_eq!(titles(9, &[(0, "fra"), (1, "fra")]), ["fra fails for 2 of 9 applications"]);
+        let everywhere = [0, 1].map(|app| ["fra", "iad", "sin"].map(|site| (app, site))).concat();
+        let apps = ["app a0 fails in fra, iad and sin", "app a1 fails in fra, iad and sin"];
+        assert_eq!(titles(9, &everywhere), apps);
+    }
+
+    #[test]
+    fn a_drain_excuses_only_later_failures() {
+        let mut scene = Scene::new(3);
+        scene.fail(0..3, "fra");
+        scene.drain("fra");
+        scene.drain("iad");
+        scene.fail(0..3, "iad");
+        assert_eq!(scene.incidents().len(), 1);
+        assert!(scene.texts()[0].starts_with("fra is down"));
+    }
+}

@@ -1,0 +1,298 @@
+//! Turns the differences between successive states into records. Only the pools that changed are examined.
+
+use super::flapping::Subject;
+use super::record::{Fact, Failover, Record, Scope};
+use crate::context::text::first_and_more;
+use crate::incidents::conditions::{Condition, Conditions, conditions, is_failing, pools_of};
+use crate::incidents::grouping::{Incident, error_of, with_conditions};
+use crate::incidents::tracking::{Phase, follow};
+use gslb_data_path::compile::changed_pools;
+use gslb_model::moment::format_timestamps;
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, differing};
+use gslb_state::webhooks::OpenIncident;
+use gslb_state::{AuditEntry, Checks, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Returns the time at which this node's probes of each failing endpoint began to fail, in ms since 1970.
+pub(crate) type FirstFailures<'f> = &'f dyn Fn() -> BTreeMap<EndpointId, u64>;
+
+#[derive(Default)]
+pub(crate) struct Recorder {
+    /// The state that was examined last.
+    last: Option<Arc<State>>,
+    conditions: Conditions,
+    failing: BTreeSet<EndpointId>,
+    pub(crate) incidents: Arc<[Incident]>,
+    open: Vec<OpenIncident>,
+    /// The first cause of each open incident, and all pools that it has affected.
+    affected: BTreeMap<String, (Subject, Scope)>,
+    /// The new facts, each with the subject for which flapping is summarised.
+    facts: Vec<(Option<Subject>, Fact)>,
+}
+
+/// An endpoint that has failed or recovered.
+struct Turn<'s> {
+    endpoint: &'s Endpoint,
+    is_failing: bool,
+}
+
+impl Recorder {
+    /// Examines a state, and returns the records of what has changed. The first state yields only its incidents.
+    pub(crate) fn examine(
+        &mut self,
+        state: &Arc<State>,
+        now_ms: u64,
+        first_failures: FirstFailures<'_>,
+    ) -> Vec<(Option<Subject>, Record)> {
+        let last = self.last.replace(Arc::clone(state));
+        if last.as_ref().is_none_or(|last| !Arc::ptr_eq(last, state)) {
+            self.compare(last.as_deref(), state, now_ms, first_failures);
+        }
+        if last.is_none() {
+            self.facts.clear();
+        }
+        self.note_incidents(now_ms, last.is_none());
+        let record = |fact| Record { at_ms: now_ms, fact, alone: false, flapping: None };
+        self.facts.drain(..).map(|(subject, fact)| (subject, record(fact))).collect()
+    }
+
+    pub(crate) fn baseline(&self, at_ms: u64) -> Record {
+        Record {
+            at_ms,
+            fact: Fact::Baseline(self.conditions.clone()),
+            alone: false,
+            flapping: None,
+        }
+    }
+
+    fn compare(
+        &mut self,
+        last: Option<&State>,
+        state: &State,
+        now_ms: u64,
+        first_failures: FirstFailures<'_>,
+    ) {
+        let config = &*state.config;
+        let mut pools = last
+            .and_then(|last| changed_pools(last, state))
+            .unwrap_or_else(|| config.pools.keys().cloned().collect());
+        // The mass-failure brake hides failures from the committed health.
+        pools
+            .extend(last.into_iter().chain([state]).flat_map(|it| it.brakes.pools.keys().cloned()));
+        let mut names = BTreeSet::new();
+        if let Some(last) = last {
+            names.extend(differing(&last.config.names, &config.names));
+            names.extend(differing(&last.apps.owners.names, &state.apps.owners.names));
+        }
+        if pools.is_empty() && names.is_empty() {
+            return;
+        }
+        let changes = last.map(|last| self.note_changes(last, state, &pools)).unwrap_or_default();
+        let checks = Checks::from_state(state);
+        let turns = self.note_endpoints(state, &checks, &pools);
+        let users = config
+            .names
+            .values()
+            .filter(|name| pools_of(config, name).any(|id| pools.contains(id)));
+        names.extend(users.map(|name| &name.name));
+        let mut new = conditions(state, &checks, names.iter().copied());
+        let has_failure = turns.values().flatten().any(|turn| turn.is_failing);
+        let first_failures = if has_failure { first_failures() } else { BTreeMap::new() };
+        for name in names {
+            let condition = new.remove(name);
+            let before = match &condition {
+                Some(condition) => self.conditions.insert(name.clone(), condition.clone()),
+                None => self.conditions.remove(name),
+            };
+            let Some(either) =
+                condition.as_ref().or(before.as_ref()).filter(|_| before != condition)
+            else {
+                continue;
+            };
+            let turns =
+                Vec::from_iter(either.pools.iter().filter_map(|id| turns.get(id)).flatten());
+            let changes = changes.iter().filter(|(_, scope)| scope.includes(name, either));
+            let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns));
+            let why = Vec::from_iter(why).join("; ");
+            let failed = || turns.iter().filter(|turn| turn.is_failing).map(|turn| turn.endpoint);
+            let failover = (failed().next().is_some()
+                && has_moved(before.as_ref(), condition.as_ref()))
+            .then(|| {
+                let first_ms =
+                    failed().filter_map(|endpoint| first_failures.get(&endpoint.id)).min();
+                Failover { took_ms: first_ms.map(|ms| now_ms.saturating_sub(*ms)) }
+            });
+            let fact = Fact::Name { name: name.clone(), condition, why, failover };
+            self.facts.push((Some(Subject::Name(name.clone())), fact));
+        }
+        self.incidents = with_conditions(state, &checks, &self.conditions).into();
+    }
+
+    /// Notes the endpoints of `pools` that have failed or recovered, and returns them by pool.
+    fn note_endpoints<'s>(
+        &mut self,
+        state: &'s State,
+        checks: &Checks,
+        pools: &BTreeSet<PoolId>,
+    ) -> BTreeMap<&'s PoolId, Vec<Turn<'s>>> {
+        self.failing.retain(|id| state.config.endpoint(id).is_some());
+        let mut turns: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for pool in pools.iter().filter_map(|id| state.config.pools.get(id)) {
+            for endpoint in &pool.endpoints {
+                let (id, is_failing) = (&endpoint.id, is_failing(state, checks, pool, endpoint));
+                let has_turned = if is_failing {
+                    self.failing.insert(id.clone())
+                } else {
+                    self.failing.remove(id)
+                };
+                if has_turned {
+                    let app = state.apps.owner_of_pool(&pool.id).cloned();
+                    let error = if is_failing { error_of(state, endpoint) } else { String::new() };
+                    let fact = Fact::Endpoint {
+                        id: id.clone(),
+                        pool: pool.id.clone(),
+                        app,
+                        is_failing,
+                        error,
+                    };
+                    self.facts.push((Some(Subject::Endpoint(id.clone())), fact));
+                    turns.entry(&pool.id).or_default().push(Turn { endpoint, is_failing });
+                }
+            }
+        }
+        turns
+    }
+
+    /// Notes the new drills and audit records that touch a name, and returns the texts and scopes of the audit records.
+    fn note_changes(
+        &mut self,
+        last: &State,
+        state: &State,
+        pools: &BTreeSet<PoolId>,
+    ) -> Vec<(String, Scope)> {
+        let ended = state.drills.ended.iter().map(AsRef::as_ref);
+        for drill in
+            ended.chain(state.drills.running.values()).filter(|it| it.id > last.drills.last_id)
+        {
+            let reached = state.config.pools.values().filter(|pool| pool.reaches(&drill.region));
+            let drilled =
+                reached.filter(|pool| drill.pool.as_ref().is_none_or(|id| *id == pool.id));
+            let scope =
+                Scope { pools: drilled.map(|pool| pool.id.clone()).collect(), ..Scope::default() };
+            let text = format!("{}: drill {} takes out {}", drill.owner, drill.id, drill.region);
+            self.facts.push((None, Fact::Drill { text, reason: drill.reason.clone(), scope }));
+        }
+        let newest = last.audit.entries.back().map(|entry| entry.sort_key());
+        let entries =
+            state.audit.entries.iter().rev().take_while(|it| Some(it.sort_key()) > newest);
+        let mut entries = Vec::from_iter(entries.map(AsRef::as_ref));
+        entries.reverse();
+        let touched =
+            if entries.is_empty() { Scope::default() } else { touched(last, state, pools) };
+        let mut changes = Vec::new();
+        for entry in entries {
+            let (text, scope) =
+                (describe_change(entry), within_app(&touched, entry, [last, state]));
+            if !scope.is_empty() {
+                changes.push((text.clone(), scope.clone()));
+                self.facts.push((None, Fact::Change { text, reason: entry.reason.clone(), scope }));
+            }
+        }
+        changes
+    }
+
+    /// Notes the starts, updates and ends of incidents. An incident of the first state began earlier.
+    fn note_incidents(&mut self, now_ms: u64, is_first: bool) {
+        let announcements = follow(&mut self.open, &self.incidents, now_ms);
+        for open in &self.open {
+            let new = || (Subject::Incident(open.cause.clone()), Scope::default());
+            let (_, scope) = self.affected.entry(open.id.clone()).or_insert_with(new);
+            let incident = self.incidents.iter().find(|incident| incident.cause == open.cause);
+            scope
+                .pools
+                .extend(incident.iter().flat_map(|it| &it.failures).map(|it| it.pool.clone()));
+        }
+        for announcement in announcements {
+            let (id, text) = (announcement.id, announcement.text);
+            let (phase, affected) = match announcement.phase {
+                Phase::Resolved => (Phase::Resolved, self.affected.remove(&id)),
+                _ if is_first => (Phase::Updated, self.affected.get(&id).cloned()),
+                phase => (phase, self.affected.get(&id).cloned()),
+            };
+            let Some((subject, scope)) = affected else { continue };
+            self.facts.push((Some(subject), Fact::Incident { id, phase, text, scope }));
+        }
+    }
+}
+
+/// Returns whether clients have left a region or pool, and now get working endpoints.
+fn has_moved(before: Option<&Condition>, now: Option<&Condition>) -> bool {
+    before.zip(now).is_some_and(|(before, now)| {
+        now.state.is_healthy()
+            && !(before.regions.is_subset(&now.regions) && now.idle.is_subset(&before.idle))
+    })
+}
+
+fn describe_turns(turns: &[&Turn<'_>]) -> impl Iterator<Item = String> {
+    [(true, "failed"), (false, "recovered")].into_iter().filter_map(move |(is_failing, verb)| {
+        let ids =
+            turns.iter().filter(|turn| turn.is_failing == is_failing).map(|turn| &turn.endpoint.id);
+        Some(first_and_more(ids)).filter(|ids| !ids.is_empty()).map(|ids| format!("{ids} {verb}"))
+    })
+}
+
+fn describe_change(entry: &AuditEntry) -> String {
+    let change = format_timestamps(&entry.change);
+    if entry.role.is_empty() { change } else { format!("{}: {change}", entry.actor) }
+}
+
+/// Returns the names, and those of `pools`, whose declarations or runtime settings differ between two states.
+fn touched(last: &State, state: &State, pools: &BTreeSet<PoolId>) -> Scope {
+    fn settings<'s>(state: &'s State, pool: &'s Pool) -> impl PartialEq + use<'s> {
+        let of_endpoint = |endpoint: &'s Endpoint| {
+            let of_region = |id| {
+                let weights = [None, Some(pool.id.clone())]
+                    .map(|pool| state.weights.get(&(pool, Clone::clone(id))));
+                let awaits_failback =
+                    state.awaiting_failback.contains_key(&(pool.id.clone(), Clone::clone(id)));
+                (
+                    state.config.regions.get(id),
+                    weights,
+                    awaits_failback,
+                    state.kept_share(&pool.id, id),
+                )
+            };
+            (state.override_for(pool, endpoint), Vec::from_iter(endpoint.regions().map(of_region)))
+        };
+        (pool, Vec::from_iter(pool.endpoints.iter().map(of_endpoint)))
+    }
+    let (old, new) = (&*last.config, &*state.config);
+    let monitors = differing(&old.monitors, &new.monitors);
+    let by_monitor = new.pools.values().take_while(|_| !monitors.is_empty());
+    let by_monitor =
+        by_monitor.filter(|pool| pool.monitors().iter().any(|id| monitors.contains(id)));
+    let differs = |id: &&PoolId| {
+        old.pools.get(*id).map(|pool| settings(last, pool))
+            != new.pools.get(*id).map(|pool| settings(state, pool))
+    };
+    let pools =
+        pools.iter().filter(differs).chain(by_monitor.map(|pool| &pool.id)).cloned().collect();
+    let policies = differing(&old.policies, &new.policies);
+    let by_policy = new.names.values().take_while(|_| !policies.is_empty());
+    let by_policy =
+        by_policy.filter(|name| name.policy.as_ref().is_some_and(|id| policies.contains(&id)));
+    let names =
+        differing(&old.names, &new.names).into_iter().chain(differing(&last.shifts, &state.shifts));
+    Scope { pools, names: names.chain(by_policy.map(|name| &name.name)).cloned().collect() }
+}
+
+/// Returns the part of `touched` that a change can have caused. Several changes may lie between two examined states.
+fn within_app(touched: &Scope, entry: &AuditEntry, states: [&State; 2]) -> Scope {
+    let Some(app) = &entry.app else { return touched.clone() };
+    let has_pool = |id: &&PoolId| states.iter().any(|it| it.apps.owner_of_pool(id) == Some(app));
+    let has_name =
+        |name: &&DnsName| states.iter().any(|it| it.apps.owners.names.get(*name) == Some(app));
+    let pools = touched.pools.iter().filter(has_pool).cloned().collect();
+    Scope { pools, names: touched.names.iter().filter(has_name).cloned().collect() }
+}

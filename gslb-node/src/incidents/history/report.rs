@@ -1,0 +1,151 @@
+//! Sums up the availability, incidents, failovers and drills of each name and app.
+
+use super::record::{Fact, Flapping, Record};
+use super::spans::Spans;
+use super::timeline::Selection;
+use super::{History, Span};
+use crate::incidents::conditions::Condition;
+use gslb_api::{Availability, AvailabilityReply};
+use gslb_model::{AppId, DnsName};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+/// The totals of one name.
+#[derive(Default)]
+struct Totals {
+    /// The last known condition, which stays after a removal.
+    condition: Condition,
+    exists: bool,
+    /// The time up to which the totals are counted.
+    counted_ms: u64,
+    healthy_ms: u64,
+    unhealthy_ms: u64,
+    failovers: u64,
+    failover_times: Vec<u64>,
+    /// The number of incidents by ID. The summary of a flapping cause counts as several.
+    incidents: BTreeMap<String, u64>,
+    /// The times and descriptions of the drills.
+    drills: Vec<(u64, String)>,
+}
+
+impl Totals {
+    /// Counts the recorded time up to `at_ms` under the current condition.
+    fn advance(&mut self, at_ms: u64, recorded: &Spans) {
+        let elapsed = recorded.duration_in(Span(self.counted_ms, at_ms));
+        self.counted_ms = self.counted_ms.max(at_ms);
+        match self.condition.state.is_healthy() {
+            _ if !self.exists => {}
+            true => self.healthy_ms += elapsed,
+            false => self.unhealthy_ms += elapsed,
+        }
+    }
+
+    /// Counts the time of a summary that ends at `at_ms`. A part of that time counts in proportion.
+    fn advance_flapping(&mut self, flapping: Flapping, at_ms: u64, recorded: &Spans) {
+        self.advance(flapping.since_ms, recorded);
+        let elapsed = recorded.duration_in(Span(self.counted_ms, at_ms));
+        let failed = elapsed * flapping.failed_ms / at_ms.saturating_sub(flapping.since_ms).max(1);
+        self.unhealthy_ms += failed.min(elapsed);
+        self.healthy_ms += elapsed.saturating_sub(failed);
+        self.counted_ms = self.counted_ms.max(at_ms);
+    }
+
+    fn set(&mut self, condition: Option<Condition>, at_ms: u64, recorded: &Spans) {
+        self.advance(at_ms, recorded);
+        self.exists = condition.is_some();
+        self.condition = condition.unwrap_or_else(|| self.condition.clone());
+    }
+}
+
+pub(super) fn report(
+    history: &History,
+    period: Span,
+    selection: &Selection,
+) -> io::Result<AvailabilityReply> {
+    let recorded = history.recorded().within(period);
+    let mut names: BTreeMap<DnsName, Totals> = BTreeMap::new();
+    history.replay(period, |record| add(&mut names, record, period, &recorded))?;
+    names.values_mut().for_each(|totals| totals.advance(period.1, &recorded));
+    let has_existed =
+        |totals: &Totals| totals.exists || totals.healthy_ms + totals.unhealthy_ms > 0;
+    names.retain(|name, totals| has_existed(totals) && selection.includes(name, &totals.condition));
+    let mut apps: BTreeMap<&AppId, Vec<&Totals>> = BTreeMap::new();
+    for totals in names.values() {
+        totals.condition.app.iter().for_each(|app| apps.entry(app).or_default().push(totals));
+    }
+    let mut apps = Vec::from_iter(apps.values().map(|totals| availability(None, totals)));
+    let mut names =
+        Vec::from_iter(names.iter().map(|(name, totals)| availability(Some(name), &[totals])));
+    for lines in [&mut apps, &mut names] {
+        lines.sort_by_key(|line| std::cmp::Reverse((line.unhealthy_ms, line.incidents)));
+    }
+    let unknown_ms = period.1 - period.0 - recorded.duration_in(period);
+    Ok(AvailabilityReply { from_ms: period.0, to_ms: period.1, unknown_ms, apps, names })
+}
+
+fn add(names: &mut BTreeMap<DnsName, Totals>, record: Record, period: Span, recorded: &Spans) {
+    let Record { at_ms, fact, alone, flapping } = record;
+    let is_counted = period.contains(at_ms);
+    match fact {
+        // The time without a quorum is unknown, unless another member has recorded it.
+        _ if alone => {}
+        Fact::Baseline(mut all) => {
+            names
+                .iter_mut()
+                .for_each(|(name, totals)| totals.set(all.remove(name), at_ms, recorded));
+            for (name, condition) in all {
+                names.entry(name).or_default().set(Some(condition), at_ms, recorded);
+            }
+        }
+        Fact::Name { name, condition, failover, .. } => {
+            let totals = names.entry(name).or_default();
+            flapping.into_iter().for_each(|it| totals.advance_flapping(it, at_ms, recorded));
+            totals.set(condition, at_ms, recorded);
+            if is_counted {
+                totals.failovers +=
+                    flapping.map_or(u64::from(failover.is_some()), |it| it.failures);
+                totals.failover_times.extend(failover.and_then(|failover| failover.took_ms));
+            }
+        }
+        Fact::Incident { id, scope, .. } if is_counted => {
+            for (_, totals) in
+                names.iter_mut().filter(|(name, it)| scope.includes(name, &it.condition))
+            {
+                let count = totals.incidents.entry(id.clone()).or_insert(1);
+                *count = flapping.map_or(1, |it| it.failures).max(*count);
+            }
+        }
+        Fact::Drill { text, scope, .. } if is_counted => {
+            let drilled = names.iter_mut().filter(|(name, it)| scope.includes(name, &it.condition));
+            drilled.for_each(|(_, totals)| totals.drills.push((at_ms, text.clone())));
+        }
+        _ => {}
+    }
+}
+
+/// Combines the totals of a name, or of all names of an app.
+fn availability(name: Option<&DnsName>, all: &[&Totals]) -> Availability {
+    let Some(worst) = all.iter().max_by_key(|totals| (totals.unhealthy_ms, totals.healthy_ms))
+    else {
+        return Availability::default();
+    };
+    let mut times = Vec::from_iter(all.iter().flat_map(|totals| &totals.failover_times).copied());
+    times.sort_unstable();
+    let incidents = BTreeMap::from_iter(all.iter().flat_map(|totals| &totals.incidents));
+    let drills = BTreeSet::from_iter(all.iter().flat_map(|totals| &totals.drills));
+    // Rounding down keeps a short outage from looking like 100 %.
+    let thousandths =
+        (worst.healthy_ms * 100_000).checked_div(worst.healthy_ms + worst.unhealthy_ms);
+    Availability {
+        app: worst.condition.app.clone(),
+        name: name.cloned(),
+        healthy_ms: worst.healthy_ms,
+        unhealthy_ms: worst.unhealthy_ms,
+        healthy_percent: thousandths.map(|thousandths| thousandths as f64 / 1_000.0),
+        incidents: incidents.into_values().sum(),
+        failovers: all.iter().map(|totals| totals.failovers).max().unwrap_or(0),
+        failover_median_ms: times.get(times.len() / 2).copied(),
+        failover_max_ms: times.last().copied(),
+        drills: drills.len() as u64,
+    }
+}

@@ -1,0 +1,182 @@
+//! Tests the history from successive states to the timeline and the report.
+
+use super::flapping::RECORDS_MAX;
+use super::report::report;
+use super::store::{Kind, RETENTION_DAYS};
+use super::timeline::{Selection, timeline};
+use super::{DAY_MS, History, Span};
+use crate::incidents::scene::{SITES, START_MS, Scene};
+use crate::incidents::watch::Writer;
+use gslb_api::{Availability, AvailabilityReply};
+use std::path::Path;
+use std::sync::Arc;
+
+/// A node that records a scene. Its probes begin to fail 2 s before each failure.
+struct Node {
+    history: Arc<History>,
+    writer: Writer,
+}
+
+impl Node {
+    fn start(directory: &Path) -> Self {
+        let history = Arc::new(History::new(directory));
+        Self { writer: Writer::new(Arc::clone(&history)), history }
+    }
+
+    fn look(&mut self, scene: &Scene) {
+        let state = Arc::new(scene.0.clone());
+        let failed = state.health.agreed.iter().map(|(id, it)| (id.clone(), it.since_ms - 2_000));
+        self.writer.step(&state, state.time_ms, true, &|| failed.clone().collect());
+    }
+
+    fn wait(&mut self, scene: &mut Scene, seconds: u64) {
+        for _ in 0..seconds / 10 {
+            scene.0.time_ms += 10_000;
+            self.look(scene);
+        }
+    }
+
+    fn events(&self, scene: &Scene, name: &str) -> Vec<String> {
+        let selection = Selection { name: Some(name.parse().unwrap()), app: None };
+        let (reply, _) = timeline(&self.history, whole(scene), &selection, 1_000).unwrap();
+        let detail =
+            |text: &str| if text.starts_with("incident") { String::new() } else { text.to_owned() };
+        reply.events.iter().map(|it| format!("{} | {}", it.what, detail(&it.detail))).collect()
+    }
+
+    fn report(&self, scene: &Scene) -> AvailabilityReply {
+        report(&self.history, whole(scene), &Selection::default()).unwrap()
+    }
+}
+
+fn whole(scene: &Scene) -> Span {
+    Span(START_MS, scene.0.time_ms + 1)
+}
+
+fn of_app<'r>(reply: &'r AvailabilityReply, app: &str) -> &'r Availability {
+    reply.apps.iter().find(|line| line.app.as_ref().unwrap().as_str() == app).unwrap()
+}
+
+#[test]
+fn the_timeline_of_a_name_has_only_its_failures_and_changes() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    for (app, site, up) in [(0, "fra", false), (1, "sin", false), (0, "fra", true)] {
+        scene.set([app], site, up);
+        node.look(&scene);
+    }
+    for endpoint in ["a2-fra", "a0-fra"] {
+        let audit = Arc::clone(&scene.0.audit);
+        scene.drain(endpoint);
+        assert_ne!(audit, scene.0.audit);
+        node.look(&scene);
+    }
+    let events = node.events(&scene, "a0.g.example");
+    let expected = [
+        "a0-fra is down | HTTP 503",
+        "app a0 fails in fra (HTTP 503); clients of a0.g.example get working endpoints | ",
+        "clients of a0.g.example get working endpoints in iad | a0-fra failed; failover 2.0 s after the first failed probe",
+        "a0-fra is up | ",
+        "app a0 has recovered after 2 s | ",
+        "clients of a0.g.example get working endpoints in fra | a0-fra recovered",
+    ];
+    assert_eq!(events[..6], expected);
+    assert!(
+        events.len() == 8 && events[6].contains("a0-fra") && events[6].ends_with("CHG-1"),
+        "{events:#?}"
+    );
+    assert!(
+        events[7].contains("endpoints in iad | ") && events[7].contains("drain"),
+        "{events:#?}"
+    );
+    let (cut, _) = timeline(&node.history, whole(&scene), &Selection::default(), 5).unwrap();
+    assert_eq!((cut.events.len(), cut.omitted), (5, 8));
+}
+
+#[test]
+fn flapping_is_summarised_and_still_counted() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    // Each round takes 32 s, of which clients get failing endpoints for 11 s.
+    const ROUNDS: u64 = 300;
+    scene.fail([0], "iad");
+    scene.fail([0], "sin");
+    for _ in 0..ROUNDS {
+        for (up, seconds) in [(false, 10), (true, 20)] {
+            scene.set([0], "fra", up);
+
+            node.look(&scene);
+            node.wait(&mut scene, seconds);
+        }
+    }
+    let events = node.events(&scene, "a0.g.example");
+    assert!(events.len() as u64 <= 3 * (RECORDS_MAX + 4), "{events:#?}");
+    assert!(events.last().unwrap().contains("flapping: the last of"), "{events:#?}");
+    let before = node.report(&scene);
+    assert_eq!((before.unknown_ms, of_app(&before, "a0").unhealthy_ms), (0, ROUNDS * 11_000));
+    assert_eq!(of_app(&before, "a1").healthy_percent, Some(100.0));
+
+    drop(node);
+    let node = Node::start(dir.path());
+    node.history.load(scene.0.time_ms).unwrap();
+    assert_eq!(node.report(&scene), before);
+}
+
+#[test]
+fn time_without_data_is_unknown_until_another_member_supplies_it() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    scene.0.time_ms += DAY_MS - 60_000;
+    let (mut own, mut other) =
+        (Node::start(&dir.path().join("a")), Node::start(&dir.path().join("b")));
+    other.look(&scene);
+    scene.fail(0..3, "fra");
+    other.look(&scene);
+    for up in [false, true] {
+        SITES[1..].iter().for_each(|site| scene.set([2], site, up));
+        other.look(&scene);
+        other.wait(&mut scene, 100);
+    }
+    own.look(&scene);
+    assert_eq!(own.report(&scene).unknown_ms, scene.0.time_ms - START_MS);
+    assert!(own.events(&scene, "a2.g.example")[0].starts_with("no complete data until"));
+
+    for mut gap in own.history.gaps(scene.0.time_ms) {
+        while let Some(page) = other.history.page(gap).unwrap() {
+            own.history.append(&page.records, Some(page.span)).unwrap();
+            gap.0 = page.span.1;
+        }
+    }
+    let reply = own.report(&scene);
+    assert_eq!(reply, other.report(&scene));
+    assert_eq!(reply.unknown_ms, DAY_MS - 60_000);
+    let Availability { unhealthy_ms, incidents, failovers, failover_max_ms, .. } = reply.names[0];
+    assert_eq!((unhealthy_ms, incidents, failovers, failover_max_ms), (102_000, 2, 1, Some(2_000)));
+}
+
+#[test]
+fn each_kind_of_record_expires_on_its_own() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, first) = (History::new(dir.path()), START_MS / DAY_MS);
+    history.append(&[], Some(Span(START_MS, START_MS + 3 * DAY_MS))).unwrap();
+    let fill = |kind: Kind, day: u64, bytes: u64| {
+        history.files(kind).append(first + day, [0]).unwrap();
+        let file = std::fs::File::options().write(true).open(history.files(kind).file(first + day));
+        file.unwrap().set_len(bytes).unwrap();
+    };
+    let kept = |kind: Kind| history.files(kind).bytes(first) > 0;
+    for kind in [Kind::Incidents, Kind::Endpoints, Kind::Names] {
+        fill(kind, 0, 1);
+    }
+    fill(Kind::Endpoints, 1, Kind::Endpoints.bytes_max());
+    fill(Kind::Names, 1, Kind::Names.bytes_max() - 1);
+    history.expire(START_MS + RETENTION_DAYS * DAY_MS).unwrap();
+    assert_eq!([Kind::Incidents, Kind::Endpoints, Kind::Names].map(kept), [true, false, true]);
+    fill(Kind::Names, 2, 1);
+    history.expire(START_MS + RETENTION_DAYS * DAY_MS).unwrap();
+    assert_eq!(history.recorded().first(), Some(Span(START_MS + DAY_MS, START_MS + 3 * DAY_MS)));
+    assert!(kept(Kind::Incidents) && !kept(Kind::Names));
+    history.expire(START_MS + (RETENTION_DAYS + 1) * DAY_MS).unwrap();
+    assert!(!kept(Kind::Incidents));
+}

@@ -1,0 +1,163 @@
+//! Lists the events of a period for a name, an app or the whole cluster.
+
+use super::record::{Fact, Flapping, Record, Scope};
+use super::{History, Span};
+use crate::context::text::{format_list, format_span, without_dot};
+use crate::incidents::conditions::{Condition, Conditions};
+use crate::incidents::describe::describe_answer;
+use crate::incidents::tracking::Phase;
+use gslb_api::{EventsReply, PastEvent, PastEventKind};
+use gslb_model::moment::utc;
+use gslb_model::{AppId, DnsName};
+use std::collections::VecDeque;
+use std::io;
+
+/// A shorter period without data is not listed, in ms. The current moment is always in such a period.
+const LISTED_GAP_MS: u64 = 5_000;
+
+/// Selects the names whose history is requested.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Selection {
+    pub(super) name: Option<DnsName>,
+    pub(super) app: Option<AppId>,
+}
+
+impl Selection {
+    pub(super) fn is_all(&self) -> bool {
+        self.name.is_none() && self.app.is_none()
+    }
+
+    pub(super) fn includes(&self, name: &DnsName, condition: &Condition) -> bool {
+        self.name.as_ref().is_none_or(|wanted| wanted == name)
+            && (self.app.is_none() || self.app == condition.app)
+    }
+}
+
+/// Returns the newest `limit` events, and whether any recorded name was selected.
+pub(super) fn timeline(
+    history: &History,
+    period: Span,
+    selection: &Selection,
+    limit: usize,
+) -> io::Result<(EventsReply, bool)> {
+    let (mut events, mut total) = (VecDeque::new(), 0);
+    let mut add = |event| {
+        total += 1;
+        events.push_back(event);
+        events.drain(..events.len().saturating_sub(limit));
+    };
+    let gaps = history.recorded().gaps(period).into_iter();
+    let mut gaps = gaps.filter(|gap| gap.1 - gap.0 >= LISTED_GAP_MS).peekable();
+    // The selected names keep their last condition after a removal, which later records may still concern.
+    let mut selected = Conditions::new();
+    history.replay(period, |record| {
+        while let Some(gap) = gaps.next_if(|gap| gap.0 <= record.at_ms) {
+            add(describe_gap(gap));
+        }
+        if concerns(&record.fact, selection, &mut selected) && record.at_ms >= period.0 {
+            describe(record).into_iter().for_each(&mut add);
+        }
+    })?;
+    gaps.for_each(|gap| add(describe_gap(gap)));
+    Ok((EventsReply { omitted: total - events.len(), events: events.into() }, !selected.is_empty()))
+}
+
+/// Returns whether a fact concerns the selection, and keeps the `selected` names up to date.
+fn concerns(fact: &Fact, selection: &Selection, selected: &mut Conditions) -> bool {
+    let in_scope = |scope: &Scope| {
+        selected.iter().any(|(name, condition)| scope.includes(name, condition))
+            || selection.name.as_ref().is_some_and(|name| scope.names.contains(name))
+    };
+    match fact {
+        _ if selection.is_all() => true,
+        Fact::Incident { scope, .. } | Fact::Change { scope, .. } | Fact::Drill { scope, .. } => {
+            in_scope(scope)
+        }
+        Fact::Endpoint { pool, .. } => {
+            selected.values().any(|condition| condition.pools.contains(pool))
+        }
+        Fact::Name { name, condition: None, .. } => selected.contains_key(name),
+        Fact::Name { name, condition: Some(condition), .. } => {
+            match selection.includes(name, condition) {
+                true => {
+                    selected.insert(name.clone(), condition.clone());
+                    true
+                }
+                false => selected.remove(name).is_some(),
+            }
+        }
+        Fact::Baseline(all) => {
+            let included =
+                all.iter().filter(|(name, condition)| selection.includes(name, condition));
+            selected.extend(included.map(|(name, condition)| (name.clone(), condition.clone())));
+            false
+        }
+    }
+}
+
+fn describe_gap(Span(at_ms, until_ms): Span) -> PastEvent {
+    let what = format!("no complete data until {}", utc(until_ms));
+    let detail = "no member was recording with a quorum".to_owned();
+    PastEvent { at_ms, kind: PastEventKind::Unknown, what, detail }
+}
+
+fn describe(Record { at_ms, fact, alone, flapping }: Record) -> Option<PastEvent> {
+    let (kind, what, detail) = match fact {
+        Fact::Baseline(_) => return None,
+        Fact::Endpoint { id, is_failing: true, error, .. } => {
+            (PastEventKind::Down, format!("{id} is down"), error)
+        }
+        Fact::Endpoint { id, error, .. } => (PastEventKind::Up, format!("{id} is up"), error),
+        Fact::Name { name, condition, why, failover } => {
+            let took = failover.and_then(|failover| failover.took_ms);
+            let took = took.map(|ms| {
+                format!("; failover {:.1} s after the first failed probe", ms as f64 / 1e3)
+            });
+            (
+                PastEventKind::Answers,
+                describe_condition(&name, condition),
+                why + &took.unwrap_or_default(),
+            )
+        }
+        Fact::Incident { id, phase, text, .. } => {
+            let kind = if phase == Phase::Resolved {
+                PastEventKind::Resolved
+            } else {
+                PastEventKind::Incident
+            };
+            (kind, text, format!("incident {id}"))
+        }
+        Fact::Change { text, reason, .. } => (PastEventKind::Change, text, reason),
+        Fact::Drill { text, reason, .. } => (PastEventKind::Drill, text, reason),
+    };
+    let flapping = flapping.filter(|it| it.changes > 1).map(
+        |Flapping { since_ms, changes, failed_ms, .. }| {
+            let failed = format_span(failed_ms / 1_000);
+            format!(
+                "flapping: the last of {changes} changes since {}, failing for {failed}",
+                utc(since_ms)
+            )
+        },
+    );
+    let notes = [Some(detail), flapping, alone.then(|| "seen without a quorum".to_owned())];
+    let notes = Vec::from_iter(notes.into_iter().flatten().filter(|note| !note.is_empty()));
+    Some(PastEvent { at_ms, kind, what, detail: notes.join("; ") })
+}
+
+fn describe_condition(name: &DnsName, condition: Option<Condition>) -> String {
+    let name = without_dot(name);
+    let Some(Condition { state, regions, pools, idle, .. }) = condition else {
+        return format!("{name} is no longer steered");
+    };
+    let regions = match regions.is_empty() {
+        true => String::new(),
+        false => format!(" in {}", format_list(&Vec::from_iter(regions), "and", "regions")),
+    };
+    let used = format_list(&Vec::from_iter(pools.difference(&idle)), "and", "pools");
+    let pools = if pools.len() > 1 && !used.is_empty() {
+        format!(" of pool {used}")
+    } else {
+        String::new()
+    };
+    format!("clients of {name} get {}{pools}{regions}", describe_answer(&state))
+}

@@ -1,0 +1,76 @@
+//! A state with many apps in three sites, whose endpoints the tests can fail.
+
+use super::grouping::{Incident, current};
+use crate::control::tests::test_node::declared;
+use gslb_state::command::SetOverride;
+use gslb_state::health::Vote;
+use gslb_state::{Checks, Command, Health, OverrideKind, State};
+use gslb_test_traffic::TrafficFile;
+use std::sync::Arc;
+
+pub(crate) const SITES: [&str; 3] = ["fra", "iad", "sin"];
+
+/// 20 December 2026, 00:00 UTC.
+pub(crate) const START_MS: u64 = 1_797_724_800_000;
+
+pub(crate) struct Scene(pub(crate) State);
+
+impl Scene {
+    /// Declares the apps `a0`, `a1` and so on, each with a pool and a name of its own name.
+    pub(crate) fn new(apps: usize) -> Self {
+        let mut file = TrafficFile::default();
+        file.zone("g.example").records("@ 60 SOA a b 1 2 3 4 5\n@ 60 NS x.invalid.");
+        SITES.into_iter().for_each(|site| _ = file.region(site));
+        file.monitor("m", "icmp");
+        file.policy("first");
+        file.filter("failover").strings("order", SITES);
+        for app in 0..apps {
+            file.pool(format!("a{app}")).monitor("m");
+            for (at, site) in SITES.into_iter().enumerate() {
+                file.endpoint(format!("a{app}-{site}"), site).address(format!("198.18.{at}.{app}"));
+            }
+            file.name(format!("a{app}.g.example"), format!("a{app}")).policy("first");
+        }
+        let mut state = State { time_ms: START_MS, ..declared(&file.finish()) };
+        let owners = Arc::make_mut(&mut Arc::make_mut(&mut state.apps).owners);
+        for name in state.config.names.values() {
+            let app: gslb_model::AppId = name.pool.as_str().parse().unwrap();
+            owners.pools.insert(name.pool.clone(), app.clone());
+            owners.names.insert(name.name.clone(), app);
+        }
+        Self(state)
+    }
+
+    pub(crate) fn fail(&mut self, apps: impl IntoIterator<Item = usize>, site: &str) {
+        self.set(apps, site, false);
+    }
+
+    /// Lets a second pass, and then sets the health of the apps' endpoints at a site.
+    pub(crate) fn set(&mut self, apps: impl IntoIterator<Item = usize>, site: &str, up: bool) {
+        (self.0.time_ms, self.0.index) = (self.0.time_ms + 1_000, self.0.index + 1);
+        let (since_ms, health) = (self.0.time_ms, Arc::make_mut(&mut self.0.health));
+        for app in apps {
+            let id: gslb_model::EndpointId = format!("a{app}-{site}").parse().unwrap();
+            let reason = "HTTP 503".to_owned();
+            let vote =
+                Vote { up, since_ms, reason, is_confirmed: false, is_old: false, degraded: None };
+            health.votes.insert(id.clone(), [(1, vote)].into_iter().collect());
+            health.agreed.insert(id, Health::new(up, since_ms));
+        }
+    }
+
+    pub(crate) fn drain(&mut self, target: &str) {
+        self.0.time_ms += 1_000;
+        let (target, reason) = (self.0.override_target(target).unwrap(), "CHG-1".into());
+        let drain = SetOverride { target, kind: OverrideKind::Drain, reason, for_ms: None };
+        self.0 = self.0.dry_run_as("ann", Command::SetOverride(drain)).unwrap();
+    }
+
+    pub(crate) fn incidents(&self) -> Vec<Incident> {
+        current(&self.0, &Checks::from_state(&self.0))
+    }
+
+    pub(crate) fn texts(&self) -> Vec<String> {
+        self.incidents().iter().map(|incident| incident.line().text).collect()
+    }
+}

@@ -1,0 +1,151 @@
+//! Follows incidents over time, so that each has one start, few updates and one end.
+//!
+//! The cause of an incident can change: the loss of a site begins and ends with the failure of one application. An
+//! incident therefore continues in any incident that covers its cause.
+
+use super::describe::describe_answer;
+use super::grouping::Incident;
+use crate::context::text::format_span;
+use gslb_api::IncidentLine;
+use gslb_state::webhooks::{Cause, OpenIncident};
+use serde::{Deserialize, Serialize};
+
+/// Minimum time between the announcements of an open incident, in ms.
+const UPDATE_INTERVAL_MS: u64 = 60_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Phase {
+    Opened,
+    Updated,
+    Resolved,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Announcement {
+    pub(crate) phase: Phase,
+    pub(crate) id: String,
+    pub(crate) started_ms: u64,
+    pub(crate) text: String,
+    /// The current state of the incident. `None` if it is resolved.
+    pub(crate) line: Option<IncidentLine>,
+}
+
+/// Updates the `open` incidents to match the `current` ones, and returns the announcements that are due.
+pub(crate) fn follow(
+    open: &mut Vec<OpenIncident>,
+    current: &[Incident],
+    now_ms: u64,
+) -> Vec<Announcement> {
+    let mut unmatched = std::mem::take(open);
+    let mut take = |matches: &dyn Fn(&OpenIncident) -> bool| {
+        unmatched.iter().position(matches).map(|at| unmatched.remove(at))
+    };
+    let same = Vec::from_iter(current.iter().map(|it| take(&|known| known.cause == it.cause)));
+    let matched = same.into_iter().zip(current);
+    let matched = Vec::from_iter(
+        matched.map(|(same, it)| same.or_else(|| take(&|known| it.covers(&known.cause)))),
+    );
+    let mut announcements =
+        Vec::from_iter(unmatched.into_iter().map(|it| resolve(it, current, now_ms)));
+    let taken_ids = Vec::from_iter(matched.iter().flatten().map(|known| known.id.clone()));
+    for (known, incident) in matched.into_iter().zip(current) {
+        let announced = format!("{}; {}", incident.title(), describe_answer(&incident.effect()));
+        let cause = incident.cause.clone();
+        let (phase, id, started_ms) = match known {
+            Some(known)
+                if known.announced == announced
+                    || now_ms < known.announced_ms + UPDATE_INTERVAL_MS =>
+            {
+                // Keep a site as the cause while its last application recovers, so that the end names the site.
+                let is_site = matches!(known.cause, Cause::Site(_));
+                open.push(if is_site { known } else { OpenIncident { cause, ..known } });
+                continue;
+            }
+            Some(known) => (Phase::Updated, known.id, known.started_ms),
+            None => {
+                // A failure without a time, or one that has left another incident, would repeat an earlier ID.
+                let is_unique =
+                    incident.since_ms().is_some() && !taken_ids.contains(&incident.id());
+                let id =
+                    if is_unique { incident.id() } else { format!("{}-{now_ms:x}", incident.id()) };
+                (Phase::Opened, id, incident.since_ms().unwrap_or(now_ms))
+            }
+        };
+        let line = IncidentLine { id: id.clone(), since_ms: started_ms, ..incident.line() };
+        open.push(OpenIncident {
+            id: id.clone(),
+            cause,
+            started_ms,
+            announced_ms: now_ms,
+            announced,
+        });
+        announcements.push(Announcement {
+            phase,
+            id,
+            started_ms,
+            text: line.text.clone(),
+            line: Some(line),
+        });
+    }
+    // The order of `current` depends on the effects, and must not look like a change.
+    open.sort_by(|a, b| a.id.cmp(&b.id));
+    announcements
+}
+
+fn resolve(known: OpenIncident, current: &[Incident], now_ms: u64) -> Announcement {
+    let OpenIncident { id, cause, started_ms, .. } = known;
+    let duration = format_span(now_ms.saturating_sub(started_ms) / 1_000);
+    let text = match current.iter().find(|incident| incident.covers(&cause)) {
+        Some(other) => {
+            format!("the incident of {cause} has ended after {duration}, but {}", other.title())
+        }
+        None => format!("{cause} has recovered after {duration}"),
+    };
+    Announcement { phase: Phase::Resolved, id, started_ms, text, line: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::incidents::scene::Scene;
+
+    #[test]
+    fn the_gradual_loss_of_a_site_is_one_incident() {
+        let (mut scene, mut open, mut all) = (Scene::new(200), Vec::new(), Vec::new());
+        for up in [false, true] {
+            for app in 0..200 {
+                scene.set([app], "fra", up);
+                // Every step of the first and last seconds matters, because the cause changes there.
+                if app % 10 == 0 || !(3..197).contains(&app) {
+                    let now_ms = scene.0.time_ms;
+                    all.extend(
+                        follow(&mut open, &scene.incidents(), now_ms)
+                            .into_iter()
+                            .map(|it| (now_ms, it)),
+                    );
+                }
+            }
+        }
+        let [(_, first), updates @ .., (_, last)] = all.as_slice() else { panic!("{all:?}") };
+        assert_eq!((first.phase, last.phase), (Phase::Opened, Phase::Resolved));
+        assert!(updates.len() >= 5 && updates.iter().all(|(_, it)| it.phase == Phase::Updated));
+        assert!(all.iter().all(|(_, it)| it.id == first.id));
+        assert!(all[..all.len() - 1].windows(2).all(|pair| pair[1].0 - pair[0].0 >= 60_000));
+        assert!(updates[0].1.text.starts_with("fra fails for 61 of 200 applications"));
+        assert_eq!(last.text, "fra has recovered after 6 minutes");
+    }
+
+    #[test]
+    fn an_incident_that_joins_another_is_not_called_recovered() {
+        let (mut scene, mut open) = (Scene::new(3), Vec::new());
+        scene.fail(0..3, "fra");
+        scene.fail([1], "iad");
+        assert_eq!(follow(&mut open, &scene.incidents(), scene.0.time_ms).len(), 2);
+        scene.set([1], "iad", true);
+        let ended = follow(&mut open, &scene.incidents(), scene.0.time_ms);
+        let text =
+            "the incident of app a1 has ended after 1 s, but fra is down for all 3 applications";
+        assert_eq!(Vec::from_iter(ended.iter().map(|it| it.text.as_str())), [text]);
+    }
+}

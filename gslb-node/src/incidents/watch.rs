@@ -1,0 +1,181 @@
+//! The task that examines each new state, stores the history and logs health changes.
+
+use super::Incidents;
+use super::history::flapping::Subject;
+use super::history::record::{Fact, Record};
+use super::history::recorder::{FirstFailures, Recorder};
+use super::history::{DAY_MS, History, Span};
+use crate::context::consistency::QUORUM_AGE_MS_MAX;
+use crate::context::now_ms;
+use crate::probe::Measures;
+
+use gslb_data_path::compile::subtract::{Subtracted, without};
+use gslb_state::State;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+
+/// The interval of examinations while the state does not change. Local probe results and time also matter.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after an examination is this multiple of its duration, but at most [`POLL_INTERVAL`].
+const PAUSE_FACTOR: u32 = 10;
+/// The longest time between two examinations that still counts as recorded, in ms.
+const STALL_MS: u64 = 30_000;
+/// The interval at which a period without changes is noted on disk, in ms. A crash makes at most this time unknown.
+const CHECKPOINT_MS: u64 = 60_000;
+/// How long a starting node waits for a quorum before it records without one.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of health changes that are logged per minute.
+const LOGGED_PER_MINUTE: u64 = 60;
+
+impl Incidents {
+    /// Examines the states that this node serves, until the node stops.
+    pub(crate) async fn watch(
+        self: Arc<Self>,
+        subtracted: impl Fn() -> Arc<Subtracted>,
+        measures: Arc<Measures>,
+    ) {
+        let cluster = &self.context.cluster;
+        let (mut states, mut writer) = (cluster.watch(), Writer::new(Arc::clone(&self.history)));
+        loop {
+            states.mark_unchanged();
+            let (age_ms, started) = (cluster.status().quorum_age_ms, Instant::now());
+            let state = without(&cluster.effective_state(), &subtracted());
+            let is_starting = age_ms.is_none() && self.context.started.elapsed() < STARTUP_TIMEOUT;
+            if !is_starting && !state.nodes.is_empty() {
+                let has_quorum = age_ms.is_some_and(|ms| ms <= QUORUM_AGE_MS_MAX);
+                let (revision, measures) = (state.revision(), Arc::clone(&measures));
+                let work = spawn_blocking(move || {
+                    writer.step(&state, now_ms(&state), has_quorum, &|| measures.first_failures());
+                    writer
+                });
+                writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));
+                if has_quorum {
+                    let incidents = &writer.recorder.incidents;
+                    self.sightings.send_if_modified(|seen| seen.note(revision, incidents));
+                }
+            }
+            sleep((started.elapsed() * PAUSE_FACTOR).min(POLL_INTERVAL)).await;
+            if let Ok(Err(_)) = timeout(POLL_INTERVAL, states.changed()).await {
+                return;
+            }
+        }
+    }
+}
+
+/// Writes the records of successive states, and keeps track of the recorded periods.
+pub(super) struct Writer {
+    history: Arc<History>,
+    recorder: Recorder,
+    /// The end of the current period, which is not noted on disk yet. `None` without a quorum and after an error.
+    unwritten: Option<Span>,
+    /// The day of the last step.
+    day: Option<u64>,
+    /// The time of the last write, if it failed.
+    failed_ms: Option<u64>,
+    /// The current minute, and the number of health changes in it.
+    logged: (u64, u64),
+}
+
+impl Writer {
+    pub(super) fn new(history: Arc<History>) -> Self {
+        let recorder = Recorder::default();
+        Self { history, recorder, unwritten: None, day: None, failed_ms: None, logged: (0, 0) }
+    }
+
+    pub(super) fn step(
+        &mut self,
+        state: &Arc<State>,
+        now_ms: u64,
+        has_quorum: bool,
+        first_failures: FirstFailures<'_>,
+    ) {
+        let mut records = self.recorder.examine(state, now_ms, first_failures);
+        records.iter_mut().for_each(|(_, record)| record.alone = !has_quorum);
+        self.log(&records, now_ms);
+        // Writing a baseline is expensive, so a failing disk is retried only once a minute.
+        if self.failed_ms.is_some_and(|ms| now_ms.abs_diff(ms) < CHECKPOINT_MS) {
+            return;
+        }
+        let error = self.write(records, now_ms, has_quorum).err();
+        if let Some(error) = error.as_ref().filter(|_| self.failed_ms.is_none()) {
+            tracing::warn!(%error, "cannot write the history of incidents");
+        }
+        self.failed_ms = error.map(|_| now_ms);
+    }
+
+    fn write(
+        &mut self,
+        records: Vec<(Option<Subject>, Record)>,
+        now_ms: u64,
+        has_quorum: bool,
+    ) -> io::Result<()> {
+        let (history, today, earlier) = (&self.history, now_ms / DAY_MS, self.unwritten.take());
+        let is_new_day = self.day != Some(today);
+        if is_new_day {
+            if self.day.is_none() {
+                history.load(now_ms)?;
+            }
+            history.expire(now_ms)?;
+            self.day = Some(today);
+        }
+        let continued = earlier.filter(|span| has_quorum && now_ms.abs_diff(span.1) <= STALL_MS);
+        let needs_baseline = has_quorum && (continued.is_none() || is_new_day);
+        // A summary must not mix changes with and without a quorum, or reach across a baseline.
+        let ends_summaries = needs_baseline || (earlier.is_some() && !has_quorum);
+        let mut records = history.summarise(records, now_ms, ends_summaries);
+        records.extend(needs_baseline.then(|| self.recorder.baseline(now_ms)));
+        if continued.is_none() && earlier.is_some() {
+            history.append(&[], earlier)?;
+        }
+        let span = has_quorum.then(|| Span(continued.map_or(now_ms, |span| span.0), now_ms + 1));
+        let is_due =
+            !records.is_empty() || span.is_some_and(|span| span.1 > span.0 + CHECKPOINT_MS);
+        if is_due {
+            history.append(&records, span)?;
+        }
+        span.into_iter().for_each(|span| history.extend(span));
+        self.unwritten = span.map(|span| if is_due { Span(span.1, span.1) } else { span });
+        Ok(())
+    }
+
+    fn log(&mut self, records: &[(Option<Subject>, Record)], now_ms: u64) {
+        if self.logged.0 != now_ms / 60_000 {
+            let (_, count) = std::mem::replace(&mut self.logged, (now_ms / 60_000, 0));
+            if count > LOGGED_PER_MINUTE {
+                let omitted = count - LOGGED_PER_MINUTE;
+                tracing::info!(
+                    omitted,
+                    "more health changes were not logged: see gslbctl events --since 1h"
+                );
+            }
+        }
+        for (_, Record { fact, .. }) in records {
+            self.logged.1 +=
+                u64::from(matches!(fact, Fact::Endpoint { .. } | Fact::Incident { .. }));
+            match fact {
+                _ if self.logged.1 > LOGGED_PER_MINUTE => {}
+                Fact::Endpoint { id, pool, is_failing: true, error, .. } => {
+                    tracing::info!(endpoint = %id, %pool, error, "an endpoint is down");
+                }
+                Fact::Endpoint { id, pool, .. } => {
+                    tracing::info!(endpoint = %id, %pool, "an endpoint is up")
+                }
+                Fact::Incident { id, phase, text, .. } => {
+                    tracing::info!(id, ?phase, text, "incident")
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+/// Stores the end of the current period and the pending summaries when the node stops.
+impl Drop for Writer {
+    fn drop(&mut self) {
+        let summaries = self.history.summarise(Vec::new(), 0, true);
+        let _ = self.history.append(&summaries, self.unwritten);
+    }
+}

@@ -1,0 +1,13 @@
+//! Webhooks, which announce incidents to chat rooms and other programs.
+//!
+//! ```text
+//! leader:  sightings --> queue --> message --> Raft: outbox --> deliver --> receiver: signed request
+//! members without a quorum: quorum --> message ---------------------------------'
+//! ```
+
+pub(crate) mod deliver;
+mod message;
+pub(crate) mod queue;
+pub(crate) mod quorum;
+pub(crate) mod receiver;
+pub(crate) mod routes;

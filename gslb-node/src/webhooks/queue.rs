@@ -1,0 +1,168 @@
+//! The leader's task that turns incidents into the messages of each webhook.
+
+use super::message::about_incident;
+use crate::context::{Context, now_ms};
+use crate::incidents::grouping::Incident;
+use crate::incidents::tracking::follow;
+use crate::incidents::{Incidents, Sightings};
+use futures::future::join_all;
+use gslb_model::AppId;
+use gslb_state::webhooks::{Message, Outbox, QueueMessages};
+use gslb_state::{Command, Revision};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+
+/// How long further failures can join a change before it is announced.
+const GATHER: Duration = Duration::from_secs(2);
+/// The interval at which delayed updates and new webhooks are checked.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Queues the messages that are due, while this node is the leader.
+pub(crate) async fn lead(context: &Context, incidents: &Incidents) {
+    let mut sightings = incidents.sightings.subscribe();
+    // For each webhook, the revision up to which this leader has found nothing to announce.
+    let mut quiet: BTreeMap<String, Revision> = BTreeMap::new();
+    loop {
+        let (seen, state) = (sightings.borrow_and_update().clone(), context.cluster.state());
+        let (cluster, checked, known) =
+            (context.identity.cluster.clone(), seen.checked, quiet.clone());
+        let work = move || {
+            let due = state.webhooks.iter().map(|(name, webhook)| {
+                let outbox = state.outboxes.get(name).cloned().unwrap_or_default();
+                let source = Source { cluster: &cluster, sightings: &seen, now_ms: now_ms(&state) };
+                (
+                    name.clone(),
+                    source.due(name, webhook.app.as_ref(), &outbox, known.get(name).copied()),
+                )
+            });
+            Vec::from_iter(due)
+        };
+        let mut commands = Vec::new();
+        if !context.cluster.state().webhooks.is_empty() {
+            for (name, due) in spawn_blocking(work).await.unwrap_or_default() {
+                match due {
+                    Some(queue) => commands.push(Command::QueueMessages(queue)),
+                    None => drop(quiet.insert(name, checked)),
+                }
+            }
+        }
+        let applied = join_all(commands.into_iter().map(|it| context.propose_as_leader(it))).await;
+        if applied.contains(&false) || timeout(POLL_INTERVAL, sightings.changed()).await.is_ok() {
+            sleep(GATHER).await;
+        }
+    }
+}
+
+/// The data from which messages are derived.
+struct Source<'s> {
+    cluster: &'s str,
+    sightings: &'s Sightings,
+    now_ms: u64,
+}
+
+impl Source<'_> {
+    /// Returns the command that updates an outbox, or `None` if it is up to date. It replays all sightings that
+    /// the outbox lacks, so that an incident is announced even if it has ended before a leader could queue it.
+    fn due(
+        &self,
+        name: &str,
+        app: Option<&AppId>,
+        outbox: &Outbox,
+        quiet: Option<Revision>,
+    ) -> Option<QueueMessages> {
+        let Sightings { lists, checked } = self.sightings;
+        if *checked < outbox.seen {
+            return None;
+        }
+        // An outbox that a restore has reset has seen nothing, and needs only the current incidents.
+        let after = if outbox.seen == Revision::default() {
+            *checked
+        } else {
+            outbox.seen.max(quiet.unwrap_or_default())
+        };
+        let first = lists
+            .partition_point(|(revision, _)| *revision <= after)
+            .min(lists.len().checked_sub(1)?);
+        let view = |(_, list): &(Revision, Arc<[Incident]>)| -> Vec<Incident> {
+            match app {
+                Some(app) => list.iter().filter_map(|incident| incident.of_app(app)).collect(),
+                None => list.to_vec(),
+            }
+        };
+        let mut views = lists.iter().skip(first).map(view).peekable();
+        let (mut open, mut announcements) = (outbox.open.clone(), Vec::new());
+        while let Some(current) = views.next() {
+            // Skip a list that only grows into the next one, so that a message has the latest extent.
+            let covers =
+                |list: &[Incident], cause| list.iter().any(|incident| incident.covers(cause));
+            let continues = open.iter().all(|known| covers(&current, &known.cause));
+            let grows =
+                views.peek().is_some_and(|next| current.iter().all(|it| covers(next, &it.cause)));
+            if !(continues && grows) {
+                announcements.extend(follow(&mut open, &current, self.now_ms));
+            }
+        }
+        let messages =
+            announcements.into_iter().enumerate().map(|(position, announcement)| Message {
+                id: format!(
+                    "msg_{}_{:x}_{position}_{}",
+                    announcement.id,
+                    self.now_ms,
+                    name.replace('.', "_")
+                ),
+                at_ms: self.now_ms,
+                body: about_incident(self.cluster, announcement, self.now_ms),
+            });
+        let messages = Vec::from_iter(messages);
+        (!messages.is_empty() || open != outbox.open).then(|| QueueMessages {
+            webhook: name.to_owned(),
+            expected: (outbox.seen, outbox.open.clone()),
+            seen: *checked,
+            open,
+            messages,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::incidents::scene::Scene;
+    use serde_json::Value;
+
+    #[test]
+    fn a_new_leader_announces_what_its_predecessor_has_not() {
+        let (mut scene, mut sightings) = (Scene::new(9), Sightings::default());
+        let outbox = Outbox { seen: scene.0.revision(), ..Outbox::default() };
+        for (apps, up) in [(0..1, false), (1..5, false), (0..5, true), (8..9, false)] {
+            scene.set(apps, "fra", up);
+            sightings.note(scene.0.revision(), &scene.incidents().into());
+        }
+        let source = Source { cluster: "prod", sightings: &sightings, now_ms: scene.0.time_ms };
+        let texts = |queue: &QueueMessages| {
+            let bodies =
+                queue.messages.iter().map(|it| serde_json::from_str::<Value>(&it.body).unwrap());
+            let text = |body: Value| {
+                body["text"].as_str().unwrap().splitn(3, ": ").last().unwrap().to_owned()
+            };
+            Vec::from_iter(bodies.map(text))
+        };
+        let queue = source.due("ops", None, &outbox, None).unwrap();
+        let all = texts(&queue);
+        let starts =
+            ["fra fails for 5 of 9 applications", "fra has recovered", "app a8 fails in fra"];
+        assert!(
+            all.len() == 3 && all.iter().zip(starts).all(|(text, start)| text.starts_with(start)),
+            "{all:#?}"
+        );
+
+        let team = source.due("team", Some(&"a3".parse().unwrap()), &outbox, None).unwrap();
+        assert!(texts(&team).len() == 2 && texts(&team)[0].contains("clients of a3.g.example get"));
+        assert_eq!(source.due("other", Some(&"a6".parse().unwrap()), &outbox, None), None);
+        let updated = Outbox { seen: queue.seen, open: queue.open, ..Outbox::default() };
+        assert_eq!(source.due("ops", None, &updated, None), None);
+    }
+}

@@ -1,0 +1,244 @@
+//! Tests incidents with real nodes: in `status`, in the history, and at the receivers of webhooks.
+
+use crate::traffic::{self, REGIONS};
+use gslb_test_traffic::TrafficFile;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::operator::{Operator, find, list};
+use gslb_tests::receiver::{RESPONSE_BODY, Receiver, Request};
+use gslb_tests::{loopback, programs, wait};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+/// The number of incidents across leader kills, unless `GSLB_INCIDENTS` is set.
+const INCIDENTS: usize = 3;
+
+/// Returns the file of an app with one endpoint per region, which is probed at the region's server.
+fn app(name: &str, servers: [&Endpoint; 3]) -> String {
+    let mut file = TrafficFile::default();
+    file.pool(name).monitor("http").string("brake", "off");
+    for (region, server) in REGIONS.iter().zip(servers) {
+        file.endpoint(format!("{name}-{}", region.id), region.id)
+            .address(region.v4())
+            .probe(server.address());
+    }
+    file.name(format!("{name}.shop.example."), name).policy("first-fra");
+    file.finish()
+}
+
+fn apply_app(cluster: &Cluster, name: &str, servers: [&Endpoint; 3]) {
+    let file = cluster.write(name, app(name, servers));
+    cluster.operator.run(&format!("apply --app {name} -f"), &[&file]);
+}
+
+/// Registers a webhook with the path `/NAME`, and returns its secret.
+fn add_webhook(cluster: &Cluster, receiver: &Receiver, name: &str, flags: &str) -> String {
+    let added = cluster
+        .operator
+        .json(&format!("notify add {name} --url {}{flags}", receiver.url(&format!("/{name}"))));
+    added["secret"].as_str().unwrap().to_owned()
+}
+
+/// Returns the accepted messages, without repeats.
+fn messages(receiver: &Receiver, path: &str) -> Vec<Value> {
+    let (mut ids, all) = (BTreeSet::new(), receiver.requests(path));
+    let first =
+        all.iter().filter(|it| it.status == 200 && ids.insert(it.headers["webhook-id"].clone()));
+    first.map(Request::json).collect()
+}
+
+fn wait_for_events(receiver: &Receiver, path: &str, event: &str, count: usize) {
+    let seen = || messages(receiver, path).into_iter().filter(|it| it["event"] == event).count();
+    let label = format!("{count} of {event} at {path}");
+    wait::until_within(Duration::from_secs(60), &label, || {
+        Some(seen()).filter(|seen| *seen >= count).ok_or_else(seen)
+    });
+}
+
+#[test]
+fn a_lost_site_and_a_broken_app_are_shown_announced_and_kept() {
+    let ((mut cluster, sites), receiver) = (traffic::probed(3), Receiver::start());
+    let wiki = Endpoint::start(loopback::fresh());
+    apply_app(&cluster, "wiki", [&wiki; 3]);
+    for name in ["pay", "blog", "mail"] {
+        apply_app(&cluster, name, sites.each_ref());
+    }
+    let secret = add_webhook(&cluster, &receiver, "ops", "");
+    add_webhook(&cluster, &receiver, "pay", " --app pay");
+    let operator = cluster.operator.clone();
+    operator.wait_for("status", "All well");
+    operator.run("notify test ops", &[]);
+
+    wiki.answer_with(503);
+    wait_for_events(&receiver, "/ops", "incident.opened", 1);
+    assert_eq!(operator.attempt("status --app pay --check", &[]).code, 0);
+    sites[0].answer_with(503);
+    let titles = ["app wiki fails in iad and sin", "fra is down for all 5 applications"];
+    let status = operator.until("two incidents", "status", |status| {
+        list(&status["incidents"]).iter().map(|it| &it["title"]).eq(&titles.map(Value::from))
+    });
+    let states = ["fra", "iad"]
+        .map(|id| find(&status["regions"], "id", id))
+        .map(|it| [&it["state"], &it["site_state"]]);
+    assert_eq!(json!(states), json!([["failing", "down"], ["failing", "up"]]));
+    assert!(!status["summary"].as_str().unwrap().contains("undo"), "{status}");
+    let codes = ["", " --app pay", " --app wiki"]
+        .map(|app| operator.attempt(&format!("status --check{app}"), &[]).code);
+    assert_eq!(codes, [2, 1, 2]);
+    assert!(!operator.run("status --app pay --wide", &[]).out.contains("wiki"));
+    wait_for_events(&receiver, "/pay", "incident.opened", 1);
+    wait_for_events(&receiver, "/ops", "incident.opened", 2);
+
+    // A receiver that fails gets its messages later, and changes no exit code.
+    receiver.answer_with(503);
+    [&wiki, &sites[0]].into_iter().for_each(|server| server.answer_with(200));
+    let shown = operator.wait_for("status", "webhook ops cannot deliver");
+    assert!(!shown.contains(RESPONSE_BODY) && !shown.contains("/ops"), "{shown}");
+    operator.retry("status --check", &[]);
+    assert_eq!(operator.attempt("notify test ops", &[]).code, 1);
+    receiver.answer_with(200);
+    wait_for_events(&receiver, "/ops", "incident.resolved", 2);
+    wait_for_events(&receiver, "/pay", "incident.resolved", 1);
+    assert!(!json!(messages(&receiver, "/pay")).to_string().contains("wiki"));
+    assert!(
+        !cluster.logs().contains(&receiver.url("/ops"))
+            && cluster.logs().contains("an endpoint is down")
+    );
+    verify_signatures(&cluster, &secret, &receiver.requests("/ops"));
+
+    operator.run("drain fra --app pay --for 1h --reason CHG-7 --wait", &[]);
+    cluster.add("late", &Setup::default());
+    let late = operator_at(&cluster, 3);
+    let timeline = late.wait_for("events --name pay.shop.example --since 1h", "CHG-7");
+    for text in [
+        "pay-fra is down",
+        "get working endpoints in iad (pay-fra failed; failover",
+        "fra has recovered",
+    ] {
+        assert!(timeline.contains(text) && !timeline.contains("wiki-"), "{timeline}");
+    }
+    let report = late.json("report --since 1d");
+    let [pay, wiki] = ["pay", "wiki"].map(|app| find(&report["apps"], "app", app));
+    assert_eq!([&pay["unhealthy_ms"], &pay["incidents"], &pay["failovers"]], [0, 1, 1], "{report}");
+    assert!(
+        wiki["unhealthy_ms"].as_u64() > Some(2_000)
+            && report["unknown_ms"].as_u64() > Some(80_000_000),
+        "{report}"
+    );
+    for line in ["audit --since 1h --limit 2 --json", "events --since 1h --limit 2 --json"] {
+        assert!(operator.run(line, &[]).err.contains("raise --limit"), "{line}");
+    }
+    assert_eq!(operator.run("audit --since 1h --limit 999 --json", &[]).err, "");
+}
+
+/// Returns an operator who contacts only one node.
+fn operator_at(cluster: &Cluster, node: usize) -> Operator {
+    let text = std::fs::read_to_string(cluster.operator.context()).unwrap();
+    let mut context: toml::Table = text.parse().unwrap();
+    context.insert(
+        "servers".to_owned(),
+        vec![format!("https://{}", cluster.nodes[node].api())].into(),
+    );
+    let path = cluster.operator.context().with_file_name("one-node.toml");
+    std::fs::write(&path, context.to_string()).unwrap();
+    Operator::new(&path)
+}
+
+/// Verifies requests with the reference implementation of Standard Webhooks.
+fn verify_signatures(cluster: &Cluster, secret: &str, requests: &[Request]) {
+    let Some(()) = programs::need(&[&programs::python_package("standardwebhooks")]) else { return };
+    let requests = Vec::from_iter(requests.iter().map(|it| json!([it.body, it.headers])));
+    let script = "import json, sys, standardwebhooks\n\
+                  for body, headers in json.load(open(sys.argv[2])):\n  \
+                  standardwebhooks.Webhook(sys.argv[1]).verify(body, headers)";
+    let file = cluster.write("requests.json", json!(requests).to_string());
+    let python = programs::python_environment().join("bin/python");
+    let verify =
+        |secret: &str| Command::new(&python).args(["-c", script, secret, &file]).output().unwrap();
+    assert!(verify(secret).status.success(), "{:?}", verify(secret));
+    assert!(!verify("whsec_MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIz").status.success());
+}
+
+#[test]
+fn no_incident_is_missed_across_leader_kills() {
+    let count = std::env::var("GSLB_INCIDENTS").map_or(INCIDENTS, |count| count.parse().unwrap());
+    let ((mut cluster, sites), receiver) = (traffic::probed(3), Receiver::start());
+    add_webhook(&cluster, &receiver, "ops", "");
+    let (name, mut failovers) = (Query::new("www.shop.example.", "A"), Vec::new());
+    let restart_leader = |cluster: &mut Cluster| {
+        let leader = cluster.leader();
+        cluster.nodes[leader].kill();
+        cluster.nodes[leader].start();
+    };
+    for number in 0..count {
+        let observed = (cluster.leader() + 1) % 3;
+        let wait_for_region = |cluster: &Cluster, region| {
+            name.until(cluster.nodes[observed].dns(), traffic::steers_to(region))
+        };
+        sites[0].answer_with(503);
+        wait_for_region(&cluster, 1);
+        failovers.push(Instant::now());
+        // The leader dies before it can queue the start, while the receiver refuses the start, or between incidents.
+        if number % 3 == 1 {
+            receiver.answer_with(500);
+            wait::until_true("an attempt", || {
+                receiver.requests("/ops").last().is_some_and(|it| it.status == 500)
+            });
+        }
+        match number % 3 {
+            2 => wait_for_events(&receiver, "/ops", "incident.opened", number + 1),
+            _ => restart_leader(&mut cluster),
+        }
+        receiver.answer_with(200);
+        sites[0].answer_with(200);
+        wait_for_region(&cluster, 0);
+        if number % 3 == 2 {
+            restart_leader(&mut cluster);
+        }
+        wait_for_events(&receiver, "/ops", "incident.resolved", number + 1);
+    }
+
+    let all = messages(&receiver, "/ops");
+    assert_eq!(all.len(), 2 * count, "{all:#?}");
+    for pair in all.chunks(2) {
+        assert_eq!(
+            [&pair[0]["event"], &pair[1]["event"]],
+            ["incident.opened", "incident.resolved"]
+        );
+        assert_eq!(pair[0]["incident_id"], pair[1]["incident_id"]);
+    }
+    assert_eq!(BTreeSet::from_iter(all.iter().map(|it| it["incident_id"].as_str())).len(), count);
+    let (requests, mut bodies) = (receiver.requests("/ops"), BTreeMap::new());
+    for request in &requests {
+        assert_eq!(
+            *bodies.entry(&request.headers["webhook-id"]).or_insert(&request.body),
+            &request.body
+        );
+    }
+    assert!(bodies.len() == 2 * count && requests.len() > bodies.len());
+    let first_attempt =
+        |number: usize| requests.iter().find(|it| it.json() == all[2 * number]).unwrap().at;
+    let with_leader = (0..count).filter(|number| number % 3 != 0);
+    let slowest =
+        with_leader.map(|number| first_attempt(number).duration_since(failovers[number])).max();
+    println!(
+        "{count} incidents, {} repeats, slowest first message {slowest:?}",
+        requests.len() - bodies.len()
+    );
+}
+
+#[test]
+fn each_side_announces_a_lost_quorum() {
+    let (mut cluster, receiver) = (traffic::cluster(2), Receiver::start());
+    add_webhook(&cluster, &receiver, "ops", "");
+    cluster.operator.run("cluster rotate-key", &[]);
+    cluster.operator.run("notify test ops", &[]);
+    cluster.nodes[0].kill();
+    wait_for_events(&receiver, "/ops", "quorum.lost", 1);
+    cluster.nodes[0].start();
+    wait_for_events(&receiver, "/ops", "quorum.restored", 1);
+    assert_eq!(messages(&receiver, "/ops").len(), 3);
+}
