@@ -45,16 +45,16 @@ const MAIN_SCENARIOS: Step = step(
 );
 
 /// The lists of steps that a run without flags executes in parallel.
+///
+/// The scenarios do not run beside the unit tests. Those keep many threads busy, which starves the low-priority threads
+/// on which nodes build their answers.
 pub(crate) const DEFAULT: [&[Step]; 2] = [
-    &[UNIT_TESTS],
-    &[
-        MAIN_SCENARIOS,
-        step(
-            "simulation",
-            "test --locked --workspace --test simulation -- --exact \
-             seed_0 seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
-        ),
-    ],
+    &[MAIN_SCENARIOS, UNIT_TESTS],
+    &[step(
+        "simulation",
+        "test --locked --workspace --test simulation -- --exact \
+         seed_0 seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
+    )],
 ];
 
 /// Lists of steps that `--full` runs in parallel at normal priority. Most of these steps have deadlines and spend much of their
