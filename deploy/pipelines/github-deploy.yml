@@ -11,6 +11,7 @@ on:
 
 permissions:
   contents: read
+  id-token: write # lets a job prove its repository and branch, so it needs no stored secret
 
 env:
   GSLBCTL_CONTEXT: gslb/ctl.toml
@@ -26,11 +27,12 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - shell: bash
-        env:
-          GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}
         # The job starts only if the region has no override, and `clear --expect` ends only its own drain.
         run: |
+          id_token() { curl -sSf -H "Authorization: Bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=gslb" | jq -r .value; }
+          GSLBCTL_TOKEN=$(id_token); export GSLBCTL_TOKEN
           drain=$(gslbctl drain "$REGION" --for 1h --expect none --wait --reason "deploy $GITHUB_SHA" --json | jq -r .revision)
           sleep "$WAIT_SECONDS"
           ./deploy.sh "$REGION"
+          GSLBCTL_TOKEN=$(id_token) # the first token lasts only minutes
           gslbctl clear "$REGION" --expect "$drain" --wait --reason "deployed $GITHUB_SHA"

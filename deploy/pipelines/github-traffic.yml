@@ -1,5 +1,5 @@
 # .github/workflows/traffic.yml: previews the traffic file on a pull request, and applies it after the merge.
-# The runner needs gslbctl and access to the API of the nodes. See docs/pipelines.md for how to set up the tokens.
+# The runner needs gslbctl, jq and access to the API of the nodes. See docs/pipelines.md for the setup.
 name: traffic
 
 on:
@@ -9,6 +9,7 @@ on:
 
 permissions:
   contents: read
+  id-token: write # lets a job prove its repository and branch, so it needs no stored secret
 
 env:
   GSLBCTL_CONTEXT: gslb/ctl.toml
@@ -22,23 +23,21 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - shell: bash # enables pipefail
-        env:
-          GSLBCTL_TOKEN: ${{ secrets.GSLB_VIEWER_TOKEN }}
         run: |
-          gslbctl apply -f traffic.toml --plan --accept "$ACCEPT" 2>&1 |
+          id_token() { curl -sSf -H "Authorization: Bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=gslb" | jq -r .value; }
+          GSLBCTL_TOKEN=$(id_token) gslbctl apply -f traffic.toml --plan --accept "$ACCEPT" 2>&1 |
             sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
 
   apply:
     if: github.event_name == 'push'
     runs-on: [self-hosted, gslb]
-    environment: production # stores the operator token; restrict this environment to the main branch
+    environment: production # the operator rule names it; restrict this environment to the main branch
     concurrency: traffic
     steps:
       - uses: actions/checkout@v6
         with:
           ref: main # rerunning an old job must not revert later merges
       - shell: bash
-        env:
-          GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}
         run: |
-          gslbctl apply -f traffic.toml --accept "$ACCEPT" --wait --timeout 1m --reason "$GITHUB_SHA"
+          id_token() { curl -sSf -H "Authorization: Bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=gslb" | jq -r .value; }
+          GSLBCTL_TOKEN=$(id_token) gslbctl apply -f traffic.toml --accept "$ACCEPT" --wait --timeout 1m --reason "$GITHUB_SHA"

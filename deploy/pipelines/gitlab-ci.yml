@@ -1,8 +1,10 @@
 # .gitlab-ci.yml: previews the traffic file on a merge request, applies it after the merge, and drains a region during a
-# deployment. The runner needs gslbctl, jq and access to the API of the nodes. See docs/pipelines.md for how to set up
-# the tokens.
+# deployment. The runner needs gslbctl, jq and access to the API of the nodes. See docs/pipelines.md for the setup.
 default:
   tags: [gslb]
+  id_tokens: # lets a job prove its project and branch, so it needs no stored secret
+    GSLBCTL_TOKEN:
+      aud: gslb
 
 variables:
   GSLBCTL_CONTEXT: gslb/ctl.toml
@@ -13,8 +15,6 @@ plan:
   stage: test
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
-  variables:
-    GSLBCTL_TOKEN: $GSLB_VIEWER_TOKEN
   script:
     - gslbctl apply -f traffic.toml --plan --accept "$ACCEPT"
 
@@ -24,8 +24,6 @@ apply:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   environment: traffic # with "Prevent outdated deployment jobs", an old job cannot revert later merges
   resource_group: traffic
-  variables:
-    GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
   script:
     - gslbctl apply -f traffic.toml --accept "$ACCEPT" --wait --timeout 1m --reason "$CI_COMMIT_SHA"
 
@@ -40,8 +38,8 @@ deploy:
     matrix:
       - REGION: [fra, iad]
   resource_group: deploy # one region at a time
+  timeout: 1h # the ID token lasts as long
   variables:
-    GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
     # Resolvers cache an answer for its TTL, and clients keep their connections open a little longer.
     WAIT_SECONDS: "90"
   script:

@@ -17,5 +17,6 @@ mod health;
 mod import;
 mod released;
 mod rfc;
+mod signer;
 mod steering;
 mod updates;

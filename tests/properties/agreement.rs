@@ -65,6 +65,7 @@ pub(crate) fn command(tape: &mut Tape, configs: &[Arc<Config>]) -> Command {
             reason: "why".to_owned(),
         }),
         13 => Command::RemoveUser(RemoveUser {
+            with_tokens: false,
             name: name(tape),
             expect: None,
             reason: String::new(),

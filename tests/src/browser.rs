@@ -116,6 +116,15 @@ impl Browser {
         self.run("return new Promise(requestAnimationFrame)");
     }
 
+    /// Deletes the cookies of all sites.
+    pub fn forget_cookies(&self) {
+        self.request(
+            "POST",
+            "/goog/cdp/execute",
+            &json!({ "cmd": "Network.clearBrowserCookies", "params": {} }),
+        );
+    }
+
     /// Selects the dark or the light colour scheme.
     pub fn set_dark(&self, is_dark: bool) {
         let scheme = if is_dark { "dark" } else { "light" };

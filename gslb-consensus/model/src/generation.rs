@@ -110,6 +110,7 @@ generations! {
         StackedOverrides: "A drain or `force down` no longer replaces that of another author. The target stays out \
             until the last one ends.",
         Webhooks: "Webhooks can announce incidents.",
+        SingleSignOn: "People and pipelines can sign in with an OpenID Connect provider.",
     ]
 }
 

@@ -158,6 +158,13 @@ pub const INVITES_MAX: usize = 100;
 pub const INVITE_MS_MAX: u64 = 7 * 24 * 3_600_000;
 /// Lifetime of a certificate signed with the issuing key, in ms (90 days).
 pub const CERTIFICATE_MS: u64 = 90 * 24 * 3_600_000;
+/// Maximum number of OpenID Connect providers.
+pub const PROVIDERS_MAX: usize = 100;
+/// Maximum number of rules of one provider.
+pub const PROVIDER_RULES_MAX: usize = 1_000;
+/// Maximum number of people whose sign-in is remembered. Further people can sign in, but are not listed.
+pub const PEOPLE_MAX: usize = 10_000;
+
 /// Maximum number of webhooks.
 pub const WEBHOOKS_MAX: usize = 500;
 /// Maximum number of messages that wait for one webhook. A further message displaces the oldest.

@@ -247,7 +247,12 @@ async fn non_members_and_operators_cannot_call_raft_routes() {
     let vote = ours.post(url("/raft/v1/vote")).body("x").send().await.unwrap();
     assert_eq!(vote.status(), 403);
     // A removed user is refused too, even on a connection opened before the removal.
-    let remove = RemoveUser { name: "ann".to_owned(), expect: None, reason: String::new() };
+    let remove = RemoveUser {
+        with_tokens: false,
+        name: "ann".to_owned(),
+        expect: None,
+        reason: String::new(),
+    };
     one.propose(Command::RemoveUser(remove), Origin::new("bob")).await.unwrap();
     let refused = ours.get(url("/node/v1/who")).send().await.unwrap();
     assert_eq!(refused.status(), 403);

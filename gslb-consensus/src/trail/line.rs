@@ -2,6 +2,7 @@
 
 use gslb_model::AppId;
 use gslb_model::digest::{hex, unhex_hash};
+use gslb_state::sso::SignIn;
 use gslb_state::{AuditEntry, Caller, Proof, Revision};
 use serde::{Deserialize, Serialize};
 
@@ -113,11 +114,12 @@ pub(super) fn read(text: &str) -> Result<AuditEntry, String> {
 }
 
 /// The name of each authentication method in the audit files. A name is never reused for another method.
-const PROOFS: [(Proof, &str); 4] = [
+const PROOFS: [(Proof, &str); 5] = [
     (Proof::Node, "node"),
     (Proof::AdminCertificate, "admin certificate"),
     (Proof::UserCertificate, "certificate"),
     (Proof::Token, "token"),
+    (Proof::Provider(SignIn::NONE), "provider"),
 ];
 
 fn proof_name(proof: Proof) -> &'static str {

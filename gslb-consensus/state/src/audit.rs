@@ -12,6 +12,7 @@ use super::State;
 use super::caller::{Caller, Proof};
 use super::revision::Revision;
 use crate::formats::optional;
+use crate::sso::SignIn;
 use aws_lc_rs::digest::{Context, SHA256};
 use gslb_model::AppId;
 use gslb_model::limits::{AUDIT_MAX, AUDIT_TEXT_MAX};
@@ -95,6 +96,10 @@ impl Audit {
         let long = [&mut entry.before, &mut entry.after, &mut entry.reason, &mut entry.change];
         long.into_iter().for_each(|text| truncate_text(text, AUDIT_TEXT_MAX));
         truncate_text(&mut entry.actor, AUDIT_TEXT_MAX);
+        // The role already shows the effect of the matched rules, so the files need not store them.
+        if let Proof::Provider(sign_in) = &mut entry.caller.proof {
+            *sign_in = SignIn::NONE;
+        }
         self.count += 1;
         entry.number = self.count;
         entry.previous = self.head;

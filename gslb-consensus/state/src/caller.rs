@@ -1,5 +1,6 @@
 //! The identity and authentication method of the caller that requested a change.
 
+use crate::sso::SignIn;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -14,6 +15,8 @@ pub enum Proof {
     /// A user certificate. Its rights are defined only by the replicated state.
     UserCertificate,
     Token,
+    /// A sign-in or an ID token of an OpenID Connect provider. Requires format generation 16.
+    Provider(SignIn),
 }
 
 /// A caller's authentication method and source address.
@@ -41,6 +44,7 @@ impl fmt::Display for Caller {
                 write!(f, "certificate {}", self.certificate)
             }
             Proof::Token => f.write_str("token"),
+            Proof::Provider(_) => f.write_str("provider"),
         }
     }
 }

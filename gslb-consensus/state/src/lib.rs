@@ -25,6 +25,7 @@
 mod wording;
 #[macro_use]
 mod sections;
+mod service_secrets;
 
 pub mod access;
 pub mod addresses;
@@ -52,6 +53,7 @@ pub mod safety;
 pub mod secondaries;
 pub mod secondary_zones;
 pub mod sites;
+pub mod sso;
 pub mod sticky;
 pub mod takeover;
 pub mod traffic;

@@ -18,6 +18,7 @@ use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
 use crate::sites::SettledFailovers;
+use crate::sso::{Person, Provider};
 use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
 use crate::traffic::slow_start::SlowStarts;
@@ -165,6 +166,10 @@ state! {
         83 webhooks: Arc<Webhooks>, keep;
         /// The open incidents and the undelivered messages of each webhook.
         84 outboxes: Arc<Outboxes>, derived;
+        /// The OpenID Connect providers by name.
+        85 providers: Arc<BTreeMap<String, Arc<Provider>>>, keep;
+        /// The people who have signed in with a provider, by identity.
+        86 people: Arc<BTreeMap<String, Person>>, keep;
     }
 }
 

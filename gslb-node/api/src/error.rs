@@ -89,6 +89,7 @@ string_enum! {
         Identity = "identity",
         Declined = "declined",
         Failed = "failed",
+        ProviderUnavailable = "provider_unavailable",
     }
 }
 

@@ -158,7 +158,7 @@ mod tests {
              removed, behind, cannot_sign, quorum_reachable, node_unreachable, \
              no_quorum, no_leader, stopped, unsupported, \
              unknown_outcome, usage, context, file, unreachable, answer, identity, declined, \
-             failed",
+             failed, provider_unavailable",
         );
     }
 

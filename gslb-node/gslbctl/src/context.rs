@@ -78,6 +78,45 @@ impl Context {
         Self { path: out.join(FILE_NAME), fields }.save()
     }
 
+    /// Creates a context for `gslbctl login`, with a copy of the cluster's CA. Its files are named after `path`.
+    pub(super) fn for_sign_in(path: &Path, servers: &[String], ca: &Path) -> Result<Self> {
+        if path.exists() {
+            return Err(CtlError::Context(format!(
+                "{} exists: omit --server and --ca, or choose another --context",
+                path.display()
+            )));
+        }
+        let url = |server: &String| {
+            format!("https://{}", server.trim_start_matches("https://").trim_end_matches('/'))
+        };
+        let servers = Vec::from_iter(servers.iter().map(url));
+        if let Some(server) = servers.iter().find(|server| !is_server(server)) {
+            return Err(CtlError::Usage(format!(
+                "--server {server}: expected HOST:PORT, such as 10.0.0.1:8053"
+            )));
+        }
+        let beside = |extension| {
+            PathBuf::from(path.with_extension(extension).file_name().unwrap_or_default())
+        };
+        let fields = Fields {
+            servers,
+            ca: beside("ca.pem"),
+            token: Some(beside("token")),
+            ..Fields::default()
+        };
+        let context = Self { path: path.to_path_buf(), fields };
+        context.certificates("ca", &std::path::absolute(ca).unwrap_or_default())?;
+        let copy = context.resolve(&context.fields.ca);
+        let copied = fs::create_dir_all(context.dir()).and_then(|()| fs::copy(ca, &copy));
+        copied.map_err(|error| CtlError::unwritable(&copy, error))?;
+        context.save()?;
+        Ok(context)
+    }
+
+    pub(super) fn token_file(&self) -> Option<PathBuf> {
+        self.fields.token.as_ref().map(|path| self.resolve(path))
+    }
+
     /// Returns the path of the context file: `given` if set, and otherwise the default path of the current user.
     pub fn find(given: Option<&Path>) -> Result<PathBuf> {
         if let Some(path) = given {
@@ -143,8 +182,10 @@ impl Context {
             return Ok(Some(given.trim().to_owned()));
         }
         let path = self.resolve(path);
-        let text =
-            fs::read(&path).map(decode_text).map_err(|e| self.field_error("token", &path, e))?;
+        let advise = |error| format!("{error}. Run gslbctl login, or set GSLBCTL_TOKEN");
+        let text = fs::read(&path)
+            .map(decode_text)
+            .map_err(|e| self.field_error("token", &path, advise(e)))?;
         Ok(Some(text.trim().to_owned()))
     }
 

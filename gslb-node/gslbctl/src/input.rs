@@ -1,5 +1,7 @@
 //! Reads input files that have a size limit.
 
+use crate::CtlError;
+use gslb_model::document::input::decode_text;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
@@ -26,6 +28,18 @@ pub(crate) fn read_stream(stream: impl Read, max_bytes: u64) -> io::Result<Vec<u
 fn too_large(max_bytes: u64) -> io::Error {
     let message = format!("it is larger than the limit of {} MiB", max_bytes >> 20);
     io::Error::new(ErrorKind::FileTooLarge, message)
+}
+
+/// Reads a small text, such as a secret, from a file or from standard input for `-`. Removes surrounding white space.
+pub(crate) fn read_text(path: &Path) -> crate::Result<String> {
+    const FILE_BYTES_MAX: u64 = 1 << 20;
+    let bytes = match path == Path::new("-") {
+        true => read_stream(std::io::stdin(), FILE_BYTES_MAX),
+        false => read_file(path, FILE_BYTES_MAX),
+    };
+    let bytes = bytes
+        .map_err(|error| CtlError::File(format!("cannot read {}: {error}", path.display())))?;
+    Ok(decode_text(bytes).trim().to_owned())
 }
 
 #[cfg(test)]

@@ -57,6 +57,7 @@ pub mod session;
 mod shell;
 mod show;
 pub mod snapshot;
+mod sso;
 mod top;
 mod traffic;
 mod unsupported;

@@ -1,7 +1,7 @@
 //! The `gslbctl notify` commands, which manage the webhooks that announce incidents.
 
 use crate::change::SettingArgs;
-use crate::input::{read_file, read_stream};
+use crate::input::read_text;
 use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::unsupported::send_change;
@@ -14,10 +14,8 @@ use gslb_api::{
 };
 use gslb_identity::crypto::random;
 use gslb_model::AppId;
-use gslb_model::document::input::decode_text;
-use std::path::{Path, PathBuf};
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
+use std::path::PathBuf;
 
 commands! {
     /// Announce incidents to Slack, Mattermost or any other webhook.
@@ -89,16 +87,6 @@ fn new_secret() -> Result<String> {
     let mut key = [0; 32];
     random(&mut key).map_err(|error| CtlError::File(error.to_string()))?;
     Ok(format!("{WEBHOOK_SECRET_PREFIX}{}", BASE64.encode(&key)))
-}
-
-fn read_text(path: &Path) -> Result<String> {
-    let bytes = match path == Path::new("-") {
-        true => read_stream(std::io::stdin(), FILE_BYTES_MAX),
-        false => read_file(path, FILE_BYTES_MAX),
-    };
-    let bytes = bytes
-        .map_err(|error| CtlError::File(format!("cannot read {}: {error}", path.display())))?;
-    Ok(decode_text(bytes).trim().to_owned())
 }
 
 /// List the webhooks and their undelivered messages.

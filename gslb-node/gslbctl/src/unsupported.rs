@@ -18,6 +18,7 @@ pub(crate) fn new_change(change: &ChangeRequest) -> Option<&'static str> {
         ChangeRequest::Node(request) if request.witness => Some("`--witness`"),
         ChangeRequest::Invite(request) if request.witness => Some("`--witness`"),
         ChangeRequest::Webhook(_) | ChangeRequest::RemoveWebhook(_) => Some("`notify`"),
+        ChangeRequest::Provider(_) | ChangeRequest::ProviderRule(_) => Some("`sso`"),
         ChangeRequest::Shift(_) => Some("`shift`"),
         ChangeRequest::Confirm(_) => Some("`confirm`"),
         ChangeRequest::DefaultRules(_) => Some("`rule add-defaults`"),

@@ -11,13 +11,14 @@ use gslb_api::{
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::audit_retention::Limits;
+use gslb_state::sso::is_actor;
 use gslb_state::takeover::ConflictReason;
 use gslb_state::{Audit, AuditEntry, Drill, State};
 use std::sync::Arc;
 
 const LIMIT_MAX: usize = 10_000;
-/// Number of the newest records that are searched for those of one app.
-const SEARCHED_FOR_APP_MAX: usize = 50_000;
+/// Number of the newest records that are searched for those of one app or actor.
+const SEARCHED_MAX: usize = 50_000;
 
 /// `GET /v1/audit`: returns the audit trail, newest records last. Older records are read from this node's files.
 pub(crate) async fn audit(
@@ -30,14 +31,17 @@ pub(crate) async fn audit(
         None => 0,
         Some(text) => now_ms.saturating_sub(duration("since", text)?),
     };
+    let is_search = params.app.is_some() || params.actor.is_some();
     // With a filter, only one more record shows whether the list is cut. Without one, the record numbers do.
-    let extra = usize::from(params.since.is_some() || params.app.is_some());
+    let extra = usize::from(params.since.is_some() || is_search);
     let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX) + extra;
-    let searched = if params.app.is_some() { SEARCHED_FOR_APP_MAX } else { limit };
+    let searched = if is_search { SEARCHED_MAX } else { limit };
     let newest = |entries: &mut dyn DoubleEndedIterator<Item = AuditLine>| {
         let selected = entries.rev().take_while(|line| line.at_ms >= since_ms);
-        let selected =
-            selected.filter(|line| params.app.is_none() || line.app == params.app).take(limit);
+        let selected = selected.filter(|line| params.app.is_none() || line.app == params.app);
+        let selected = selected
+            .filter(|line| params.actor.as_ref().is_none_or(|it| is_actor(&line.actor, it)))
+            .take(limit);
         let mut lines: Vec<AuditLine> = selected.collect();
         lines.reverse();
         lines

@@ -244,7 +244,7 @@ fn print_next_steps(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
 fn print_lost_keys(zones: &[String], keys: &[String], o: Output) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
-        o.line(&format!("these keys for DNS updates or webhooks are lost: {keys}. Add them again (gslbctl key add, notify add), or restore"));
+        o.line(&format!("these keys for DNS updates or other services are lost: {keys}. Add them again (gslbctl key add, notify add, sso add), or restore"));
         o.line("again with --cluster-key, if you have the cluster.key that the cluster had then.");
     }
     if !zones.is_empty() {
@@ -286,9 +286,9 @@ fn seal_keys(
     };
     Arc::make_mut(&mut backup.state.tsig_keys)
         .retain(|name, key| reseal(name.to_string(), ClusterKey::TSIG_SECRET, &mut key.sealed));
-    Arc::make_mut(&mut backup.state.webhooks).retain(|name, it| {
-        reseal(format!("webhook {name}"), ClusterKey::WEBHOOK_SECRET, &mut it.sealed)
-    });
+    backup
+        .state
+        .update_service_secrets(|owner, sealed| reseal(owner, ClusterKey::SERVICE_SECRET, sealed));
     Ok((lost.iter().map(ToString::to_string).collect(), lost_keys))
 }
 

@@ -4,9 +4,10 @@ use super::error::{ApiError, Result};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use gslb_api::WhoReply;
 use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode};
 use gslb_consensus::raft::Origin;
-use gslb_state::{Caller, Grant, Role};
+use gslb_state::{Caller, Grant, Proof, Role};
 
 /// Extractor for the user or token that requests a change. It includes the origin of the request, which is recorded
 /// with the change. The caller's role is checked later, because the required role depends on the change.
@@ -78,7 +79,16 @@ pub(crate) struct Principal {
 impl Principal {
     /// Returns the key that identifies this caller in per-caller rate limits and queues.
     pub(crate) fn key(&self) -> String {
-        format!("{:?} {}", self.caller.proof, self.name)
+        match self.caller.proof {
+            // All sign-ins of an identity share one key.
+            Proof::Provider(_) => format!("Provider {}", self.name),
+            proof => format!("{proof:?} {}", self.name),
+        }
+    }
+
+    pub(crate) fn describe(self) -> WhoReply {
+        let (proof, grant) = (self.caller.to_string(), (&self.grant).into());
+        WhoReply { name: self.name, proof, from: self.caller.from, grant }
     }
 }
 
@@ -92,4 +102,13 @@ pub(crate) fn unauthorized(message: &str) -> ApiError {
 pub(crate) struct ChangeId {
     pub(crate) client: u128,
     pub(crate) seq: u64,
+}
+
+/// Details of an API connection that the listener adds to each request, in addition to the `Peer`.
+#[derive(Clone, Debug)]
+pub(crate) struct ConnectionInfo {
+    /// Remote IP address, without the port.
+    pub(crate) from: String,
+    /// First 16 hexadecimal digits of the SHA-256 hash of the client certificate. Empty without a certificate.
+    pub(crate) certificate: String,
 }

@@ -17,7 +17,7 @@ use crate::latency::LatencyTables;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
 use crate::{
     anycast, audit, backups, capacity, certificates, dns, dnssec, drills, emergency, geoip, health,
-    hosts, incidents, latency, probe_first, query_log, takeover, tsig, webhooks, zones,
+    hosts, incidents, latency, probe_first, query_log, sso, takeover, tsig, webhooks, zones,
 };
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
@@ -33,10 +33,10 @@ use std::sync::Arc;
 
 /// Maximum size of a request body other than a configuration, in bytes.
 const BODY_MAX: usize = 64 << 10;
-/// Maximum size of the body of a join request, in bytes.
+/// Maximum size of the body of a request to join or sign in, in bytes.
 const JOIN_BODY_MAX: usize = 8 << 10;
 
-/// Builds all routes of the operator API. Except for `/livez`, `/readyz` and `/join`, they require a caller that is
+/// Builds all routes of the operator API. Except for `/livez`, `/readyz`, `/join` and `/sign-in`, they require a caller that is
 /// authenticated by a token or by the `Peer` that [`super::serve_tls`] adds.
 pub(crate) fn operator_routes(control: Control) -> Router {
     let large = Router::new()
@@ -57,7 +57,7 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .layer(DefaultBodyLimit::max(BODY_MAX));
     for_known_callers(large.merge(apps).merge(files).merge(small), &control)
         .with_state(control.clone())
-        .merge(join_route(control.clone()))
+        .merge(anonymous_routes(control.clone()))
         .merge(liveness_routes(control))
         .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
         .method_not_allowed_fallback(async || {
@@ -127,6 +127,7 @@ fn small_body_routes() -> Router<Control> {
         .route("/v1/audit/verify", get(audit::routes::verify))
         .route("/v1/whoami", get(access::whoami))
         .route("/v1/users", get(access::users))
+        .route("/v1/providers", get(sso::settings::list))
         .route("/v1/tokens", get(access::tokens))
         .route("/v1/invites", get(joining::list).post(joining::put))
         .route("/v1/issuer", put(joining::put_issuer))
@@ -142,11 +143,15 @@ fn for_known_callers(routes: Router<Control>, control: &Control) -> Router<Contr
     routes.layer(from_fn_with_state(control.clone(), mark_removed))
 }
 
-/// Builds the `/join` route, for a node that has a token but no certificate yet. It is unauthenticated and
-/// rate-limited.
-fn join_route(control: Control) -> Router {
+/// Builds the routes for a node that has a token but no certificate yet, and for people who sign in. They are
+/// unauthenticated and rate-limited.
+fn anonymous_routes(control: Control) -> Router {
     Router::new()
         .route("/join", post(joining::join))
+        .route("/sign-in", get(sso::sign_in::providers))
+        .route("/sign-in/browser", post(sso::sign_in::browser))
+        .route("/sign-in/device", post(sso::sign_in::device))
+        .route("/sign-in/finish", post(sso::sign_in::finish))
         .layer(DefaultBodyLimit::max(JOIN_BODY_MAX))
         .layer(from_fn_with_state(control.clone(), limit_anonymous))
         .with_state(control)

@@ -25,6 +25,7 @@ use crate::incidents::Incidents;
 use crate::latency::LatencyTables;
 use crate::probe_first::ProbeFirst;
 use crate::query_log::QueryLogs;
+use crate::sso::Sso;
 use crate::zones::Zones;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -47,6 +48,7 @@ impl Control {
         let (context, metrics) = (Arc::clone(&features.context), features.metrics.clone());
         let reporting = Arc::clone(&features);
         let reports = Reports::new(Arc::clone(&context), move || own_report(&reporting));
+        let sso = Arc::new(Sso::new(Arc::clone(&context)));
         let clients = Arc::new(Clients::new(Arc::clone(&features)));
         metrics.attach(Box::new(FeatureMetrics {
             features: Arc::clone(&features),
@@ -58,6 +60,7 @@ impl Control {
                 context,
                 metrics,
                 throttle: Throttle::default(),
+                sso,
             }),
             changes: Arc::new(Changes::new(&features)),
             clients,
@@ -122,5 +125,6 @@ extractors! {
     Probes => features.probes,
     QueryLogs => features.dns.logs,
     Reports => reports,
+    Sso => authenticator.sso,
     Zones => features.zones,
 }

@@ -2,9 +2,9 @@
 
 use super::cluster_key::member_unable_to_decrypt;
 use crate::context::Context;
-use crate::tsig;
 use crate::tsig::keys::KeyRotation;
 use crate::webhooks::receiver::Receiver;
+use crate::{sso, tsig};
 use gslb_api::{ErrorCode, ImportedKey, Keys, RequestError};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_identity::{ClusterKey, Identity, IdentityError, ZoneKey};
@@ -12,6 +12,7 @@ use gslb_model::digest::unhex;
 use gslb_model::{AppId, DnsName, SigningAlgorithm};
 use gslb_state::State;
 use gslb_state::dnssec::{SealZoneKeys, Zsk};
+use gslb_state::sso::Provider;
 use gslb_state::webhooks::NewWebhook;
 use std::collections::BTreeSet;
 
@@ -50,6 +51,20 @@ impl Keys for KeyGenerator<'_> {
         let (receiver, host) = Receiver::new(url, key).map_err(RequestError::bad_request)?;
         let sealed = receiver.seal(&own_cluster_key(self.0)?).map_err(cannot_sign)?;
         Ok(NewWebhook { sealed, host, app })
+    }
+
+    fn seal_provider(
+        &self,
+        provider: Provider,
+        secrets: [Option<String>; 2],
+    ) -> Result<Provider, RequestError> {
+        sso::settings::check(&provider).map_err(RequestError::bad_request)?;
+        if secrets.iter().all(Option::is_none) {
+            return Ok(provider);
+        }
+        let sealed =
+            sso::settings::seal(&own_cluster_key(self.0)?, &secrets).map_err(cannot_sign)?;
+        Ok(Provider { sealed, ..provider })
     }
 
     fn next_key(

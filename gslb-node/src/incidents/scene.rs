@@ -31,7 +31,7 @@ impl Scene {
             }
             file.name(format!("a{app}.g.example"), format!("a{app}")).policy("first");
         }
-        let mut state = State { time_ms: START_MS, ..declared(&file.finish()) };
+        let mut state = State { time_ms: START_MS, index: 1, ..declared(&file.finish()) };
         let owners = Arc::make_mut(&mut Arc::make_mut(&mut state.apps).owners);
         for name in state.config.names.values() {
             let app: gslb_model::AppId = name.pool.as_str().parse().unwrap();

@@ -1,4 +1,4 @@
-//! The secrets of TSIG keys, encrypted with the cluster key. A rotation of that key also covers the webhooks.
+//! The secrets of TSIG keys, encrypted with the cluster key. A rotation of that key also covers other services.
 
 use crate::context::{ApiError, Context};
 use aws_lc_rs::hmac;
@@ -82,11 +82,10 @@ pub(crate) struct KeyRotation<'a> {
     pub(crate) next: &'a ClusterKey,
 }
 
-/// Returns the encrypted secrets of the TSIG keys and webhooks, each with its purpose.
+/// Returns the encrypted secrets of the TSIG keys and other services, each with its purpose.
 pub(crate) fn sealed_secrets(state: &State) -> impl Iterator<Item = (&'static str, &[u8])> {
-    let webhooks =
-        state.webhooks.values().map(|it| (ClusterKey::WEBHOOK_SECRET, it.sealed.as_slice()));
-    state.tsig_keys.values().map(|key| (PURPOSE, key.sealed.as_slice())).chain(webhooks)
+    let services = state.service_secrets().map(|(_, sealed)| (ClusterKey::SERVICE_SECRET, sealed));
+    state.tsig_keys.values().map(|key| (PURPOSE, key.sealed.as_slice())).chain(services)
 }
 
 /// Encrypts all these secrets under both the current and the next cluster key, so that a node with either key can
@@ -130,12 +129,12 @@ fn seal_all(
             .open(purpose, sealed)
             .map_or_else(|_| Ok(sealed.to_vec()), |secret| seal(purpose, &secret))
     };
-    let mut all = SealTsigKeys { sealed: [].into(), reason, webhooks: [].into() };
+    let mut all = SealTsigKeys { sealed: [].into(), reason, services: [].into() };
     for (name, key) in state.tsig_keys.iter() {
         all.sealed.insert(name.clone(), reseal(PURPOSE, &key.sealed)?);
     }
-    for (name, webhook) in state.webhooks.iter() {
-        all.webhooks.insert(name.clone(), reseal(ClusterKey::WEBHOOK_SECRET, &webhook.sealed)?);
+    for (owner, sealed) in state.service_secrets() {
+        all.services.insert(owner, reseal(ClusterKey::SERVICE_SECRET, sealed)?);
     }
     Ok(all)
 }

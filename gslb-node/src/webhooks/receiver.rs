@@ -1,21 +1,19 @@
 //! Checks and encrypts the URL of a webhook, and sends one request as the Standard Webhooks specification requires.
 
 use crate::context::Context;
-use crate::probe::TlsSettings;
+use crate::outbound;
 use aws_lc_rs::hmac;
 use data_encoding::BASE64;
-use gslb_identity::{ClusterKey, with_causes};
-use gslb_model::monitor::Allowed;
+use gslb_identity::ClusterKey;
+
 use gslb_state::webhooks::Webhook;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+
+use reqwest::StatusCode;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
-use reqwest::{Client, StatusCode, Url, redirect};
 use serde::{Deserialize, Serialize};
-use std::net::IpAddr;
-use std::sync::LazyLock;
+
 use std::time::Duration;
 
-const URL_LEN_MAX: usize = 2_048;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The secret part of a webhook. Its JSON form is stored, encrypted with the cluster key.
@@ -37,25 +35,20 @@ pub(super) enum Outcome {
 impl Receiver {
     /// Checks a URL, and returns the receiver and its host.
     pub(crate) fn new(text: &str, key: &[u8]) -> Result<(Self, String), String> {
-        let expected = "`url` must be an http:// or https:// URL";
-        let url = Url::parse(text).map_err(|error| format!("{expected}: {error}"))?;
-        let host =
-            url.host_str().filter(|_| ["http", "https"].contains(&url.scheme())).ok_or(expected)?;
-        if text.len() > URL_LEN_MAX || text.contains(char::is_whitespace) {
-            return Err(format!("`url` must be one word of at most {URL_LEN_MAX} bytes"));
-        }
-        host.trim_matches(['[', ']']).parse().into_iter().try_for_each(check_address)?;
-        Ok((Self { url: url.to_string(), key: key.to_vec() }, host.to_owned()))
+        let url = outbound::check_url(text, &["https", "http"])
+            .map_err(|reason| format!("`url`: {reason}"))?;
+        let host = url.host_str().unwrap_or_default().to_owned();
+        Ok((Self { url: url.to_string(), key: key.to_vec() }, host))
     }
 
     pub(crate) fn seal(&self, cluster: &ClusterKey) -> Result<Vec<u8>, String> {
         let secret = serde_json::to_vec(self).map_err(|error| error.to_string())?;
-        cluster.seal(ClusterKey::WEBHOOK_SECRET, &secret).map_err(|error| error.to_string())
+        cluster.seal(ClusterKey::SERVICE_SECRET, &secret).map_err(|error| error.to_string())
     }
 
     fn open(context: &Context, webhook: &Webhook) -> Option<Self> {
         let cluster = context.identity.cluster_key().ok().flatten()?;
-        serde_json::from_slice(&cluster.open(ClusterKey::WEBHOOK_SECRET, &webhook.sealed).ok()?)
+        serde_json::from_slice(&cluster.open(ClusterKey::SERVICE_SECRET, &webhook.sealed).ok()?)
             .ok()
     }
 
@@ -71,25 +64,13 @@ impl Receiver {
         timestamp_s: u64,
         body: &str,
     ) -> Result<reqwest::Response, String> {
-        static TLS: LazyLock<TlsSettings> = LazyLock::new(TlsSettings::default);
-        let describe = |error: reqwest::Error| match error.is_timeout() {
-            true => format!("no response within {} s", REQUEST_TIMEOUT.as_secs()),
-            false => with_causes(&error.without_url()),
-        };
-        // A proxy or a redirect would bypass the check of the address.
-        let client = Client::builder()
-            .no_proxy()
-            .redirect(redirect::Policy::none())
-            .dns_resolver(GuardedResolver);
-        let client = client.tls_backend_preconfigured(TLS.for_webhooks()?.as_ref().clone());
-        let client = client.user_agent(concat!("gslb-node/", env!("CARGO_PKG_VERSION")));
-        let request = client.timeout(REQUEST_TIMEOUT).build().map_err(describe)?.post(&self.url);
-        let request = request
+        let request = outbound::client(None, REQUEST_TIMEOUT)?
+            .post(&self.url)
             .header(CONTENT_TYPE, "application/json")
             .header("webhook-id", id)
             .header("webhook-timestamp", timestamp_s)
             .header("webhook-signature", self.signature(id, timestamp_s, body));
-        request.body(body.to_owned()).send().await.map_err(describe)
+        request.body(body.to_owned()).send().await.map_err(outbound::describe)
     }
 }
 
@@ -132,29 +113,6 @@ pub(super) fn describe_status(status: StatusCode) -> String {
     format!("HTTP {}", status.as_u16())
 }
 
-/// Refuses the addresses that a monitor may probe only with `allow`.
-fn check_address(address: IpAddr) -> Result<(), String> {
-    match Allowed::needed_for(address) {
-        Some(class) => {
-            Err(format!("requests to {address} are refused, because it is a {class} address"))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Resolves host names as the system does, and checks the very addresses to which the client then connects.
-struct GuardedResolver;
-
-impl Resolve for GuardedResolver {
-    fn resolve(&self, name: Name) -> Resolving {
-        Box::pin(async move {
-            let addresses = Vec::from_iter(tokio::net::lookup_host((name.as_str(), 0)).await?);
-            addresses.iter().try_for_each(|address| check_address(address.ip()))?;
-            Ok(Box::new(addresses.into_iter()) as Addrs)
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -163,7 +121,7 @@ mod tests {
     fn urls_pass_the_guards_for_probe_targets() {
         let host = |url: &str| Receiver::new(url, b"").map(|(_, host)| host);
         assert_eq!(host("https://user:secret@Chat.example/hooks/secret").unwrap(), "chat.example");
-        let longest = format!("http://a/{}", "x".repeat(URL_LEN_MAX - 9));
+        let longest = format!("http://a/{}", "x".repeat(outbound::URL_LEN_MAX - 9));
         assert!(host(&longest).is_ok());
         for (url, reason) in [
             ("http://169.254.169.254/secret", "metadata"),

@@ -14,4 +14,5 @@ mod moves;
 mod name_servers;
 mod observers;
 mod rolling_upgrades;
+mod single_sign_on;
 mod witness;

@@ -1,11 +1,12 @@
 //! Tests the behaviour that scripts rely on, and runs the samples in deploy/pipelines against a node.
 
+use crate::signer::Signer;
 use crate::traffic::{self, steers_to, www};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::{programs, tree};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -132,12 +133,16 @@ pub(super) fn token(cluster: &Cluster, role: &str) -> PathBuf {
     out
 }
 
-/// A checkout on a CI runner, with the tokens that the runner has as secrets.
+/// A checkout on a CI runner, with tokens for scripts and the signer of the ID tokens of jobs.
 struct Runner {
     checkout: PathBuf,
     viewer: String,
     operator: String,
+    signer: Signer,
 }
+
+const GITHUB: &str = "https://token.actions.githubusercontent.com";
+const GITLAB: &str = "https://gitlab.com";
 
 impl Runner {
     fn new(cluster: &Cluster) -> Self {
@@ -150,7 +155,24 @@ impl Runner {
             }
             fs::read_to_string(dir.join("token")).unwrap().trim().to_owned()
         });
-        Self { checkout, viewer, operator }
+        let signer = Signer::new("ci");
+        let keys = cluster.write("keys.json", signer.keys());
+        for (name, issuer, project, branch) in [
+            ("github", GITHUB, "repository_id", "environment=production"),
+            ("gitlab", GITLAB, "project_id", "ref_protected=true"),
+        ] {
+            cluster
+                .operator
+                .run(&format!("sso add {name} --issuer {issuer} --audience gslb --keys"), &[&keys]);
+            let add_rule = |rule| {
+                cluster
+                    .operator
+                    .run(&format!("sso add-rule {name} {rule} --claim {project}=4711"), &[])
+            };
+            add_rule("plan --role viewer".to_owned());
+            add_rule(format!("apply --role operator --claim {branch}"));
+        }
+        Self { checkout, viewer, operator, signer }
     }
 
     /// Runs a job's script with the variables from its pipeline file, plus those in `more`.
@@ -165,12 +187,25 @@ impl Runner {
         assert!(!script.is_empty(), "{file} has no job {job}");
         let mut bash = Command::new("bash");
         bash.args(["-euo", "pipefail", "-c", &script.join("\n")]).current_dir(&self.checkout);
-        for (name, value) in variables.iter().flat_map(|section| section.as_object().unwrap()) {
-            let value = value.as_str().unwrap();
-            let secrets =
-                [("GSLB_VIEWER_TOKEN", &self.viewer), ("GSLB_OPERATOR_TOKEN", &self.operator)];
-            let secret = secrets.iter().find(|(name, _)| value.contains(name));
-            bash.env(name, secret.map_or(value, |(_, token)| token));
+        let variables = variables.iter().filter_map(|section| section.as_object()).flatten();
+        bash.envs(variables.map(|(name, value)| (name, value.as_str().unwrap())));
+        if yaml["permissions"]["id-token"] == "write" {
+            let environment = &yaml["jobs"][job]["environment"];
+            let claims = json!({ "repository": "acme/dns", "repository_id": "4711", "environment": environment });
+            self.write(
+                "id-token",
+                &json!({ "value": self.signer.sign(GITHUB, &claims) }).to_string(),
+            );
+            let url = format!("file://{}/id-token?api-version=2.0", self.checkout.display());
+            bash.envs([
+                ("ACTIONS_ID_TOKEN_REQUEST_URL", url.as_str()),
+                ("ACTIONS_ID_TOKEN_REQUEST_TOKEN", "x"),
+            ]);
+        } else {
+            let (audience, is_protected) =
+                (&yaml["default"]["id_tokens"]["GSLBCTL_TOKEN"]["aud"], job != "plan");
+            let claims = json!({ "aud": audience, "project_path": "acme/dns", "project_id": "4711", "ref_protected": is_protected.to_string() });
+            bash.env("GSLBCTL_TOKEN", self.signer.sign(GITLAB, &claims));
         }
         let programs = programs::gslbctl();
         let path =
@@ -193,7 +228,7 @@ impl Runner {
 
 #[test]
 fn sample_jobs_plan_apply_and_drain() {
-    let Some(()) = programs::need(&["jq", "dig", "check-jsonschema"]) else { return };
+    let Some(()) = programs::need(&["jq", "curl", "dig", "check-jsonschema"]) else { return };
     let cluster = traffic::cluster(1);
     let runner = Runner::new(&cluster);
     for file in ["github-traffic.yml", "gitlab-ci.yml"] {
@@ -202,6 +237,11 @@ fn sample_jobs_plan_apply_and_drain() {
     for file in ["github-deploy.yml", "gitlab-ci.yml"] {
         deployment_clears_only_its_own_drain(&cluster, &runner, file);
     }
+    let actors = cluster.operator.run("audit --actor acme/dns --limit 100", &[]).out;
+    assert!(
+        actors.contains("acme/dns (github:4711)") && actors.contains("acme/dns (gitlab:4711)"),
+        "{actors}"
+    );
     let python = |token: &str| {
         let mut python = Command::new(programs::python_environment().join("bin/python3"));
         python.arg(sample("drain.py")).arg(format!("https://{}", cluster.nodes[0].api()));

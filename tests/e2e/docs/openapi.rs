@@ -468,7 +468,7 @@ fn openapi_document_matches_code() {
             "{method} {path} has the ID of another route"
         );
         tags.insert(tag(&path).to_owned());
-        if ["/join", "/livez", "/readyz"].contains(&path.as_str()) {
+        if ["/join", "/livez", "/readyz"].contains(&path.as_str()) || path.starts_with("/sign-in") {
             operation["security"] = json!([]);
         }
         if path == "/readyz" {

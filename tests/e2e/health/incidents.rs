@@ -83,7 +83,7 @@ fn a_lost_site_and_a_broken_app_are_shown_announced_and_kept() {
     let states = ["fra", "iad"]
         .map(|id| find(&status["regions"], "id", id))
         .map(|it| [&it["state"], &it["site_state"]]);
-    assert_eq!(json!(states), json!([["failing", "down"], ["failing", "up"]]));
+    assert_eq!(json!(states), json!([["failing", "down"], ["partial", "up"]]));
     assert!(!status["summary"].as_str().unwrap().contains("undo"), "{status}");
     let codes = ["", " --app pay", " --app wiki"]
         .map(|app| operator.attempt(&format!("status --check{app}"), &[]).code);

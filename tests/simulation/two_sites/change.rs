@@ -98,7 +98,7 @@ impl Credential {
         let name = self.name().to_owned();
         match self {
             Self::Admin | Self::User => {
-                Command::RemoveUser(RemoveUser { name, expect: None, reason })
+                Command::RemoveUser(RemoveUser { with_tokens: false, name, expect: None, reason })
             }
             Self::Token => Command::RemoveToken(RemoveToken { name, reason }),
             Self::TsigKey => {

@@ -133,14 +133,22 @@ pub fn from_conda(name: &str) -> String {
 /// The version of axe-core that checks the console. It is pinned, because a new version adds rules.
 pub const AXE_VERSION: &str = "4.14.1";
 
-/// Returns the directory in which `cargo verify` installs the npm package of axe-core.
-pub fn axe_directory() -> PathBuf {
-    target().0.join(format!("axe-core-{AXE_VERSION}"))
+/// The version of the OpenID Connect provider at which the tests sign in.
+pub const OIDC_PROVIDER_VERSION: &str = "9.16.1";
+
+/// Returns the directory in which `cargo verify` installs the npm packages.
+pub fn npm_directory() -> PathBuf {
+    target().0.join(format!("npm-{AXE_VERSION}-{OIDC_PROVIDER_VERSION}"))
 }
 
 /// Returns the absolute path of the axe-core script. [`need`] accepts it in place of a program.
 pub fn axe_script() -> String {
-    axe_directory().join("node_modules/axe-core/axe.min.js").display().to_string()
+    npm_directory().join("node_modules/axe-core/axe.min.js").display().to_string()
+}
+
+/// Returns the absolute path of the main module of oidc-provider. [`need`] accepts it in place of a program.
+pub fn oidc_provider() -> String {
+    npm_directory().join("node_modules/oidc-provider/lib/index.js").display().to_string()
 }
 
 /// A file that shows whether Knot's geoip module is installed. That package contains no program to search for.

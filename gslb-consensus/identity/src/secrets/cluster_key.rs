@@ -39,8 +39,10 @@ pub struct ClusterKey([u8; 32]);
 impl ClusterKey {
     /// The purpose label (associated data) with which the TSIG secrets for DNS updates are encrypted.
     pub const TSIG_SECRET: &str = "gslb tsig key 1";
-    /// The purpose of the URL and the signing key of a webhook.
-    pub const WEBHOOK_SECRET: &str = "gslb webhook 1";
+    /// The purpose of the secrets of webhooks and OpenID Connect providers.
+    pub const SERVICE_SECRET: &str = "gslb service secret 1";
+    /// The purpose of the token that a person gets by signing in.
+    pub const SIGN_IN: &str = "gslb sign-in 1";
 
     /// Name of the key file, in the cluster directory and in each node's identity directory.
     pub const FILE: &str = "cluster.key";

@@ -28,6 +28,7 @@ impl State {
                     "the token {actor} has ended or was removed"
                 )),
             },
+            Proof::Provider(sign_in) => self.grant_of_sign_in(actor, sign_in),
             Proof::AdminCertificate if user.is_none() => Ok(Grant::new(Role::Admin)),
             Proof::AdminCertificate | Proof::UserCertificate => {
                 user.and_then(|user| user.grant.clone()).ok_or_else(|| {

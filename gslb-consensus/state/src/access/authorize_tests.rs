@@ -118,7 +118,7 @@ fn user_certificate_needs_role_and_admin_is_revocable() {
     bench.done_as(Proof::AdminCertificate, "ann", weigh("fra", 1));
     let remove = |name: &str| {
         let (name, reason) = (name.to_owned(), "left".to_owned());
-        Command::RemoveUser(RemoveUser { name, expect: None, reason })
+        Command::RemoveUser(RemoveUser { with_tokens: false, name, expect: None, reason })
     };
     let own = bench.refused_as(Proof::AdminCertificate, "ann", remove("ann"));
     assert!(own.1.contains("another admin"), "{own:?}");

@@ -15,4 +15,5 @@ pub use put_token::PutToken;
 pub use put_user::PutUser;
 pub use remove_token::RemoveToken;
 pub use remove_user::RemoveUser;
+pub(crate) use users::check_name;
 pub use users::{Access, Grant, Role, Token, User};

@@ -4,6 +4,7 @@ use super::{PutUser, RemoveUser};
 use crate::command::change::{Sender, or_none};
 use crate::expiry::Expired;
 use crate::formats::optional;
+use crate::sso::identity_of;
 use crate::{Command, Feature, Generation, Reply, State};
 use gslb_model::limits::SCOPE_MAX;
 use gslb_model::{AppId, DnsName, RegionId};
@@ -142,7 +143,7 @@ impl Grant {
         self.role >= Role::Operator && !self.is_limited()
     }
 
-    pub(super) fn check(&self) -> Result<(), Reply> {
+    pub(crate) fn check(&self) -> Result<(), Reply> {
         if !self.apps.is_empty() && self.role != Role::Operator {
             refuse!(Invalid, "only an operator can be limited to apps");
         }
@@ -178,7 +179,7 @@ impl fmt::Display for Grant {
 }
 
 /// Checks that a user or token name is a lower-case DNS label, as in certificates.
-pub(super) fn check_name(name: &str) -> Result<(), Reply> {
+pub(crate) fn check_name(name: &str) -> Result<(), Reply> {
     let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     let fits = (1..=63).contains(&name.len()) && name.bytes().all(inner);
     if fits && !name.starts_with('-') && !name.ends_with('-') {
@@ -193,7 +194,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Reply> {
 /// Refuses to let a user reduce their own rights, because they could not undo a mistake.
 pub(super) fn check_not_own(name: &str, by: Sender<'_>) -> Result<(), Reply> {
     let by_certificate = by.caller.is_some_and(|caller| !caller.certificate.is_empty());
-    if by_certificate && by.name == name {
+    if (by_certificate && by.name == name) || identity_of(by.name) == Some(name) {
         refuse!(Invalid, "{name} cannot take rights from itself: another admin has to do it");
     }
     Ok(())
@@ -214,7 +215,7 @@ impl State {
         let (name, expect, reason) = (name.to_owned(), None, String::new());
         Some(match grant {
             Some(grant) => Command::PutUser(PutUser { name, grant, expect, reason }),
-            None => Command::RemoveUser(RemoveUser { name, expect, reason }),
+            None => Command::RemoveUser(RemoveUser { with_tokens: false, name, expect, reason }),
         })
     }
 

@@ -7,7 +7,7 @@ use crate::formats::released::commands::InLog;
 use crate::{
     Feature, Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
     audit_retention, config, dnssec, drill, emergency, generation, geoip, health, history, hosts,
-    joining, latency, nodes, records, safety, secondaries, secondary_zones, sites, takeover,
+    joining, latency, nodes, records, safety, secondaries, secondary_zones, sites, sso, takeover,
     traffic, tsig, webhooks,
 };
 use gslb_model::check::required_generation;
@@ -231,6 +231,10 @@ commands! {
     282 = SetWebhook(webhooks::SetWebhook): ADMINISTRATION cluster final reason;
     283 = QueueMessages(webhooks::QueueMessages): REPORT cluster final silent;
     284 = NoteDelivery(webhooks::NoteDelivery): REPORT cluster final silent;
+    285 = SetProvider(sso::SetProvider): ADMINISTRATION cluster final reason;
+    286 = SetProviderRule(sso::SetProviderRule): ADMINISTRATION cluster undo reason;
+    287 = NotePerson(sso::NotePerson): REPORT cluster final silent;
+    288 = RestorePerson(sso::RestorePerson): ADMINISTRATION cluster final reason;
     190 = SetSecondary(secondaries::SetSecondary): ADMINISTRATION cluster undo reason;
     191 = RaiseSerials(secondaries::RaiseSerials): REPORT cluster final silent;
     242 = AdvanceSerials(secondaries::AdvanceSerials): REPORT cluster final silent;

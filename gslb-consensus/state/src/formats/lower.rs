@@ -49,9 +49,15 @@ impl State {
         let loses_meanings = self.has(Feature::NewMeanings)
             && !to.has(Feature::NewMeanings)
             && !self.has_only_old_meanings();
+        let has_sign_ins = self
+            .audit
+            .entries
+            .iter()
+            .any(|it| matches!(it.caller.proof, crate::Proof::Provider(_)));
         let parts = [
             ("configuration", loses_meanings || required_generation(&self.config) > to),
             ("safety rules", rules.any(|command| command.generation() > to)),
+            ("audit records of sign-ins", has_sign_ins && !to.has(Feature::SingleSignOn)),
             ("roles", grants.any(|grant| grant.role.generation() > to)),
         ];
         parts.into_iter().filter_map(|(name, is_newer)| is_newer.then_some(name)).collect()

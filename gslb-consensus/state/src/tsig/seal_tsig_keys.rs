@@ -1,4 +1,4 @@
-//! Re-encrypts the secrets of all TSIG keys and webhooks when the cluster key is rotated.
+//! Re-encrypts the secrets of all TSIG keys and other services when the cluster key is rotated.
 
 use crate::command::change::{Change, Sender};
 use crate::formats::optional;
@@ -12,19 +12,20 @@ use std::sync::Arc;
 pub struct SealTsigKeys {
     pub sealed: BTreeMap<DnsName, Vec<u8>>,
     pub reason: String,
+    /// The new values of [`State::service_secrets`].
     #[serde(with = "optional")]
-    pub webhooks: BTreeMap<String, Vec<u8>>,
+    pub services: BTreeMap<String, Vec<u8>>,
 }
 
 impl Change for SealTsigKeys {
     fn summary(&self, _: Generation) -> String {
-        let webhooks = if self.webhooks.is_empty() { "" } else { " and webhooks" };
-        format!("keys for DNS updates{webhooks} re-encrypted for the new cluster key")
+        let services = if self.services.is_empty() { "" } else { " and other services" };
+        format!("keys for DNS updates{services} re-encrypted for the new cluster key")
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if state.tsig_keys.keys().any(|name| !self.sealed.contains_key(name))
-            || state.webhooks.keys().any(|name| !self.webhooks.contains_key(name))
+            || state.service_secrets().any(|(owner, _)| !self.services.contains_key(&owner))
         {
             refuse!(Conflict, "a key was added meanwhile: run the command again");
         }
@@ -33,11 +34,10 @@ impl Change for SealTsigKeys {
                 key.sealed.clone_from(sealed);
             }
         }
-        for (name, webhook) in Arc::make_mut(&mut state.webhooks) {
-            if let Some(sealed) = self.webhooks.get(name) {
-                webhook.sealed.clone_from(sealed);
-            }
-        }
+        state.update_service_secrets(|owner, sealed| {
+            self.services.get(&owner).into_iter().for_each(|new| sealed.clone_from(new));
+            true
+        });
         Ok(None)
     }
 }

@@ -141,7 +141,7 @@ mod tests {
             Command::SealTsigKeys(SealTsigKeys {
                 sealed,
                 reason: String::new(),
-                webhooks: [].into(),
+                services: [].into(),
             })
         };
         bench.refused_because(seal("other."), RefusalCode::Conflict, "meanwhile");

@@ -59,8 +59,8 @@ fn webhooks_are_limited_and_resealed() {
     }
     bench.refused_because(set("more", None), RefusalCode::Limit, "at most");
     let seal = |count: usize| {
-        let webhooks = (0..count).map(|number| (number.to_string(), vec![2])).collect();
-        Command::SealTsigKeys(SealTsigKeys { sealed: [].into(), reason: String::new(), webhooks })
+        let services = (0..count).map(|number| (format!("webhook {number}"), vec![2])).collect();
+        Command::SealTsigKeys(SealTsigKeys { sealed: [].into(), reason: String::new(), services })
     };
     bench.refused_because(seal(1), RefusalCode::Conflict, "meanwhile");
     bench.done(seal(WEBHOOKS_MAX));

@@ -10,8 +10,11 @@ mod traffic;
 mod zones;
 
 pub use access::audit_retention::AuditRetentionRequest;
+pub use access::provider::{
+    ProviderRequest, ProviderRuleRequest, RemoveProviderRequest, RemoveProviderRuleRequest,
+};
 pub use access::token::{NewToken, RemoveTokenRequest};
-pub use access::user::{RemoveUserRequest, UserRequest};
+pub use access::user::{RemoveUserRequest, RestoreUserRequest, UserRequest};
 pub use cluster::autopilot::AutopilotRequest;
 pub use cluster::invite::{InviteRequest, RemoveInviteRequest};
 pub use cluster::min_sites::MinSitesRequest;
@@ -49,6 +52,7 @@ use super::{ErrorBody, ErrorCode, ParentLine};
 use gslb_model::document::units::parse_ms;
 use gslb_model::{AppId, DnsName, SigningAlgorithm};
 use gslb_state::dnssec::Zsk;
+use gslb_state::sso::Provider;
 use gslb_state::webhooks::NewWebhook;
 use gslb_state::{LastChange, Proposal, Revision, State};
 use serde::{Deserialize, Serialize};
@@ -178,6 +182,21 @@ changes! {
         /// Revokes all permissions of a user.
         #[at(DELETE, "/v1/users/{name}")]
         RemoveUser(RemoveUserRequest),
+        /// Lets a removed identity of a provider sign in again.
+        #[at(POST, "/v1/users/{name}/restore")]
+        RestoreUser(RestoreUserRequest),
+        /// Adds or replaces an OpenID Connect provider.
+        #[at(PUT, "/v1/providers/{name}")]
+        Provider(ProviderRequest),
+        /// Removes an OpenID Connect provider, which ends its sign-ins.
+        #[at(DELETE, "/v1/providers/{name}")]
+        RemoveProvider(RemoveProviderRequest),
+        /// Gives a role to the holders of certain claims.
+        #[at(PUT, "/v1/provider-rules/{name}")]
+        ProviderRule(ProviderRuleRequest),
+        /// Removes a rule of a provider.
+        #[at(DELETE, "/v1/provider-rules/{name}")]
+        RemoveProviderRule(RemoveProviderRuleRequest),
         /// Creates a bearer token; only its hash is sent.
         #[at(POST, "/v1/tokens")]
         Token(NewToken),
@@ -306,6 +325,9 @@ pub trait Keys {
 
     /// Checks the URL of a webhook, and encrypts it together with the signing key.
     fn seal_webhook(&self, url: &str, key: &[u8], app: Option<AppId>) -> Result<NewWebhook>;
+
+    /// Checks the settings of a provider, and adds the encrypted secrets of its client and of the console's client.
+    fn seal_provider(&self, provider: Provider, secrets: [Option<String>; 2]) -> Result<Provider>;
 
     /// Generates the next key of a signed zone. `algorithm` defaults to the zone's current algorithm.
     fn next_key(&self, zone: &DnsName, algorithm: Option<SigningAlgorithm>) -> Result<Zsk>;

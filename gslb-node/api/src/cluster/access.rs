@@ -99,6 +99,9 @@ pub struct UsersReply {
     pub read: ReadLabel,
     /// All users in the replicated state. Admins whose role comes only from their certificate are not listed.
     pub users: Vec<UserLine>,
+    /// The people who have signed in with a provider. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub people: Vec<crate::PersonLine>,
 }
 
 /// A user of the API.

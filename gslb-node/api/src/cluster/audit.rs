@@ -18,6 +18,9 @@ pub struct AuditParams {
     /// Returns only the changes to this app's objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<AppId>,
+    /// Returns only the changes of this user, token, identity, email address or repository.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actor: Option<String>,
     /// The consistency level of the read.
     #[serde(default)]
     pub consistency: Consistency,
@@ -55,8 +58,8 @@ pub struct AuditLine {
     pub actor: String,
     /// The role that permitted the change. Empty if the cluster made the change itself.
     pub role: String,
-    /// The caller's authentication method: `certificate` followed by the first digits of its SHA-256, `token` or
-    /// `node`.
+    /// The caller's authentication method: `certificate` followed by the first digits of its SHA-256, `token`,
+    /// `provider` or `node`.
     pub proof: String,
     /// The caller's address. Empty if the caller was a node.
     pub from: String,

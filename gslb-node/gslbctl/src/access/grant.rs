@@ -15,7 +15,7 @@ fn role() -> impl TypedValueParser<Value = String> {
 
 #[derive(Debug, Args)]
 #[group(skip)]
-pub(super) struct GrantArgs {
+pub(crate) struct GrantArgs {
     /// The role of the user or token. A `reporter` can only run `latency report`.
     #[arg(long, ignore_case = true, value_parser = role())]
     pub role: String,
@@ -37,14 +37,14 @@ pub(super) struct GrantArgs {
 
 impl GrantArgs {
     /// Splits the arguments into the grant for the API request and the common settings arguments.
-    pub(super) fn into_parts(self) -> (GrantShape, SettingArgs) {
+    pub(crate) fn into_parts(self) -> (GrantShape, SettingArgs) {
         let Self { role, zone: zones, region: regions, app: apps, patterns: names, setting } = self;
         (GrantShape { role, zones, regions, apps, names }, setting)
     }
 }
 
 /// Formats a grant for display, such as "operator of region fra".
-pub(super) fn describe_grant(grant: &GrantShape) -> String {
+pub(crate) fn describe_grant(grant: &GrantShape) -> String {
     let limits = [
         ("zone", &grant.zones),
         ("region", &grant.regions),
@@ -62,7 +62,7 @@ pub(super) fn describe_grant(grant: &GrantShape) -> String {
 }
 
 /// Applies a change of permissions and waits until the nodes have applied it. With `--plan`, only previews the change.
-pub(super) async fn set_rights(
+pub(crate) async fn set_rights(
     session: &Session,
     change: &ChangeRequest,
     preview: Preview,

@@ -1,7 +1,7 @@
 //! Commands for users and tokens: their replicated roles, and the credentials that are issued to them.
 
 mod add_user;
-mod grant;
+pub(crate) mod grant;
 mod renew_user;
 pub(crate) mod tokens;
 mod users;
@@ -15,5 +15,6 @@ commands! {
         Renew(renew_user::Renew),
         List(users::List),
         Remove(users::Remove),
+        Restore(users::Restore),
     }
 }

@@ -1,4 +1,4 @@
-//! The `gslbctl user set`, `list` and `remove` commands.
+//! The `gslbctl user set`, `list`, `remove` and `restore` commands.
 
 use super::grant::{GrantArgs, describe_grant, set_rights};
 use crate::change::SettingArgs;
@@ -6,7 +6,7 @@ use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, RemoveUserRequest, UserRequest, UsersReply};
+use gslb_api::{ChangeRequest, RemoveUserRequest, RestoreUserRequest, UserRequest, UsersReply};
 use gslb_model::document::input::closest;
 
 /// Change the role of a user.
@@ -34,14 +34,21 @@ impl Set {
     }
 }
 
-/// Remove a user; all certificates of the user lose their permissions.
+/// Remove a user, which ends all certificates or sign-ins of that user.
 #[derive(Debug, Args)]
 #[command(after_help = "\
+The reply lists the tokens that have the user's name or that the user has created. An identity of a provider stays \
+blocked until `user restore`.
+
 Examples:
-  gslbctl user remove bo --reason \"left the team\"")]
+  gslbctl user remove bo --reason \"left the team\"
+  gslbctl user remove corp:00u1abc --with-tokens")]
 pub struct Remove {
-    /// The user's name.
+    /// The user's name, or an identity as shown by `user list`.
     name: String,
+    /// Remove the user's tokens too.
+    #[arg(long)]
+    with_tokens: bool,
     /// Fail unless the user's last change has this index, as shown by `user list`.
     #[arg(long, value_name = "INDEX")]
     expect: Option<u64>,
@@ -51,9 +58,9 @@ pub struct Remove {
 
 impl Remove {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { name, expect, setting: SettingArgs { reason, preview } } = self;
+        let Self { name, with_tokens, expect, setting: SettingArgs { reason, preview } } = self;
         let users: UsersReply = session.client()?.get("/v1/users", &()).await?;
-        let remove = RemoveUserRequest { name: name.clone(), expect, reason };
+        let remove = RemoveUserRequest { name: name.clone(), expect, reason, with_tokens };
         let change = ChangeRequest::RemoveUser(remove);
         set_rights(session, &change, preview).await?;
         if !preview.plan {
@@ -66,8 +73,15 @@ impl Remove {
 /// Warns if the removed user was not in the user list, because the name may be a typo. The name may still be correct,
 /// because admins who get their rights from a certificate are not listed.
 fn warn_if_unlisted(name: &str, users: &UsersReply, output: Output) {
-    if output.json || users.users.iter().any(|user| user.name == name) {
+    let is_person = users.people.iter().any(|person| person.identity == name);
+    if output.json || is_person || users.users.iter().any(|user| user.name == name) {
         return;
+    }
+    if name.contains(':') {
+        return output.paragraph(
+            Tone::Warn,
+            &format!("{name} was not listed: check the ID in gslbctl user list"),
+        );
     }
     let suggestion = closest(name, users.users.iter().map(|user| user.name.as_str()));
     let suggestion =
@@ -76,6 +90,32 @@ fn warn_if_unlisted(name: &str, users: &UsersReply, output: Output) {
         "{name} was not listed: this only revokes an admin certificate of that name{suggestion}"
     );
     output.paragraph(Tone::Warn, &warning);
+}
+
+/// Let a removed identity of a provider sign in again.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Earlier sign-ins stay ended. To restore a user with a certificate, run `user set`.
+
+Examples:
+  gslbctl user restore corp:00u1abc")]
+pub struct Restore {
+    /// The identity, as shown by `user list`.
+    name: String,
+    #[command(flatten)]
+    setting: SettingArgs,
+}
+
+impl Restore {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let Self { name, setting: SettingArgs { reason, preview } } = self;
+        set_rights(
+            session,
+            &ChangeRequest::RestoreUser(RestoreUserRequest { name, reason }),
+            preview,
+        )
+        .await
+    }
 }
 
 /// List the users and their roles.
@@ -108,6 +148,15 @@ impl List {
                 table.row(&[&user.name, &role, &user.changed, &utc(user.at_ms), &user.by]);
             }
             o.table(&table);
+            if !reply.people.is_empty() {
+                let mut people = Table::new(&["IDENTITY", "PERSON", "FIRST SIGN-IN"])
+                    .optional(&["FIRST SIGN-IN"]);
+                reply
+                    .people
+                    .iter()
+                    .for_each(|it| people.row(&[&it.identity, &it.label, &utc(it.since_ms)]));
+                o.table_below(&people);
+            }
             print_staleness(o, reply.revision, &reply.read);
         })
     }

@@ -38,6 +38,8 @@ use crate::shell::{Api, Completions, Man};
 use crate::show::status_check::CheckResult;
 use crate::show::{audit, events, explain, health, names, queries, region_loss, report, status};
 use crate::snapshot::{Restore, SnapshotCommand};
+use crate::sso::SsoCommand;
+use crate::sso::login::{Login, Logout};
 use crate::top::Top;
 use crate::traffic::{
     clear, drain, failback, force, overrides, pause_probes, set_weight, shift, unfreeze, weights,
@@ -152,6 +154,10 @@ commands! {
         #[command(subcommand)]
         Token(tokens::TokenCommand),
         Whoami(whoami::Whoami),
+        #[command(subcommand)]
+        Sso(SsoCommand),
+        Login(Login),
+        Logout(Logout),
         Audit(audit::Audit),
         #[command(subcommand, visible_alias = "backup")]
         Snapshot(SnapshotCommand),

@@ -17,7 +17,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("names, pools", "List steered names or pools, with their answers"),
             ("top, console", "Open the live view in the terminal or in a browser"),
             ("events, report", "Show a timeline of events; report availability"),
-            ("doctor", "Check ports, clocks, certificates and delegations"),
+            ("doctor, notify", "Check the setup; announce incidents to webhooks"),
         ],
     ),
     (
@@ -55,9 +55,9 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         "Cluster and access",
         &[
             ("cluster, node", "Create or take over a cluster; add and remove nodes"),
-            ("snapshot", "Save, inspect and restore backups"),
+            ("snapshot, audit", "Save and restore backups; show the audit trail"),
             ("user, token, whoami", "Manage users and API tokens; show your own role"),
-            ("audit, notify", "Show the audit trail; announce incidents to webhooks"),
+            ("login, logout, sso", "Sign in with a provider; manage providers"),
         ],
     ),
     (

@@ -71,7 +71,8 @@ async fn confirm_older(client: &Client, app: Option<AppId>) -> Result<Option<Str
     let consistency = Consistency::Linearizable;
     let history: HistoryReply =
         client.get("/v1/history", &HistoryParams { consistency, app: app.clone() }).await?;
-    let newest = AuditParams { limit: Some(AUDIT_SEARCHED), consistency, since: None, app };
+    let newest =
+        AuditParams { limit: Some(AUDIT_SEARCHED), consistency, since: None, app, actor: None };
     // The audit trail only adds the changes that cannot be undone, so continue if it is unavailable.
     let audit = client.get::<AuditReply>("/v1/audit", &newest).await;
     let records = audit.map(|audit| audit.entries).unwrap_or_default();

@@ -51,9 +51,13 @@ pub(super) fn cookie(port: u16, session: &str) -> String {
 }
 
 pub(super) fn session_cookie(headers: &HeaderMap, port: u16) -> Option<&str> {
-    let name = cookie(port, "");
+    cookie_value(headers, &cookie(port, ""))
+}
+
+/// Returns the rest of the cookie that starts with `start`.
+pub(super) fn cookie_value<'h>(headers: &'h HeaderMap, start: &str) -> Option<&'h str> {
     let mut cookies = headers.get(COOKIE)?.to_str().ok()?.split(';');
-    cookies.find_map(|cookie| cookie.trim().strip_prefix(&name))
+    cookies.find_map(|cookie| cookie.trim().strip_prefix(start))
 }
 
 /// The secrets that a browser must present to the local console.

@@ -19,6 +19,7 @@ mod open;
 mod pages;
 mod serve;
 mod sessions;
+mod sign_in;
 mod team;
 mod widgets;
 

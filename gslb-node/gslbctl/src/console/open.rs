@@ -26,7 +26,7 @@ pub struct OpenConsole {
     /// Print the URL instead of opening a browser.
     #[arg(long)]
     no_browser: bool,
-    /// Serve a team console on this address, over HTTPS; each user signs in with a token.
+    /// Serve a team console on this address, over HTTPS; each user signs in with a token or a provider.
     #[arg(
         long,
         value_name = "IP:PORT",

@@ -1,42 +1,39 @@
-//! The team console (`gslbctl console --listen`). Each user signs in with a token and has that token's role.
+//! The team console (`gslbctl console --listen`). Each user signs in, and has that user's own role.
 
 use super::filter::encode_query;
-use super::frame::{Failure, Page, render};
-use super::guard::{add_security_headers, cookie, secret, session_cookie};
+use super::frame::Failure;
+use super::guard::{add_security_headers, session_cookie};
 use super::open::Opened;
-use super::serve::{Console, assets, pages};
-use super::sessions::{SESSION_LIFETIME, Session, Sessions};
+use super::serve::assets;
+use super::sessions::Sessions;
+use super::sign_in;
 use crate::client::Client;
 use crate::context::Context;
 use crate::print::Output;
 use crate::{CtlError, Result};
-use askama::Template;
-use axum::extract::{Query, Request, State};
-use axum::http::header::{HOST, HeaderName, LOCATION, ORIGIN, SET_COOKIE};
+
+use axum::extract::{Request, State};
+use axum::http::header::{HOST, HeaderName, ORIGIN};
 use axum::http::{Extensions, HeaderMap, Method, StatusCode};
 use axum::middleware::{self, from_fn};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use axum::{Extension, Form, Router};
-use gslb_api::{ErrorCode, WhoReply};
-use gslb_listener::{Queues, source_of};
+use axum::{Extension, Router};
+
+use gslb_listener::Queues;
 use gslb_sync::IgnorePoison;
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use serde::Deserialize;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tokio::time::sleep;
+
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
-
-/// The delay after a failed sign-in. Attempts from one source address run one at a time, which limits guessing.
-const FAILED_SIGN_IN_DELAY: Duration = Duration::from_secs(1);
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
@@ -59,18 +56,20 @@ fn tls(certificate: &Path, key: &Path) -> Result<ServerConfig> {
     Ok(config)
 }
 
-struct Team {
+pub(super) struct Team {
     /// The context with the cluster's servers and CA, but without credentials.
-    context: Context,
-    port: u16,
-    sessions: Sessions,
+    pub(super) context: Context,
+    /// A client without credentials, for signing in.
+    pub(super) anonymous: Client,
+    pub(super) port: u16,
+    pub(super) sessions: Sessions,
     /// The queues that serialize sign-in attempts per source address.
-    attempts: Queues<IpAddr>,
+    pub(super) attempts: Queues<IpAddr>,
 }
 
 /// The peer address of a request's connection.
 #[derive(Clone, Copy)]
-struct PeerAddress(IpAddr);
+pub(super) struct PeerAddress(pub(super) IpAddr);
 
 /// Serves the team console over HTTPS on `listen`, with the given certificate and key files.
 pub(super) async fn serve(
@@ -87,13 +86,14 @@ pub(super) async fn serve(
     let address = listener.local_addr().map_err(failed)?;
     let team = Team {
         context: context.without_identity(),
+        anonymous: Client::new(&context.without_identity())?,
         port: address.port(),
         sessions: Sessions::default(),
         attempts: Queues::default(),
     };
     output.show(&Opened { address: format!("https://{address}") }, |o| {
         o.line(&format!("https://{address}"));
-        o.line("Each person signs in with a token. Ctrl-C ends the console.");
+        o.line("Each person signs in with a token or a provider. Ctrl-C ends the console.");
     })?;
     let (_running, stop) = watch::channel(false);
     let acceptor = TlsAcceptor::from(tls);
@@ -111,11 +111,10 @@ pub(super) async fn serve(
 
 fn routes(team: Arc<Team>) -> Router {
     Router::new()
-        .route(
-            "/sign-in",
-            get(async |Query(next): Query<Next>| sign_in_page(&next, None)).post(sign_in),
-        )
-        .route("/sign-out", post(sign_out))
+        .route("/sign-in", get(sign_in::page).post(sign_in::with_token))
+        .route("/sign-in/{provider}", get(sign_in::with_provider))
+        .route("/callback", get(sign_in::callback))
+        .route("/sign-out", post(sign_in::sign_out))
         .fallback(page)
         .merge(assets())
         .layer(from_fn(guard))
@@ -147,7 +146,7 @@ fn is_read_or_same_origin(method: &Method, headers: &HeaderMap) -> bool {
 }
 
 /// Returns the client's IP address, followed by the proxy's address if the request has `X-Forwarded-For`.
-fn client_address(from: IpAddr, headers: &HeaderMap) -> String {
+pub(super) fn client_address(from: IpAddr, headers: &HeaderMap) -> String {
     let last =
         headers.get(X_FORWARDED_FOR).and_then(|value| value.to_str().ok()?.rsplit(',').next());
     let client = last.and_then(|last| last.trim().parse::<IpAddr>().ok());
@@ -176,82 +175,4 @@ async fn page(
     let next = [("next", if is_read { path.as_str() } else { "/" })];
     let query = encode_query(next);
     Redirect::to(&format!("/sign-in?{query}")).into_response()
-}
-
-/// The page to redirect to after signing in.
-#[derive(Default, Deserialize)]
-struct Next {
-    #[serde(default)]
-    next: String,
-}
-
-impl Next {
-    /// Returns the redirect target if it is a page of this console, and `/` otherwise. This prevents open redirects.
-    fn path(&self) -> &str {
-        let is_own = self.next.starts_with('/')
-            && !self.next.starts_with("//")
-            && !self.next.starts_with("/live")
-            && self.next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-        if is_own { &self.next } else { "/" }
-    }
-}
-
-#[derive(Template)]
-#[template(path = "sign_in.html")]
-struct SignInPage<'p> {
-    next: &'p str,
-    wrong: Option<String>,
-}
-
-fn sign_in_page(next: &Next, error: Option<String>) -> Page {
-    render(&SignInPage { next: next.path(), wrong: error })
-}
-
-#[derive(Deserialize)]
-struct Token {
-    token: String,
-    #[serde(flatten)]
-    next: Next,
-}
-
-async fn sign_in(
-    State(team): State<Arc<Team>>,
-    Extension(PeerAddress(from)): Extension<PeerAddress>,
-    headers: HeaderMap,
-    Form(given): Form<Token>,
-) -> Result<Response, Failure> {
-    let token = given.token.trim();
-    let client = Client::new(&team.context)?.with_token(token);
-    let user_address = client.user_address();
-    *user_address.lock().ignore_poison() = Some(client_address(from, &headers));
-    let attempt = team.attempts.turn(source_of(from)).await;
-    let who = client.get::<WhoReply>("/v1/whoami", &()).await;
-    let who = match who {
-        Ok(who) => who,
-        Err(error) => match error.body() {
-            body if body.code == ErrorCode::Unreachable => return Err(error.into()),
-            body => {
-                sleep(FAILED_SIGN_IN_DELAY).await;
-                let page = sign_in_page(&given.next, Some(body.message))?;
-                return Ok((StatusCode::FORBIDDEN, page).into_response());
-            }
-        },
-    };
-    drop(attempt);
-    let id = secret()?;
-    let (now, user) = (Instant::now(), who.name.clone());
-    let until = now + SESSION_LIFETIME;
-    let console = Console::new(client, who, Some(until));
-    let pages = pages().with_state(Arc::new(console));
-    team.sessions.add(id.clone(), Session { user, user_address, pages, expires_at: until }, now);
-    let cookie = cookie(team.port, &id) + "; Path=/; HttpOnly; SameSite=Strict; Secure";
-    Ok((StatusCode::SEE_OTHER, [(SET_COOKIE, cookie), (LOCATION, given.next.path().to_owned())])
-        .into_response())
-}
-
-async fn sign_out(State(team): State<Arc<Team>>, headers: HeaderMap) -> Redirect {
-    if let Some(id) = session_cookie(&headers, team.port) {
-        team.sessions.end(id);
-    }
-    Redirect::to("/sign-in")
 }

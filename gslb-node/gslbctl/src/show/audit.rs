@@ -36,6 +36,9 @@ pub struct Audit {
     /// Show only the changes to this app's objects.
     #[arg(long)]
     app: Option<AppId>,
+    /// Show only the changes of this user, token, identity, email address or repository.
+    #[arg(long)]
+    actor: Option<String>,
     /// Show the newest N changes; at most 10000.
     #[arg(long, alias = "last", value_name = "N", default_value_t = 20)]
     limit: usize,
@@ -59,8 +62,13 @@ impl Audit {
             return command.run(session).await;
         }
         let consistency = self.read.params().consistency;
-        let params =
-            AuditParams { since: self.since, limit: Some(self.limit), consistency, app: self.app };
+        let params = AuditParams {
+            since: self.since,
+            limit: Some(self.limit),
+            consistency,
+            app: self.app,
+            actor: self.actor,
+        };
         let reply: AuditReply = session.client()?.get("/v1/audit", &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.entries));

@@ -144,6 +144,8 @@ async fn already_removed_note(
         Command::RemoveInvite(remove) => Some(Removal::ExpiredInvite(&remove.name)),
         Command::SetTsigKey(set) if set.key.is_none() => None,
         Command::SetWebhook(set) if set.webhook.is_none() => None,
+        Command::SetProvider(set) if set.provider.is_none() => None,
+        Command::SetProviderRule(set) if set.rule.is_none() => None,
         Command::SetSecondary(set) if set.secondary.is_none() => None,
         Command::SetRule(set) if set.rule.is_none() => None,
         // A confirmation removes the pending rollback.

@@ -2,20 +2,16 @@
 
 use crate::context::{Principal, Read};
 use axum::{Extension, Json};
-use gslb_api::{GrantShape, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
+use gslb_api::{GrantShape, PersonLine, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
 use gslb_model::document::input::closest;
+use gslb_state::access::RemoveUser;
 use gslb_state::command::{PutToken, PutUser};
+use gslb_state::sso::{Person, SetProviderRule};
 use gslb_state::{Command, State, Token, User};
 
 /// `GET /v1/whoami`: returns the caller's identity and permissions.
 pub(crate) async fn whoami(Extension(principal): Extension<Principal>) -> Json<WhoReply> {
-    let proof = principal.caller.to_string();
-    Json(WhoReply {
-        name: principal.name,
-        proof,
-        from: principal.caller.from,
-        grant: (&principal.grant).into(),
-    })
+    Json(principal.describe())
 }
 
 /// `GET /v1/users`: lists the users and their roles.
@@ -26,7 +22,17 @@ pub(crate) async fn users(Read { state, read }: Read) -> Json<UsersReply> {
         UserLine { name: name.clone(), grant, changed, by, at_ms }
     };
     let users = state.access.users.iter().map(line).collect();
-    Json(UsersReply { revision: state.revision(), read, users })
+    let person = |(identity, person): (&String, &Person)| PersonLine {
+        identity: identity.clone(),
+        label: person.label.clone(),
+        since_ms: person.since_ms,
+    };
+    Json(UsersReply {
+        revision: state.revision(),
+        read,
+        users,
+        people: state.people.iter().map(person).collect(),
+    })
 }
 
 /// `GET /v1/tokens`: lists the bearer tokens, without their hashes.
@@ -40,12 +46,37 @@ pub(crate) async fn tokens(Read { state, read }: Read) -> Json<TokensReply> {
     Json(TokensReply { revision, read, time_ms, tokens })
 }
 
+/// Returns notes about the tokens of a user who is to be removed, and about identities that may be the same person.
+fn removal_notes(state: &State, RemoveUser { name, with_tokens, .. }: &RemoveUser) -> Vec<String> {
+    let tokens = Vec::from_iter(state.tokens_of(name)).join(", ");
+    let tokens = match with_tokens {
+        _ if tokens.is_empty() => None,
+        true => Some(format!("this also removes the tokens {tokens}")),
+        false => Some(format!(
+            "these tokens have the name of {name} or were created by that user, and still work: {tokens}. To remove \
+             them, repeat the command with --with-tokens"
+        )),
+    };
+    let is_namesake = |(identity, person): &(&String, &Person)| {
+        person.label.split('@').next().is_some_and(|start| start.eq_ignore_ascii_case(name))
+            && !state.access.users.contains_key(*identity)
+    };
+    let namesakes = state.people.iter().filter(is_namesake);
+    let namesakes = namesakes.map(|(identity, it)| {
+        format!("{} can still sign in: gslbctl user remove {identity}", it.label)
+    });
+    tokens.into_iter().chain(namesakes).collect()
+}
+
 /// Returns a note for each region or zone of a grant that is not in the configuration, and suggests a similar name.
 pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<String> {
-    let (Command::PutUser(PutUser { grant, .. }) | Command::PutToken(PutToken { grant, .. })) =
-        command
-    else {
-        return Vec::new();
+    let grant = match command {
+        Command::PutUser(PutUser { grant, .. }) | Command::PutToken(PutToken { grant, .. }) => {
+            grant
+        }
+        Command::SetProviderRule(SetProviderRule { rule: Some(rule), .. }) => &rule.grant,
+        Command::RemoveUser(remove) => return removal_notes(state, remove),
+        _ => return Vec::new(),
     };
     let (config, mut notes) = (&state.config, Vec::new());
     let mut note_unknown = |kind: &str, name: &str, known: &mut dyn Iterator<Item = String>| {

@@ -2,12 +2,12 @@
 
 use super::nodes::missing_node_id;
 use crate::certificates::issuing::{issuing_key, joining_origin, sign_granted};
+use crate::context::caller::ConnectionInfo;
 use crate::context::caller::unauthorized;
 use crate::context::{ApiError, Body, Context, Operator, Read, Result};
 use crate::control::admission::propose;
 use crate::control::changes::Changes;
 use crate::control::changes::make::change;
-use crate::control::http::authenticate::ConnectionInfo;
 use crate::control::http::token::find_invite;
 use crate::dnssec::key_generation::{is_allowed_next_key, seal_for_both};
 use crate::tsig;

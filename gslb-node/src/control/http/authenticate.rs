@@ -9,10 +9,12 @@
 
 use super::limits::{ANONYMOUS_LIMIT, AUTHENTICATED_LIMIT, Bucket, Throttle, cost};
 use super::token;
+use crate::context::caller::ConnectionInfo;
 use crate::context::caller::unauthorized;
 use crate::context::error::{ApiError, Result};
 use crate::context::{Context, Principal};
 use crate::dns::server::Dns;
+use crate::sso::{Sso, is_sso_token};
 use crate::telemetry::Metrics;
 use axum::extract::Request;
 use axum::http::header::AUTHORIZATION;
@@ -55,20 +57,12 @@ const XDP_PATH: &str = "/v1/node/xdp";
 const WITNESS_PATHS: [&str; 5] =
     ["/v1/node", "/v1/nodes", "/v1/whoami", "/v1/audit/verify", "/metrics"];
 
-/// Details of an API connection that the listener adds to each request, in addition to the [`Peer`].
-#[derive(Clone, Debug)]
-pub(crate) struct ConnectionInfo {
-    /// Remote IP address, without the port.
-    pub(crate) from: String,
-    /// First 16 hexadecimal digits of the SHA-256 hash of the client certificate. Empty without a certificate.
-    pub(crate) certificate: String,
-}
-
 /// The state of authentication: the rate limit of each caller, and the counter of refused sign-ins.
 pub(crate) struct Authenticator {
     pub(crate) context: Arc<Context>,
     pub(crate) metrics: Metrics,
     pub(crate) throttle: Throttle,
+    pub(crate) sso: Arc<Sso>,
 }
 
 /// Middleware that authenticates the caller, applies its rate limit and adds its [`Principal`] to the request.
@@ -87,10 +81,14 @@ pub(crate) async fn identify(
     }
     let peer = request.extensions().get::<Peer>().cloned();
     let refused = observer_refusal(&authenticator.context, &request, peer.as_ref());
-    let authenticated = refused.map_or_else(
-        || authenticate(&authenticator.context, peer, connection, request.headers()),
-        Err,
-    );
+    let authenticated =
+        match (refused, bearer_token(request.headers()).filter(|token| is_sso_token(token))) {
+            (Some(error), _) => Err(error),
+            (None, Some(token)) => authenticator.sso.authenticate(token, from.clone()).await,
+            (None, None) => {
+                authenticate(&authenticator.context, peer, connection, request.headers())
+            }
+        };
     if let Err(error) = &authenticated {
         authenticator.metrics.refused(error.body.code.as_str());
         // Failed sign-ins have their own bucket, so that they cannot lock out an authenticated caller at the same
@@ -193,6 +191,11 @@ fn refuse_on_witness(context: &Context, request: &Request) -> Result<()> {
     Err(ApiError::witness(&members))
 }
 
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
 /// Authenticates the caller. A bearer token takes precedence over a client certificate, because a token is sent
 /// deliberately.
 fn authenticate(
@@ -210,10 +213,8 @@ fn authenticate(
         grant: Grant::new(Role::Viewer),
         node: Some(id),
     };
-    if let Some(value) = headers.get(AUTHORIZATION) {
-        let text = value.to_str().ok().and_then(|text| text.split_once(' '));
-        let bearer = text.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-        let found = bearer.and_then(|(_, text)| token::find(&state.access, text.trim()));
+    if headers.contains_key(AUTHORIZATION) {
+        let found = bearer_token(headers).and_then(|text| token::find(&state.access, text));
         let (name, token) = found.ok_or_else(|| {
             unauthorized("this token is not known here: it is mistyped, expired or revoked")
         })?;

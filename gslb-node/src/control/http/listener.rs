@@ -1,6 +1,6 @@
 //! The API listeners, which accept connections and identify the client of each TLS connection.
 
-use super::authenticate::ConnectionInfo;
+use crate::context::caller::ConnectionInfo;
 use axum::Router;
 use axum::http::Extensions;
 use gslb_identity::Identity;

@@ -50,6 +50,10 @@ POST /v1/overrides {"target":"192.0.2.11","kind":"drain","for":"1h","reason":"x"
 DELETE /v1/overrides/{web-iad-1}
 PUT /v1/place-data {"files":[]}
 PUT /v1/place-data/files/{HASH} x
+PUT /v1/provider-rules/{r} {"provider":"p","claims":{"sub":"x"},"grant":{"role":"admin"}}
+DELETE /v1/provider-rules/{r}?provider=p
+PUT /v1/providers/{p} {"issuer":"https://id.example","audience":"gslb"}
+DELETE /v1/providers/{p}
 POST /v1/pulses/{pay-fra}
 PUT /v1/records/{x.shop.g.example} {"type":"A","data":["192.0.2.7"]}
 DELETE /v1/records/{x.shop.g.example}
@@ -67,6 +71,7 @@ DELETE /v1/tokens/{t}
 POST /v1/upgrade/finish {}
 PUT /v1/users/{team} {"grant":{"role":"operator"}}
 DELETE /v1/users/{other}
+POST /v1/users/{p:x}/restore {}
 PUT /v1/webhooks/{w} {"url":"http://127.0.0.1:1/","secret":"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=","app":"shop"}
 DELETE /v1/webhooks/{w}
 POST /v1/webhooks/{w}/test
@@ -76,10 +81,13 @@ POST /v1/zones/{g.example}/accept {}
 POST /v1/zones/{g.example}/retransfer {}
 "#;
 
-/// The other operations besides `GET`. They change nothing, need a token to join, or act on single changes of which
+/// The other operations besides `GET`. They change nothing, need a token to join or a code to sign in, or act on single changes of which
 /// this cluster has none.
-const OTHERS: [&str; 4] = [
+const OTHERS: [&str; 7] = [
     "POST /join",
+    "POST /sign-in/browser",
+    "POST /sign-in/device",
+    "POST /sign-in/finish",
     "POST /v1/plan",
     "POST /v1/place-data/diff",
     "POST /v1/emergency-changes/{}/acknowledge",

@@ -1,7 +1,7 @@
 //! Tests of invites, the issuing key, and the rate limit on guessing invite tokens.
 
 use super::test_node::TestNode;
-use crate::control::http::authenticate::ConnectionInfo;
+use crate::context::caller::ConnectionInfo;
 use axum::body::Body;
 use axum::http::Request;
 use gslb_identity::{Authority, ClusterKey, NodeKey, token};

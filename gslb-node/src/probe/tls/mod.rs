@@ -66,8 +66,11 @@ impl TlsSettings {
         self.client_config(options, Alpn::Dns)
     }
 
-    pub(crate) fn for_webhooks(&self) -> Result<Arc<ClientConfig>, String> {
-        self.client_config(&TlsOptions::default(), Alpn::Http1)
+    pub(crate) fn for_services(&self, ca: Option<&str>) -> Result<Arc<ClientConfig>, String> {
+        self.client_config(
+            &TlsOptions { ca: ca.map(str::to_owned), ..TlsOptions::default() },
+            Alpn::Http1,
+        )
     }
 
     /// Returns the TLS configuration for a check, which trusts the monitor's own `ca`, the system's CAs, or any
@@ -130,7 +133,7 @@ fn settings(key: &Key) -> Result<ClientConfig, String> {
 
 /// Parses a PEM file. Returns its certificates both as trust anchors and as a list for exact matching.
 fn own_roots(pem: &str) -> Result<(RootCertStore, Vec<CertificateDer<'static>>), String> {
-    let broken = |reason: &dyn Display| format!("cannot use the monitor's `ca`: {reason}");
+    let broken = |reason: &dyn Display| format!("cannot use `ca`: {reason}");
     let (mut roots, mut known) = (RootCertStore::empty(), Vec::new());
     for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
         let certificate = certificate.map_err(|error| broken(&error))?;
@@ -138,7 +141,7 @@ fn own_roots(pem: &str) -> Result<(RootCertStore, Vec<CertificateDer<'static>>),
         known.push(certificate);
     }
     if roots.is_empty() {
-        return Err("the monitor's `ca` contains no certificate".to_owned());
+        return Err("`ca` contains no certificate".to_owned());
     }
     Ok((roots, known))
 }
@@ -172,7 +175,7 @@ mod tests {
         };
         assert!(config_for(Some("nothing")).unwrap_err().contains("contains no certificate"));
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        assert!(config_for(Some(broken)).unwrap_err().contains("cannot use the monitor's `ca`"));
+        assert!(config_for(Some(broken)).unwrap_err().contains("cannot use `ca`"));
         assert!(config_for(None).is_ok());
     }
 }

@@ -15,7 +15,8 @@ fn access_commands_match_golden_bytes() {
     let (name, reason) = ("bo".to_owned(), "x".to_owned());
     let remove = RemoveToken { name: name.clone(), reason: reason.clone() };
     golden(Command::RemoveToken(remove), 24, b"\x02bo\x01x");
-    let remove = RemoveUser { name: name.clone(), expect: None, reason: reason.clone() };
+    let remove =
+        RemoveUser { with_tokens: false, name: name.clone(), expect: None, reason: reason.clone() };
     golden(Command::RemoveUser(remove), 22, b"\x02bo\x00\x01x");
     let put = PutUser {
         name: name.clone(),

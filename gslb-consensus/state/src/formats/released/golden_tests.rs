@@ -177,7 +177,12 @@ fn commands_on_rights() -> BTreeMap<u16, Proposal> {
         expect: Some(300),
         reason: reason.clone(),
     };
-    let remove_user = RemoveUser { name: name.clone(), expect: Some(300), reason: reason.clone() };
+    let remove_user = RemoveUser {
+        with_tokens: false,
+        name: name.clone(),
+        expect: Some(300),
+        reason: reason.clone(),
+    };
     let put_token = PutToken {
         name: name.clone(),
         sha256: [9; 32],

@@ -94,7 +94,7 @@ fn sides_with_revocations() -> [Bench; 2] {
     old.done(tsig_key("used", Some("replaced")));
     let resealed = new.state.tsig_keys.keys().map(|name| (name.clone(), b"resealed".to_vec()));
     new.done(Command::SealTsigKeys(SealTsigKeys {
-        webhooks: [].into(),
+        services: [].into(),
         sealed: resealed.collect(),
         reason: String::new(),
     }));

@@ -104,7 +104,12 @@ fn remove_node(id: u64) -> Command {
 }
 
 fn remove_user(name: &str) -> Command {
-    Command::RemoveUser(RemoveUser { name: name.to_owned(), expect: None, reason: String::new() })
+    Command::RemoveUser(RemoveUser {
+        with_tokens: false,
+        name: name.to_owned(),
+        expect: None,
+        reason: String::new(),
+    })
 }
 
 fn token(name: &str, secret: &str, for_ms: Option<u64>) -> Command {

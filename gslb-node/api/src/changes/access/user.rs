@@ -4,6 +4,7 @@ use crate::GrantShape;
 use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::Command;
 use gslb_state::command::{PutUser, RemoveUser};
+use gslb_state::sso::RestorePerson;
 use serde::{Deserialize, Serialize};
 
 /// A request to assign a role to a user.
@@ -43,11 +44,39 @@ pub struct RemoveUserRequest {
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
+    /// Whether to remove the tokens that have the user's name or that the user has created.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_tokens: bool,
 }
 
 impl RemoveUserRequest {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        let Self { name, expect, reason, with_tokens } = self;
+        let people = &context.state.people;
+        if let Some((identity, _)) =
+            people.iter().find(|(_, it)| name.contains('@') && it.label.eq_ignore_ascii_case(&name))
+        {
+            return Err(RequestError::bad_request(format!(
+                "{name} is no stable ID: its identity is {identity}"
+            )));
+        }
+        Ok(Command::RemoveUser(RemoveUser { name, expect, reason, with_tokens }))
+    }
+}
+
+/// A request to let a removed identity of a provider sign in again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreUserRequest {
+    /// The identity, as `PROVIDER:ID`.
+    pub name: String,
+    /// The reason for the change, recorded in the audit trail.
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl RestoreUserRequest {
     pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
-        let Self { name, expect, reason } = self;
-        Ok(Command::RemoveUser(RemoveUser { name, expect, reason }))
+        Ok(Command::RestorePerson(RestorePerson { identity: self.name, reason: self.reason }))
     }
 }

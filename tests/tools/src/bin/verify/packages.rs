@@ -67,8 +67,8 @@ pub(crate) struct Missing {
     /// The Debian packages, each with its purpose.
     debian: BTreeMap<&'static str, &'static str>,
     python: bool,
-    /// Whether axe-core is missing. It comes from npm, because Debian does not package it.
-    axe: bool,
+    /// Whether the packages from npm are missing, which Debian does not package.
+    npm: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -83,18 +83,18 @@ impl Missing {
         let lacks = |program: &str| programs::find(program).is_none();
         let missing = NEEDED.iter().filter(|(program, ..)| lacks(program));
         let mut debian = BTreeMap::from_iter(missing.map(|(_, name, purpose)| (*name, *purpose)));
-        let (python, axe) = (
+        let (python, npm) = (
             PYTHON_PROGRAMS.into_iter().any(lacks)
                 || lacks(&programs::python_package("standardwebhooks")),
-            lacks(&programs::axe_script()),
+            lacks(&programs::axe_script()) || lacks(&programs::oidc_provider()),
         );
         if python && !succeeds(Command::new("python3").args(["-c", "import ensurepip"])) {
             debian.insert("python3-venv", "the programs from PyPI");
         }
-        if axe && lacks("npm") {
-            debian.insert("npm", "axe-core");
+        if npm && lacks("npm") {
+            debian.insert("npm", "axe-core and oidc-provider");
         }
-        Self { debian, python, axe }
+        Self { debian, python, npm }
     }
 
     /// Lists the missing software, and decides whether to install it. On a terminal, the user decides.
@@ -102,7 +102,7 @@ impl Missing {
         if !is_root() {
             println!("many tests need root, so this run will fail");
         }
-        if self.debian.is_empty() && !self.python && !self.axe {
+        if self.debian.is_empty() && !self.python && !self.npm {
             return Setup::Skip;
         }
         println!("the tests need this software, which is missing:");
@@ -114,8 +114,10 @@ impl Missing {
                 PYTHON_PROGRAMS.join(", ")
             );
         }
-        if self.axe {
-            println!("  axe-core (npm, into {target}/): the accessibility of the console");
+        if self.npm {
+            println!(
+                "  axe-core, oidc-provider (npm, into {target}/): the accessibility of the console, and sign-ins"
+            );
         }
         if !self.debian.is_empty() && !may_install() {
             println!("only root can install the Debian packages:");
@@ -148,11 +150,12 @@ impl Missing {
             pip.args(["install", "--quiet", "--disable-pip-version-check", "--only-binary=:all:"]);
             succeeds(pip.arg("--requirement").arg(tree::data("python-requirements.txt")));
         }
-        if self.axe {
+        if self.npm {
             let mut npm = Command::new("npm");
             npm.args(["install", &format!("axe-core@{}", programs::AXE_VERSION)]);
+            npm.arg(format!("oidc-provider@{}", programs::OIDC_PROVIDER_VERSION));
             npm.args(["--loglevel=error", "--ignore-scripts", "--no-audit", "--no-fund"]);
-            succeeds(npm.arg("--prefix").arg(programs::axe_directory()));
+            succeeds(npm.arg("--prefix").arg(programs::npm_directory()));
         }
     }
 }

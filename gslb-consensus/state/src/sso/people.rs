@@ -1,0 +1,138 @@
+//! The identities of providers, and the people who have signed in.
+//!
+//! An identity is `PROVIDER:ID`. No local user or token has a colon in its name. In the audit trail, the actor is
+//! `LABEL (IDENTITY)`, where the label is an email address or a repository, and decides nothing.
+
+use crate::command::change::{Change, Sender};
+use crate::{Generation, Reply, State};
+use gslb_model::limits::PEOPLE_MAX;
+use gslb_model::text::sanitize;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The maximum length of an ID in bytes (OpenID Connect Core 2), and of a label in characters.
+const ID_LEN_MAX: usize = 255;
+const LABEL_LEN_MAX: usize = 100;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    pub label: String,
+    /// The time of the first sign-in with this label.
+    pub since_ms: u64,
+    /// The time at which an admin last restored the identity, or 0. Earlier sign-ins stay ended.
+    pub restored_ms: u64,
+}
+
+fn is_id(id: &str) -> bool {
+    (1..=ID_LEN_MAX).contains(&id.len()) && !id.contains(['(', ')']) && sanitize(id, &[]) == id
+}
+
+/// Returns the actor for an ID of a provider, or `None` if the ID is unusable.
+pub fn actor_name(provider: &str, id: &str, label: &str) -> Option<String> {
+    let label = sanitize(label, &[]);
+    let label: String = label.chars().filter(|c| !"()".contains(*c)).take(LABEL_LEN_MAX).collect();
+    is_id(id).then(|| match label.trim() {
+        label if label.is_empty() || label == id => format!("{provider}:{id}"),
+        label => format!("{label} ({provider}:{id})"),
+    })
+}
+
+fn split(actor: &str) -> (&str, &str) {
+    actor.strip_suffix(')').and_then(|rest| rest.split_once(" (")).unwrap_or(("", actor))
+}
+
+/// Returns the identity of an actor, or `None` if the actor does not come from a provider.
+pub fn identity_of(actor: &str) -> Option<&str> {
+    Some(split(actor).1).filter(|identity| identity.contains(':'))
+}
+
+/// Returns whether `wanted` is an actor's name, identity or label. A label never matches the name of a local user.
+pub fn is_actor(actor: &str, wanted: &str) -> bool {
+    let (label, identity) = split(actor);
+    actor == wanted
+        || identity == wanted
+        || (label.eq_ignore_ascii_case(wanted) && wanted.contains(['@', '/']))
+}
+
+impl State {
+    /// Refuses an identity that cannot exist, or that looks like a person's label.
+    pub(crate) fn check_identity(&self, provider: &str, id: &str) -> Result<(), Reply> {
+        self.provider(provider)?;
+        if !is_id(id) {
+            refuse!(Invalid, "an ID has 1 to {ID_LEN_MAX} bytes, and no parentheses");
+        }
+        let is_known = self.people.contains_key(&format!("{provider}:{id}"));
+        match self
+            .people
+            .iter()
+            .find(|(_, person)| !is_known && person.label.eq_ignore_ascii_case(id))
+        {
+            Some((identity, _)) => {
+                refuse!(Invalid, "{id} is no stable ID: its identity is {identity}")
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the command that lists the person behind an actor, unless the person is listed or the list is full.
+    pub fn person_to_note(&self, actor: &str) -> Option<NotePerson> {
+        let (label, identity) = split(actor);
+        let is_due = self
+            .people
+            .get(identity)
+            .map_or(self.people.len() < PEOPLE_MAX, |it| it.label != label);
+        is_due.then(|| NotePerson { identity: identity.to_owned(), label: label.to_owned() })
+    }
+}
+
+/// Lists a person who has signed in, so that an admin can find the identity.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotePerson {
+    identity: String,
+    label: String,
+}
+
+impl Change for NotePerson {
+    fn summary(&self, _: Generation) -> String {
+        format!("sign-in of {}", self.identity)
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let person = Arc::make_mut(&mut state.people).entry(self.identity.clone()).or_default();
+        (person.label, person.since_ms) = (self.label.clone(), state.time_ms);
+        Ok(None)
+    }
+}
+
+/// Lets a removed identity sign in again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestorePerson {
+    pub identity: String,
+    pub reason: String,
+}
+
+impl Change for RestorePerson {
+    fn summary(&self, _: Generation) -> String {
+        format!("user restore {}", self.identity)
+    }
+
+    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
+        ("removed".to_owned(), "the role of the provider's rules".to_owned())
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let identity = &self.identity;
+        if !identity.contains(':') {
+            refuse!(
+                Invalid,
+                "{identity} is no identity of a provider: gslbctl user set gives a local user a role again"
+            );
+        }
+        if Arc::make_mut(&mut state.access).users.remove(identity).is_none() {
+            refuse!(NotFound, "{identity} is not removed: see gslbctl user list");
+        }
+        Arc::make_mut(&mut state.people).entry(identity.clone()).or_default().restored_ms =
+            state.time_ms;
+        Ok(None)
+    }
+}

@@ -1,0 +1,126 @@
+//! An OpenID Connect provider, and the command that adds, replaces or removes one.
+
+use super::rules::{ProviderRule, check_stable_claim};
+use crate::access::check_name;
+use crate::command::change::{Change, Sender, describe_both, or_none};
+use crate::{Generation, Reply, State};
+use gslb_model::limits::{PROVIDERS_MAX, SEALED_LEN_MAX};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The longest duration of a sign-in, in ms. The provider cannot end a sign-in.
+const SIGN_IN_MS_MAX: u64 = 7 * 86_400_000;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Provider {
+    /// The issuer URL, exactly as in the claim `iss`.
+    pub issuer: String,
+    pub usage: ProviderUse,
+    /// The claim with the stable ID of a person or workload.
+    pub id_claim: String,
+    /// CA certificates in PEM format that replace the system's CAs for this provider.
+    pub ca: Option<String>,
+    /// The client secrets, encrypted with the cluster key. Empty if there are none.
+    pub sealed: Vec<u8>,
+    pub rules: BTreeMap<String, ProviderRule>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProviderUse {
+    /// People sign in through a browser or with a device code.
+    People {
+        client_id: String,
+        /// The client of the team console, if it is not `client_id`.
+        console_client_id: Option<String>,
+        /// The scopes besides `openid`.
+        scopes: Vec<String>,
+        sign_in_ms: u64,
+    },
+    /// Workloads send their ID token with each request.
+    Workloads {
+        audience: String,
+        /// A JSON Web Key Set that replaces discovery.
+        keys: Option<String>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetProvider {
+    pub name: String,
+    /// The new settings, whose `rules` are ignored. `None` removes the provider with its rules.
+    pub provider: Option<Box<Provider>>,
+    pub reason: String,
+}
+
+impl Change for SetProvider {
+    fn summary(&self, _: Generation) -> String {
+        let action = if self.provider.is_some() { "provider" } else { "remove provider" };
+        format!("{action} {}", self.name)
+    }
+
+    fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
+        let describe = |provider: &Arc<Provider>| match &provider.usage {
+            ProviderUse::People { client_id, .. } => {
+                format!("{} for people, client {client_id}", provider.issuer)
+            }
+            ProviderUse::Workloads { audience, .. } => {
+                format!("{} for workloads, audience {audience}", provider.issuer)
+            }
+        };
+        describe_both(before, after, |state| or_none(state.providers.get(&self.name).map(describe)))
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let name = &self.name;
+        let Some(new) = self.provider.as_deref() else {
+            state.provider(name)?;
+            Arc::make_mut(&mut state.providers).remove(name);
+            // Keep the removed users, in case the provider is added again.
+            let prefix = format!("{name}:");
+            Arc::make_mut(&mut state.people)
+                .retain(|id, person| !id.starts_with(&prefix) || person.restored_ms > 0);
+            return Ok(None);
+        };
+        check_name(name)?;
+        check_stable_claim(&new.id_claim)?;
+        if matches!(new.usage, ProviderUse::People { sign_in_ms, .. } if !(1..=SIGN_IN_MS_MAX).contains(&sign_in_ms))
+        {
+            refuse!(Invalid, "a sign-in lasts longer than 0 s, and at most 7 days");
+        }
+        if new.sealed.len() > SEALED_LEN_MAX {
+            refuse!(Limit, "the client secrets are too long");
+        }
+        // With two names, one person would have two identities, and removing one would leave the other.
+        let same_issuer =
+            state.providers.iter().find(|(other, it)| *other != name && it.issuer == new.issuer);
+        if let Some((other, _)) = same_issuer {
+            refuse!(Conflict, "provider {other} already has the issuer {}", new.issuer);
+        }
+        let rules = match state.providers.get(name) {
+            Some(old) if (&old.issuer, &old.id_claim) != (&new.issuer, &new.id_claim) => {
+                refuse!(
+                    Conflict,
+                    "the identities of provider {name} depend on its issuer and ID claim: remove it first"
+                )
+            }
+            Some(old) => old.rules.clone(),
+            None if state.providers.len() >= PROVIDERS_MAX => {
+                refuse!(Limit, "there can be at most {PROVIDERS_MAX} providers")
+            }
+            None => BTreeMap::new(),
+        };
+        Arc::make_mut(&mut state.providers)
+            .insert(name.clone(), Arc::new(Provider { rules, ..new.clone() }));
+        Ok(None)
+    }
+}
+
+impl State {
+    pub fn provider(&self, name: &str) -> Result<&Arc<Provider>, Reply> {
+        match self.providers.get(name) {
+            Some(provider) => Ok(provider),
+            None => refuse!(NotFound, "there is no provider {name}: see gslbctl sso list"),
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Tests the rights that follow from providers, their rules and removed people.
+
+use super::*;
+use crate::access::{PutToken, RemoveUser};
+use crate::bench::Bench;
+use crate::{Command, Generation, Grant, Proof, RefusalCode, Role, State};
+use gslb_model::limits::PROVIDERS_MAX;
+
+const ANN: &str = "ann@corp.example (corp:u1)";
+
+fn provider(name: &str, issuer: &str) -> Command {
+    let usage = ProviderUse::Workloads { audience: "gslb".to_owned(), keys: None };
+    let (issuer, id_claim) = (issuer.to_owned(), "sub".to_owned());
+    let provider =
+        Provider { issuer, usage, id_claim, ca: None, sealed: Vec::new(), rules: [].into() };
+    Command::SetProvider(SetProvider {
+        name: name.to_owned(),
+        provider: Some(provider.into()),
+        reason: String::new(),
+    })
+}
+
+fn rule(name: &str, claim: (&str, &str), grant: Option<Grant>) -> Command {
+    let rule = grant.map(|grant| ProviderRule {
+        claims: [(claim.0.to_owned(), claim.1.to_owned())].into(),
+        grant,
+    });
+    let (provider, name) = ("corp".to_owned(), name.to_owned());
+    Command::SetProviderRule(SetProviderRule { provider, name, rule, reason: String::new() })
+}
+
+fn of_app(app: &str) -> Option<Grant> {
+    Some(Grant { apps: [app.parse().unwrap()].into(), ..Grant::new(Role::Operator) })
+}
+
+fn bench() -> Bench {
+    let mut bench = Bench::empty(Generation::NEWEST);
+    bench.done(provider("corp", "https://id.example"));
+    bench
+}
+
+fn sign_in(bench: &Bench, groups: &[&str]) -> Option<Proof> {
+    let has = |claim: &str, value: &str| claim == "groups" && groups.contains(&value);
+    bench.state.providers["corp"].sign_in(bench.state.time_ms, has).map(Proof::Provider)
+}
+
+#[test]
+fn rights_follow_the_current_rules() {
+    let mut bench = bench();
+    bench.done(rule("all", ("groups", "staff"), Some(Grant::new(Role::Viewer))));
+    bench.done(rule("shop", ("groups", "shop"), of_app("shop")));
+    bench.done(rule("pay", ("groups", "pay"), of_app("pay")));
+    assert_eq!(sign_in(&bench, &["guests"]), None);
+    let proof = sign_in(&bench, &["staff", "shop", "pay"]).unwrap();
+    let grant = |bench: &Bench| bench.state.grant_for(ANN, proof).map(|grant| grant.to_string());
+    assert_eq!(grant(&bench).unwrap(), "operator of app pay, app shop");
+    // A rule that keeps its name but gets other claims gives nothing to earlier sign-ins.
+    bench.done(rule("pay", ("groups", "admins"), Some(Grant::new(Role::Admin))));
+    assert_eq!(grant(&bench).unwrap(), "operator of app shop");
+    bench.done(rule("shop", ("", ""), None));
+    assert_eq!(grant(&bench).unwrap(), "viewer");
+    bench.done(rule("all", ("", ""), None));
+    assert!(grant(&bench).unwrap_err().contains("were removed"));
+    assert!(bench.state.grant_for("ann", sign_in(&bench, &["admins"]).unwrap()).is_err());
+}
+
+#[test]
+fn rules_and_providers_that_admit_strangers_are_refused() {
+    let mut bench = bench();
+    for (claim, reason) in [
+        (("ref", "refs/heads/main"), "must name a subject"),
+        (("email", "ann@corp.example"), "no stable ID"),
+        (("repository", "acme/*"), "exact value"),
+    ] {
+        bench.refused_because(rule("r", claim, of_app("shop")), RefusalCode::Invalid, reason);
+    }
+    bench.refused_because(
+        provider("corp", "https://other.example"),
+        RefusalCode::Conflict,
+        "remove it first",
+    );
+    bench.refused_because(
+        provider("twin", "https://id.example"),
+        RefusalCode::Conflict,
+        "already has the issuer",
+    );
+    for number in 1..PROVIDERS_MAX {
+        bench.done(provider(&format!("p{number}"), &format!("https://{number}.example")));
+    }
+    bench.refused_because(provider("more", "https://more.example"), RefusalCode::Limit, "at most");
+}
+
+#[test]
+fn a_removal_ends_sign_ins_and_tokens_and_a_restore_revives_neither() {
+    let mut bench = bench();
+    bench.done(rule("admins", ("groups", "admins"), Some(Grant::new(Role::Admin))));
+    let old = sign_in(&bench, &["admins"]).unwrap();
+    bench.done(Command::NotePerson(bench.state.person_to_note(ANN).unwrap()));
+    let token = |name: &str| {
+        let (name, grant) = (name.to_owned(), Grant::new(Role::Admin));
+        Command::PutToken(PutToken {
+            name,
+            sha256: [1; 32],
+            grant,
+            for_ms: None,
+            reason: String::new(),
+        })
+    };
+    bench.done_as(old, ANN, token("made"));
+    bench.done_as(Proof::Token, "made", token("indirect"));
+    ["ann", "ci"].into_iter().for_each(|name| _ = bench.done(token(name)));
+    assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
+    assert_eq!(bench.state.audit.verify(), Ok(()));
+    assert!(bench.state.lowered_to(Generation::FIFTEENTH).is_err());
+
+    let remove = |name: &str| {
+        Command::RemoveUser(RemoveUser {
+            name: name.to_owned(),
+            expect: None,
+            reason: String::new(),
+            with_tokens: true,
+        })
+    };
+    bench.refused_because(
+        remove("corp:ann@corp.example"),
+        RefusalCode::Invalid,
+        "its identity is corp:u1",
+    );
+    bench.refused_as(old, ANN, remove("corp:u1"));
+    bench.done(remove("corp:u1"));
+    assert_eq!(Vec::from_iter(bench.state.access.tokens.keys()), ["ci"]);
+    bench.refused_as(
+        sign_in(&bench, &["admins"]).unwrap(),
+        "new@corp.example (corp:u1)",
+        token("t"),
+    );
+    bench.pass(1_000);
+    bench.done(Command::RestorePerson(RestorePerson {
+        identity: "corp:u1".to_owned(),
+        reason: String::new(),
+    }));
+    bench.refused_as(old, ANN, token("t"));
+    bench.done_as(sign_in(&bench, &["admins"]).unwrap(), ANN, token("t"));
+}
+
+#[test]
+fn a_label_cannot_pose_as_another_actor() {
+    let forged = actor_name("corp", "u2", "x (corp:u1)\n").unwrap();
+    assert_eq!(identity_of(&forged), Some("corp:u2"));
+    assert!(!is_actor(&forged, "corp:u1") && !is_actor("admin (corp:u3)", "admin"));
+    assert!(
+        is_actor(ANN, "Ann@corp.example") && is_actor(ANN, "corp:u1") && is_actor("admin", "admin")
+    );
+    assert_eq!(actor_name("corp", "u1)", ""), None);
+    assert_eq!(actor_name("k8s", "system:x", "system:x").unwrap(), "k8s:system:x");
+}

@@ -1,0 +1,137 @@
+//! Fetches and caches the endpoints and keys of providers (OpenID Connect Discovery 4).
+
+use super::id_token::{Key, parse_keys};
+use crate::outbound;
+use gslb_state::sso::Provider;
+use gslb_sync::IgnorePoison;
+use reqwest::header::ACCEPT;
+use reqwest::{Client, RequestBuilder, StatusCode};
+use serde::Deserialize;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The timeout of one request. A sign-in makes up to four, within the 15 s for which `gslbctl` waits.
+const TIMEOUT: Duration = Duration::from_millis(3_500);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+/// The age at which the data is fetched again.
+const REFRESH_AGE: Duration = Duration::from_secs(3_600);
+/// How long the data is used while fetching fails.
+const AGE_MAX: Duration = Duration::from_secs(86_400);
+/// The minimum time between two fetches that a stranger's token can cause.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Deserialize)]
+pub(super) struct Endpoints {
+    issuer: String,
+    jwks_uri: String,
+    pub(super) authorization_endpoint: Option<String>,
+    pub(super) device_authorization_endpoint: Option<String>,
+    pub(super) token_endpoint: Option<String>,
+    pub(super) userinfo_endpoint: Option<String>,
+    pub(super) token_endpoint_auth_methods_supported: Option<Vec<String>>,
+}
+
+pub(super) struct Discovery {
+    pub(super) endpoints: Endpoints,
+    pub(super) keys: Vec<Key>,
+    fetched_at: Instant,
+}
+
+#[derive(Default)]
+struct Entry {
+    known: Option<Arc<Discovery>>,
+    /// The end of the last fetch, and its error.
+    attempt: Option<(Instant, Option<String>)>,
+}
+
+/// The cached data of one provider. The asynchronous lock admits one fetch at a time.
+#[derive(Default)]
+struct Slot {
+    entry: Mutex<Entry>,
+    fetching: tokio::sync::Mutex<()>,
+}
+
+/// The cached data, by issuer and CA.
+#[derive(Default)]
+pub(super) struct Discoveries(Mutex<HashMap<(String, Option<String>), Arc<Slot>>>);
+
+impl Discoveries {
+    /// Returns the data of a provider. It is fetched again if it is old, or if its keys are not `sufficient`. Unless
+    /// the need `is_trusted`, that happens at most once per [`RETRY_INTERVAL`].
+    pub(super) async fn get(
+        &self,
+        provider: &Provider,
+        sufficient: impl Fn(&[Key]) -> bool,
+        is_trusted: bool,
+    ) -> Result<Arc<Discovery>, String> {
+        let key = (provider.issuer.clone(), provider.ca.clone());
+        let slot = Arc::clone(self.0.lock().ignore_poison().entry(key).or_default());
+        let known = |age_max| {
+            slot.entry
+                .lock()
+                .ignore_poison()
+                .known
+                .clone()
+                .filter(|it| it.fetched_at.elapsed() < age_max)
+        };
+        if let Some(fresh) = known(REFRESH_AGE).filter(|it| sufficient(&it.keys)) {
+            return Ok(fresh);
+        }
+        let _fetching = slot.fetching.lock().await;
+        let attempt = slot.entry.lock().ignore_poison().attempt.clone();
+        let error = match attempt.filter(|(at, _)| !is_trusted && at.elapsed() < RETRY_INTERVAL) {
+            Some((_, error)) => error,
+            None => {
+                let fetched = discover(provider).await.map(Arc::new);
+                let mut entry = slot.entry.lock().ignore_poison();
+                entry.known = fetched.clone().ok().or(entry.known.take());
+                entry.attempt = Some((Instant::now(), fetched.clone().err()));
+                fetched.err()
+            }
+        };
+        let usable = known(AGE_MAX).filter(|it| error.is_none() || sufficient(&it.keys));
+        usable.ok_or_else(|| {
+            format!("cannot get the keys of {}: {}", provider.issuer, error.unwrap_or_default())
+        })
+    }
+}
+
+pub(super) fn client(provider: &Provider) -> Result<Client, String> {
+    outbound::client(provider.ca.as_deref(), TIMEOUT)
+}
+
+async fn discover(provider: &Provider) -> Result<Discovery, String> {
+    let client = client(provider)?;
+    let url = format!("{}/.well-known/openid-configuration", provider.issuer.trim_end_matches('/'));
+    let endpoints: Endpoints = serde_json::from_slice(&get(&client, &url).await?)
+        .map_err(|error| format!("{url} is no discovery document: {error}"))?;
+    if endpoints.issuer != provider.issuer {
+        return Err(format!("its discovery document names the issuer {:?}", endpoints.issuer));
+    }
+    let keys = parse_keys(&get(&client, &endpoints.jwks_uri).await?)?;
+    Ok(Discovery { endpoints, keys, fetched_at: Instant::now() })
+}
+
+async fn get(client: &Client, url: &str) -> Result<Vec<u8>, String> {
+    // Kubernetes refuses a request for its keys that accepts only JSON.
+    let request =
+        client.get(outbound::check_url(url, &["https"])?).header(ACCEPT, "application/json, */*");
+    match fetch(request).await? {
+        (StatusCode::OK, body) => Ok(body),
+        (status, _) => Err(format!("HTTP {} from {url}", status.as_u16())),
+    }
+}
+
+/// Sends a request, and returns the status and the body of the response.
+pub(super) async fn fetch(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), String> {
+    let (mut response, mut body) = (request.send().await.map_err(outbound::describe)?, Vec::new());
+    while let Some(chunk) = response.chunk().await.map_err(outbound::describe)? {
+        body.extend_from_slice(&chunk);
+        if body.len() > RESPONSE_BYTES_MAX {
+            return Err(format!("the response is larger than {} MiB", RESPONSE_BYTES_MAX >> 20));
+        }
+    }
+    Ok((response.status(), body))
+}

@@ -1,0 +1,288 @@
+//! The unauthenticated routes with which people sign in: the authorization code flow with PKCE (RFC 7636), and the
+//! device flow (RFC 8628).
+
+use super::claims::Claims;
+use super::discovery::{self, Discovery, fetch};
+use super::id_token::IdToken;
+use super::session::Session;
+use super::settings::secrets;
+use super::{Sso, principal};
+use crate::context::caller::{ConnectionInfo, unauthorized};
+use crate::context::{ApiError, Body, Result, now_ms};
+use crate::outbound::check_url;
+use axum::{Extension, Json};
+use gslb_api::{
+    BrowserRequest, BrowserStart, DeviceRequest, DeviceStart, ErrorCode, FinishReply,
+    FinishRequest, SignInProviders, SignedIn,
+};
+use gslb_state::Command;
+use gslb_state::sso::{Provider, ProviderUse};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
+use reqwest::{StatusCode, Url};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long a sign-in waits until the person is listed. Without a quorum, it succeeds all the same.
+const NOTE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The characters that a form must escape.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// `GET /sign-in`: lists the providers with which people can sign in.
+pub(crate) async fn providers(sso: Arc<Sso>) -> Result<Json<SignInProviders>> {
+    sso.check_node()?;
+    let state = sso.context.cluster.state();
+    let for_people =
+        state.providers.iter().filter(|(_, it)| matches!(it.usage, ProviderUse::People { .. }));
+    Ok(Json(SignInProviders { providers: for_people.map(|(name, _)| name.clone()).collect() }))
+}
+
+/// `POST /sign-in/browser`: returns the URL at which a sign-in through a browser starts.
+pub(crate) async fn browser(
+    sso: Arc<Sso>,
+    Body(request): Body<BrowserRequest>,
+) -> Result<Json<BrowserStart>> {
+    let client = sso.client(&request.provider, request.console).await?;
+    let mut url = client
+        .endpoint("authorization", client.discovery.endpoints.authorization_endpoint.as_ref())?;
+    url.query_pairs_mut().extend_pairs([
+        ("response_type", "code"),
+        ("client_id", &client.id),
+        ("scope", &client.scope),
+    ]);
+    Ok(Json(BrowserStart { url: url.into() }))
+}
+
+/// `POST /sign-in/device`: starts a sign-in with a device code.
+pub(crate) async fn device(
+    sso: Arc<Sso>,
+    Body(request): Body<DeviceRequest>,
+) -> Result<Json<DeviceStart>> {
+    let client = sso.client(&request.provider, false).await?;
+    let url = client
+        .endpoint("device", client.discovery.endpoints.device_authorization_endpoint.as_ref())?;
+    let started = client.post(url, vec![("scope", &client.scope)]).await?;
+    started.map(Json).map_err(Refusal::into_error)
+}
+
+/// `POST /sign-in/finish`: redeems an authorization code or a device code for a bearer token.
+pub(crate) async fn finish(
+    sso: Arc<Sso>,
+    Extension(connection): Extension<ConnectionInfo>,
+    Body(request): Body<FinishRequest>,
+) -> Result<Json<FinishReply>> {
+    let FinishRequest { provider: name, code, browser } = &request;
+    let client = sso.client(name, browser.as_ref().is_some_and(|it| it.console)).await?;
+    let form = match browser {
+        Some(it) => vec![
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("redirect_uri", &it.redirect_uri),
+            ("code_verifier", &it.verifier),
+        ],
+        None => vec![
+            ("grant_type", "urn:ietf:params:oauth:grant-type:device_code"),
+            ("device_code", code),
+        ],
+    };
+    let url = client.endpoint("token", client.discovery.endpoints.token_endpoint.as_ref())?;
+    let tokens: Tokens = match client.post(url, form).await? {
+        Err(refusal)
+            if ["authorization_pending", "slow_down"].contains(&refusal.error.as_str()) =>
+        {
+            return Ok(Json(FinishReply {
+                signed_in: None,
+                slow_down: refusal.error == "slow_down",
+            }));
+        }
+        other => other.map_err(Refusal::into_error)?,
+    };
+    let claims = sso.claims(&client, &tokens, browser.as_ref().map(|it| it.nonce.as_str())).await;
+    let claims =
+        claims.map_err(|reason| unauthorized(&format!("the ID token is refused: {reason}")))?;
+    let (context, state) = (&sso.context, sso.context.cluster.state());
+    let (actor, sign_in) =
+        claims.sign_in(name, &client.provider, now_ms(&state)).map_err(ApiError::forbidden)?;
+    let who = principal(&state, actor.clone(), sign_in, connection.from)?.describe();
+    if let Some(note) = state.person_to_note(&actor) {
+        let _ = timeout(NOTE_TIMEOUT, context.propose_as_leader(Command::NotePerson(note))).await;
+    }
+    tracing::info!(actor, from = who.from, "signed in");
+    let (cluster, expires_ms) =
+        (context.identity.cluster_uuid.clone(), now_ms(&state) + client.sign_in_ms);
+    let token =
+        Session { cluster, actor, sign_in, expires_ms }.token(context).map_err(unavailable)?;
+    Ok(Json(FinishReply { signed_in: Some(SignedIn { token, expires_ms, who }), slow_down: false }))
+}
+
+/// Returns an error after which a client tries another node, which may reach the provider.
+fn unavailable(reason: String) -> ApiError {
+    let advice = "Existing sign-ins, certificates and tokens keep working";
+    ApiError::unavailable(ErrorCode::ProviderUnavailable, format!("{reason}. {advice}"))
+}
+
+#[derive(Deserialize)]
+struct Tokens {
+    id_token: String,
+    access_token: String,
+}
+
+/// An error response of a provider (RFC 6749 5.2).
+#[derive(Deserialize)]
+struct Refusal {
+    error: String,
+    error_description: Option<String>,
+}
+
+impl Refusal {
+    fn into_error(self) -> ApiError {
+        let description =
+            self.error_description.map(|text| format!(" ({text})")).unwrap_or_default();
+        unauthorized(&format!("the provider has refused the sign-in: {}{description}", self.error))
+    }
+}
+
+/// One of our clients at a provider.
+struct Client {
+    provider: Arc<Provider>,
+    discovery: Arc<Discovery>,
+    id: String,
+    secret: Option<String>,
+    scope: String,
+    sign_in_ms: u64,
+}
+
+impl Sso {
+    fn check_node(&self) -> Result<()> {
+        let state = self.context.cluster.state();
+        let members = Vec::from_iter(state.serving_members().map(|(_, node)| node.api.clone()));
+        match &self.context.identity {
+            identity if identity.observer => Err(ApiError::observer(&members)),
+            identity if identity.witness => {
+                Err(ApiError::witness(&Vec::from_iter(members.iter().map(String::as_str))))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn client(&self, name: &str, is_console: bool) -> Result<Client> {
+        self.check_node()?;
+        let provider = Arc::clone(self.context.cluster.state().provider(name)?);
+        let ProviderUse::People { client_id, console_client_id, scopes, sign_in_ms } =
+            provider.usage.clone()
+        else {
+            return Err(ApiError::bad_request(format!(
+                "provider {name} is for workloads, which send their ID token"
+            )));
+        };
+        let [secret, console_secret] = secrets(&self.context, &provider).map_err(unavailable)?;
+        let (id, secret) = console_client_id
+            .filter(|_| is_console)
+            .map_or((client_id, secret), |id| (id, console_secret));
+        let discovery =
+            self.discoveries.get(&provider, |_| true, false).await.map_err(unavailable)?;
+        Ok(Client {
+            provider,
+            discovery,
+            id,
+            secret,
+            scope: format!("openid {}", scopes.join(" ")),
+            sign_in_ms,
+        })
+    }
+
+    /// Returns the claims of the ID token. The UserInfo endpoint adds the claims that the token lacks.
+    async fn claims(
+        &self,
+        client: &Client,
+        tokens: &Tokens,
+        nonce: Option<&str>,
+    ) -> Result<Claims, String> {
+        let mut claims = self
+            .verify(&client.provider, IdToken::parse(&tokens.id_token)?, &client.id, true)
+            .await?;
+        if nonce.is_some() && claims.text("nonce").as_deref() != nonce {
+            return Err("its nonce is not that of this sign-in".to_owned());
+        }
+        if claims.text("azp").is_some_and(|party| party != client.id) {
+            return Err("it was issued to another client".to_owned());
+        }
+        let mut used = client
+            .provider
+            .rules
+            .values()
+            .flat_map(|rule| rule.claims.keys().map(String::as_str))
+            .chain(["email"]);
+        let is_incomplete = used.any(|claim| claims.values(claim).is_empty());
+        if let Some(url) =
+            client.discovery.endpoints.userinfo_endpoint.as_ref().filter(|_| is_incomplete)
+        {
+            match client.user_info(url, &tokens.access_token).await {
+                // The subjects must be equal (OpenID Connect Core 5.3.2).
+                Ok(mut more) if more.text("sub") == claims.text("sub") => {
+                    more.0.append(&mut claims.0);
+                    claims = more;
+                }
+                other => tracing::warn!(
+                    error = other.err(),
+                    "cannot use the provider's UserInfo endpoint"
+                ),
+            }
+        }
+        Ok(claims)
+    }
+}
+
+impl Client {
+    fn endpoint(&self, kind: &str, url: Option<&String>) -> Result<Url> {
+        let url = url
+            .ok_or_else(|| ApiError::bad_request(format!("the provider has no {kind} endpoint")))?;
+        check_url(url, &["https"])
+            .map_err(|reason| unavailable(format!("the provider's {kind} endpoint: {reason}")))
+    }
+
+    /// Posts a form with this client's credentials. Providers differ in their statuses, so the body decides.
+    async fn post<T: DeserializeOwned>(
+        &self,
+        url: Url,
+        mut form: Vec<(&str, &str)>,
+    ) -> Result<Result<T, Refusal>> {
+        let encode = |text: &str| utf8_percent_encode(text, RESERVED).to_string();
+        let failed = |reason| unavailable(format!("cannot use {}: {reason}", self.provider.issuer));
+        let mut request = discovery::client(&self.provider).map_err(failed)?.post(url);
+        let methods = self.discovery.endpoints.token_endpoint_auth_methods_supported.as_ref();
+        let takes_basic =
+            methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic"));
+        match &self.secret {
+            Some(secret) if takes_basic => {
+                request = request.basic_auth(encode(&self.id), Some(encode(secret)))
+            }
+            secret => form.extend(secret.as_deref().map(|secret| ("client_secret", secret))),
+        }
+        form.push(("client_id", &self.id));
+        let body =
+            Vec::from_iter(form.iter().map(|(name, value)| format!("{name}={}", encode(value))))
+                .join("&");
+        let request = request
+            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .header(ACCEPT, "application/json");
+        let (status, body) = fetch(request.body(body)).await.map_err(failed)?;
+        let parsed = serde_json::from_slice(&body)
+            .map(Ok)
+            .or_else(|_| serde_json::from_slice(&body).map(Err));
+        parsed.map_err(|_| failed(format!("unexpected response with HTTP {}", status.as_u16())))
+    }
+
+    async fn user_info(&self, url: &str, access_token: &str) -> Result<Claims, String> {
+        let request = discovery::client(&self.provider)?.get(check_url(url, &["https"])?);
+        match fetch(request.bearer_auth(access_token).header(ACCEPT, "application/json")).await? {
+            (StatusCode::OK, body) => {
+                serde_json::from_slice(&body).map_err(|error| error.to_string())
+            }
+            (status, _) => Err(format!("HTTP {}", status.as_u16())),
+        }
+    }
+}
