@@ -15,7 +15,7 @@ pub fn differing<'c, K: Ord, V: Eq>(
         while let Some((gone, _)) = olds.next_if(|(old, _)| *old < key) {
             keys.push(gone);
         }
-        if olds.next_if(|(old, _)| *old == key).is_none_or(|(_, a)| a != b) {
+        if olds.next_if(|(old, _)| *old <= key).is_none_or(|(_, a)| a != b) {
             keys.push(key);
         }
     }

@@ -133,7 +133,11 @@ impl FromStr for DnsName {
 /// The canonical order of RFC 4034 6.1, which compares labels from right to left.
 impl Ord for DnsName {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        wire_name::compare(&self.0, &other.0)
+        // Successive configurations share their names, so a comparison of their maps rarely reads the labels.
+        match Arc::ptr_eq(&self.0, &other.0) {
+            true => std::cmp::Ordering::Equal,
+            false => wire_name::compare(&self.0, &other.0),
+        }
     }
 }
 
