@@ -60,7 +60,7 @@ impl State {
         self.finish_command(index, envelope, reply)
     }
 
-    /// Converts a staged configuration, a rollback or one owner's objects into the change that they stand for. Returns
+    /// Converts a staged configuration, a rollback or one owner's objects into the equivalent direct change. Returns
     /// `None` for all other commands.
     pub fn resolved(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
         let details = &proposal.details;
@@ -213,7 +213,7 @@ impl State {
         judge: &mut Judge<'_>,
     ) -> Result<(), Reply> {
         let command = &envelope.proposal.command;
-        // The drill of an app must not stand in the way of a change to its whole site.
+        // The drill of an app must not block a change to its whole site.
         let is_in_app = |state: &Self, drill: &Drill| {
             drill.pool.as_ref().is_some_and(|pool| state.apps.owner_of_pool(pool).is_some())
                 && matches!(command.scope(state), Scope::Traffic(_, None))

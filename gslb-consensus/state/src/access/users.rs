@@ -38,7 +38,7 @@ pub struct Grant {
     pub regions: BTreeSet<RegionId>,
     #[serde(with = "optional")]
     pub apps: BTreeSet<AppId>,
-    /// The new steered names that the caller may add to its apps. A wildcard stands for all names below its parent.
+    /// The new steered names that the caller may add to its apps. A wildcard matches all names below its parent.
     #[serde(with = "optional")]
     pub names: BTreeSet<DnsName>,
 }
