@@ -169,6 +169,16 @@ fn region_removal_requires_traffic_to_move() {
 }
 
 #[test]
+fn clear_that_leaves_only_standbys_has_no_finding() {
+    let mut state = state(&[("web", "fra4 iad4")]).dry_run(weigh("iad", 0)).unwrap();
+    mark_down(&mut state, "web-fra4");
+    let forced = state.dry_run(set_override(region("fra"), OverrideKind::ForceUp, 60_000)).unwrap();
+    let (cleared, found) = forced.rehearse("", &clear(region("fra")).into(), 0).unwrap();
+    assert_eq!(cleared.remaining(&state.config.pools["web"], None), Remaining::WithoutWeight);
+    assert!(found.is_empty());
+}
+
+#[test]
 fn undoing_a_clear_is_checked_like_a_drain() {
     let drained =
         state(&[("lone", "fra4")]).dry_run(overriding("INC-1", drain(region("fra")))).unwrap();
