@@ -476,7 +476,7 @@ mod tests {
                     1,
                     ProbingNode { incarnation: 1, seq: 1, live: true, is_silent: false },
                 );
-                health.votes.insert("f".parse().unwrap(), [(1, vote)].into());
+                health.votes.insert("f".parse().unwrap(), [(1, vote)].into_iter().collect());
             });
         }
     }

@@ -171,7 +171,9 @@ mod tests {
             is_old: false,
             degraded: None,
         };
-        Arc::make_mut(&mut state.health).votes.insert(id.clone(), [(1, vote)].into());
+        Arc::make_mut(&mut state.health)
+            .votes
+            .insert(id.clone(), [(1, vote)].into_iter().collect());
         assert_eq!(
             reason(&state, ProbePhase::Down),
             "no cipher (down until a probe passes; first failure: refused)"

@@ -311,7 +311,7 @@ fn missing_route_fails_a_new_address_of_a_reached_family() {
         is_old: false,
         degraded: None,
     };
-    health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into());
+    health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into_iter().collect());
     let no_route = || Outcome::NoRoute("Network is unreachable".to_owned());
     let mistyped = traffic_file().replace("198.51.100.", "198.15.100.");
     for (text, failed, is_refused) in [

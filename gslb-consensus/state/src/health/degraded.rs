@@ -103,7 +103,8 @@ impl State {
     pub(crate) fn forget_degradations(&mut self) {
         let table = Arc::make_mut(&mut self.health);
         table.agreed.values_mut().for_each(|health| health.degraded = None);
-        table.votes.values_mut().flatten().for_each(|(_, vote)| vote.degraded = None);
+        let votes = table.votes.values_mut().flat_map(|votes| votes.values_mut());
+        votes.for_each(|vote| vote.degraded = None);
         Arc::make_mut(&mut self.health_transitions).forget_degradations();
     }
 

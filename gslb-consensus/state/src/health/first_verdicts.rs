@@ -10,11 +10,11 @@
 //!
 //! A first verdict bypasses the mass-failure brake, which protects only endpoints that were up at their address.
 
-use super::{Health, ProbingNode, ProbingNodes, Vote};
+use super::{Health, ProbingNode, ProbingNodes, Vote, Votes};
 use crate::{EndpointState, Proposal, State};
 use gslb_model::{Config, Endpoint, EndpointId, Monitor, Pool, RegionId, Target, differing};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The outcome of the probes that precede a configuration change.
@@ -159,7 +159,7 @@ impl State {
 
     fn replace_votes(&mut self, verdict: &FirstVerdict, monitor: &Monitor, among: &ProbingNodes) {
         let (id, since_ms) = (&verdict.endpoint, self.time_ms);
-        let mut votes = BTreeMap::new();
+        let mut votes = Votes::default();
         for (up, FirstVotes { nodes, reason }) in
             [(true, &verdict.passed), (false, &verdict.failed)]
         {

@@ -52,4 +52,4 @@ pub use report_failures::ReportFailures;
 pub use report_health::Report;
 pub use report_probes::{ProbedTarget, ReportProbes};
 pub use transitions::{HealthTransition, HealthTransitions, is_brake_reason};
-pub use votes::{Health, HealthTable, ProbingNode, Vote};
+pub use votes::{Health, HealthTable, ProbingNode, Vote, Votes};

@@ -100,7 +100,10 @@ impl State {
                 monitor.and_then(|monitor| probing_nodes.assigned(&endpoint.id, monitor));
             if let (Some(assigned), Some(votes)) = (assigned, health.votes.get_mut(&endpoint.id)) {
                 let before = votes.len();
-                votes.retain(|node, _| assigned.contains(node));
+                // Check first, because a mutable access copies shared votes.
+                if votes.keys().any(|node| !assigned.contains(node)) {
+                    votes.retain(|node, _| assigned.contains(node));
+                }
                 if votes.len() < assigned.len() {
                     lost.remove(&endpoint.id);
                 } else if votes.len() < before {

@@ -6,7 +6,8 @@ use crate::formats::optional;
 use crate::{Feature, HealthTransition, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, btree_map};
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +42,41 @@ impl Vote {
     }
 }
 
+/// The votes on one endpoint, by node. Clones share the votes until one of them changes, because every health report
+/// and every configuration change copies the [`HealthTable`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Votes(Arc<BTreeMap<u64, Vote>>);
+
+impl Deref for Votes {
+    type Target = BTreeMap<u64, Vote>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl DerefMut for Votes {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        Arc::make_mut(&mut self.0)
+    }
+}
+
+impl<'v> IntoIterator for &'v Votes {
+    type Item = (&'v u64, &'v Vote);
+    type IntoIter = btree_map::Iter<'v, u64, Vote>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.iter()
+    }
+}
+
+impl FromIterator<(u64, Vote)> for Votes {
+    fn from_iter<I: IntoIterator<Item = (u64, Vote)>>(votes: I) -> Self {
+        Self(Arc::new(BTreeMap::from_iter(votes)))
+    }
+}
+
 /// The committed health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
@@ -61,7 +97,7 @@ impl Health {
 pub struct HealthTable {
     #[serde(rename = "vantages")]
     pub probing_nodes: BTreeMap<u64, ProbingNode>,
-    pub votes: BTreeMap<EndpointId, BTreeMap<u64, Vote>>,
+    pub votes: BTreeMap<EndpointId, Votes>,
     /// Committed health by endpoint. An endpoint that is missing has never been voted on and counts as up.
     pub agreed: BTreeMap<EndpointId, Health>,
 }

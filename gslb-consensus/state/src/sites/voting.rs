@@ -89,7 +89,8 @@ impl State {
         }
         let hosts = Arc::make_mut(&mut self.address_health).values_mut();
         let addresses = hosts.flat_map(|host| host.addresses.values_mut()).map(|it| &mut it.votes);
-        for (node, vote) in table.votes.values_mut().chain(addresses).flatten() {
+        for (node, vote) in table.votes.values_mut().map(|it| &mut **it).chain(addresses).flatten()
+        {
             vote.is_old = is_silent(*node).unwrap_or(vote.is_old);
         }
     }

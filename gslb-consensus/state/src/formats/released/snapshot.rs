@@ -232,7 +232,8 @@ fn confirmations(state: &State) -> Confirmations {
 
 fn confirm(health: &mut Arc<HealthTable>, all: &Confirmations, is_confirmed: bool) {
     for (endpoint, nodes) in all {
-        for (node, vote) in Arc::make_mut(health).votes.get_mut(endpoint).into_iter().flatten() {
+        let Some(votes) = Arc::make_mut(health).votes.get_mut(endpoint) else { continue };
+        for (node, vote) in votes.iter_mut() {
             vote.is_confirmed = is_confirmed && nodes.contains(node);
         }
     }
