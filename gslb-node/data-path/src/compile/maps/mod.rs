@@ -173,6 +173,22 @@ impl Maps {
         self.active.classes.get(self.active.needed.number(pool, policy?)?)
     }
 
+    /// Returns a copy without the tables of proposed or pending states.
+    pub(super) fn active_only(&self) -> Self {
+        Self { active: Arc::clone(&self.active), ..Self::default() }
+    }
+
+    /// Returns whether each region set that `earlier` also has keeps its classes and the index of its table. Answers
+    /// that were compiled with `earlier` then stay valid.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        let (new, old) = (&self.active, &earlier.active);
+        let (mut sets, mut classes) =
+            (new.needed.sets.iter().zip(&old.needed.sets), new.classes.iter().zip(&old.classes));
+        Arc::ptr_eq(new, old)
+            || (sets.all(|(new, old)| new.key == old.key)
+                && classes.all(|(new, old)| new.map() == old.map() && new.is_equivalent(old)))
+    }
+
     pub(super) fn tables(&self) -> &[Arc<ClassTable>] {
         &self.active.tables
     }

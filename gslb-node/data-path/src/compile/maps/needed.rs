@@ -6,7 +6,8 @@ use gslb_model::latency::Measured;
 use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, Target};
 use gslb_state::{Feature, State};
 use std::cmp::Reverse;
-use std::collections::{HashMap, HashSet};
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// A region set and its usage statistics.
@@ -28,7 +29,7 @@ pub(super) struct NeededMaps {
     ranks_all: bool,
     pub(super) sets: Vec<RegionSetUse>,
     /// The index into `sets` for each pool and policy.
-    numbers: HashMap<PoolId, HashMap<PolicyId, usize>>,
+    numbers: BTreeMap<(PoolId, PolicyId), usize>,
 }
 
 /// The region and address family of each endpoint in a pool, and the region weights that the pool declares. Pools share
@@ -57,7 +58,7 @@ impl<'s> Layout<'s> {
 impl NeededMaps {
     pub(super) fn new(state: &State) -> Self {
         let config = &state.config;
-        let (mut keys, mut layouts, mut groups) = (MapKeys::new(state), HashSet::new(), Vec::new());
+        let (mut keys, mut layouts, mut groups) = (MapKeys::new(state), HashMap::new(), Vec::new());
         let (mut sets, mut numbers) = (Vec::new(), HashMap::new());
         let mut networks: HashMap<(Digest, Option<Digest>), usize> = HashMap::new();
         let mut measured_networks = None;
@@ -70,33 +71,49 @@ impl NeededMaps {
             let policy = policy
                 .filter(|policy| policy.filters.iter().any(|filter| filter.depends_on_location()));
             let (Some(pool), Some(policy)) = (config.pools.get(pool), policy) else { continue };
-            let (key, classifier) = keys.key_and_classifier(Some(policy), pool);
-            let number = *numbers.entry(key).or_insert_with(|| {
-                let networks = *networks.entry((key.filters, key.measured)).or_insert_with(|| {
-                    let count = || classifier.measured_networks().count();
-                    let measured =
-                        key.measured.map_or(0, |_| *measured_networks.get_or_insert_with(count));
-                    classifier.named_networks().count() + measured
-                });
-                sets.push(RegionSetUse { key, classifier, networks, decision_tables: 0, names: 0 });
-                sets.len() - 1
+            // The layout includes the regions, so pools with the same layout and policy have the same region set.
+            let layout = layouts.entry((&policy.id, Layout::new(pool, policy)));
+            let is_new = matches!(layout, Entry::Vacant(_));
+            let number = *layout.or_insert_with(|| {
+                let (key, classifier) = keys.key_and_classifier(Some(policy), pool);
+                *numbers.entry(key).or_insert_with(|| {
+                    let networks =
+                        *networks.entry((key.filters, key.measured)).or_insert_with(|| {
+                            let count = || classifier.measured_networks().count();
+                            let measured = key
+                                .measured
+                                .map_or(0, |_| *measured_networks.get_or_insert_with(count));
+                            classifier.named_networks().count() + measured
+                        });
+                    sets.push(RegionSetUse {
+                        key,
+                        classifier,
+                        networks,
+                        decision_tables: 0,
+                        names: 0,
+                    });
+                    sets.len() - 1
+                })
             });
             let Some(set) = sets.get_mut(number) else { continue };
-            let is_new = layouts.insert((number, &policy.id, Layout::new(pool, policy)));
             let by_region: usize = names.iter().map(|name| name.records.len()).sum();
             set.decision_tables += usize::from(is_new) + by_region;
             set.names += names.len();
-            groups.push((&pool.id, &policy.id, key));
+            groups.push((&pool.id, &policy.id, number));
         }
         // Give priority to region sets with the `all` filter, because only a precomputed class table lists every
         // combination of regions that `all` can return. The sort is stable.
         sets.sort_by_key(|set| Reverse((set.classifier.answers_all(), set.names)));
-        numbers.extend(sets.iter().map(|set| set.key).zip(0..));
-        let mut by_pool: HashMap<PoolId, HashMap<PolicyId, usize>> = HashMap::new();
-        for (pool, policy, key) in groups {
-            let number = numbers.get(&key).map(|number| (policy.clone(), *number));
-            by_pool.entry(pool.clone()).or_default().extend(number);
+        let mut sorted = vec![0; sets.len()];
+        for (position, set) in sets.iter().enumerate() {
+            if let Some(slot) = numbers.get(&set.key).and_then(|number| sorted.get_mut(*number)) {
+                *slot = position;
+            }
         }
+        let by_pool = groups.into_iter().filter_map(|(pool, policy, number)| {
+            Some(((pool.clone(), policy.clone()), *sorted.get(number)?))
+        });
+        let by_pool = by_pool.collect();
         let measured = Arc::clone(&state.latency.measured);
         let ranks_all = state.steers_with(Feature::FullRanking);
         Self { config: Arc::clone(config), measured, ranks_all, sets, numbers: by_pool }
@@ -110,6 +127,6 @@ impl NeededMaps {
 
     /// Returns the index of a pool's region set, or `None` if the policy does not depend on location.
     pub(super) fn number(&self, pool: &PoolId, policy: &PolicyId) -> Option<usize> {
-        self.numbers.get(pool)?.get(policy).copied()
+        self.numbers.get(&(pool.clone(), policy.clone())).copied()
     }
 }

@@ -1,11 +1,11 @@
 //! Relates each field of the traffic state to the pools and regions that it affects. The compiler skips all other pools.
 
-use gslb_model::{Config, PoolId, RegionId, differing};
+use gslb_model::{Config, Pool, PoolId, RegionId, differing};
 use gslb_state::{OverrideTarget, State, Structure, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns the pools whose view may differ between two states, or `None` if any pool may be affected.
+/// Returns the pools whose view or steered names may differ between two states, or `None` if any pool may be affected.
 ///
 /// This function must compare every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
 pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
@@ -29,9 +29,10 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         rescued,
         settling,
     } = new.traffic();
-    if !has_same_pools(old, new) || old.drills.running != drills.running {
+    if !has_same_structure(old, new) || old.drills.running != drills.running {
         return None;
     }
+    let mut pools = redeclared_pools(&old.config, new)?;
     let mut endpoints = BTreeSet::new();
     if !Arc::ptr_eq(&old.health, health) {
         endpoints.extend(differing(&old.health.agreed, &health.agreed));
@@ -51,7 +52,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let pairs = differing(&old.weights.pools, &weights.pools).into_iter();
     let pairs = pairs.chain(differing(&old.slow_starts, slow_starts));
     let pairs = pairs.chain(differing(&old.awaiting_failback, awaiting_failback));
-    let mut pools: BTreeSet<PoolId> = pairs.map(|(pool, _)| pool.clone()).collect();
+    pools.extend(pairs.map(|(pool, _)| pool.clone()));
 
     for target in differing(&old.overrides, overrides) {
         match target {
@@ -83,10 +84,39 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     Some(pools)
 }
 
-/// Returns whether two states have the same structure, as far as pools depend on it.
-fn has_same_pools(old: &State, new: &State) -> bool {
+/// Returns the pools that a configuration change may affect, including removed pools. Returns `None` if a region has
+/// changed.
+fn redeclared_pools(old: &Arc<Config>, state: &State) -> Option<BTreeSet<PoolId>> {
+    if Arc::ptr_eq(old, &state.config) {
+        return Some(BTreeSet::new());
+    }
+    let Config { regions, pools, policies, names, zones: _, monitors: _, places: _ } =
+        &*state.config;
+    if *regions != old.regions {
+        return None;
+    }
+    let mut changed = BTreeSet::from_iter(differing(&old.pools, pools));
+    let changed_names = differing(&old.names, names).into_iter();
+    let versions = changed_names.flat_map(|name| [old.names.get(name), names.get(name)]).flatten();
+    changed.extend(versions.flat_map(|name| name.pool_ids()));
+    let policies = BTreeSet::from_iter(differing(&old.policies, policies));
+    if !policies.is_empty() {
+        let users = names.index().iter();
+        let users = users.filter(|(_, used)| used.iter().any(|id| policies.contains(id)));
+        changed.extend(users.map(|(pool, _)| pool));
+    }
+    // Any other object can decide whether an alias is resolved, and to which addresses.
+    let has_alias = |pool: &Arc<Pool>| pool.families(None).alias;
+    let with_alias =
+        pools.values().filter(|pool| has_alias(pool) || has_alias(&state.followed_pool(pool)));
+    changed.extend(with_alias.map(|pool| &pool.id));
+    Some(changed.into_iter().cloned().collect())
+}
+
+/// Returns whether two states have the same structure apart from the configuration, as far as pools depend on it.
+fn has_same_structure(old: &State, new: &State) -> bool {
     let Structure {
-        config,
+        config: _,
         latency,
         hosts,
         own_hosts,
@@ -100,8 +130,7 @@ fn has_same_pools(old: &State, new: &State) -> bool {
         secondary_zones: _,
         sticky: _,
     } = new.structure();
-    Arc::ptr_eq(&old.config, config)
-        && Arc::ptr_eq(&old.latency.measured, &latency.measured)
+    Arc::ptr_eq(&old.latency.measured, &latency.measured)
         && old.legacy == *legacy
         && old.steering_generation() == new.steering_generation()
         && old.hosts == *hosts

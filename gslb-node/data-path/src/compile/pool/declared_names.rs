@@ -32,6 +32,7 @@ pub(in crate::compile) struct DeclaredNames {
 struct LastUpdate {
     state: State,
     geoip: Arc<PlaceTable>,
+    maps: Maps,
     steered: Vec<Steered>,
     index: Arc<NameIndex>,
 }
@@ -67,7 +68,8 @@ impl DeclaredNames {
             Some(last) => Arc::clone(&last.index),
             None => Arc::new(NameIndex::new(&state.config)),
         };
-        let last = last.filter(|last| Arc::ptr_eq(&last.geoip, &geoip));
+        let last =
+            last.filter(|last| Arc::ptr_eq(&last.geoip, &geoip) && maps.continues(&last.maps));
         let changed = last.and_then(|last| Some((last, changed_pools(&last.state, state)?)));
         let mut build = Build {
             state,
@@ -83,20 +85,30 @@ impl DeclaredNames {
             known_tables: KnownTables::default(),
         };
         let steered = if let Some((last, pools)) = changed {
-            let (mut steered, positions) = (last.steered.clone(), index.served_by(&pools));
-            for position in &positions {
-                if let Some((slot, entry)) =
-                    steered.get_mut(*position).zip(index.entries.get(*position))
-                {
-                    *slot = build.entry(entry)?;
-                }
+            let (outdated, fresh) = (last.index.served_by(&pools), index.served_by(&pools));
+            // Both configurations list the entries that no changed pool serves in the same order.
+            let (mut skipped, mut due) = (outdated.iter().peekable(), fresh.iter().peekable());
+            let known = last.steered.iter().enumerate();
+            let mut kept = known.filter(|(position, _)| skipped.next_if_eq(&position).is_none());
+            let mut steered = Vec::with_capacity(index.entries.len());
+            for (position, entry) in index.entries.iter().enumerate() {
+                let same = due.next_if_eq(&&position).is_none().then(|| kept.next()).flatten();
+                steered.push(match same {
+                    Some((_, same)) => same.clone(),
+                    None => build.entry(entry)?,
+                });
             }
             let Build { tables, records, .. } = build;
-            // Remove each name's cached tables for both the normal and the minimum TTL, because the name may have
-            // switched from one TTL to the other.
-            let entries = positions.iter().filter_map(|position| index.entries.get(*position));
-            for key in entries.flat_map(|entry| table_keys(&entry.name, &index)) {
-                self.tables.remove(&key);
+            for entry in outdated.iter().filter_map(|position| last.index.entries.get(*position)) {
+                // Remove the tables for both the normal and the minimum TTL, because the name may have switched from
+                // one TTL to the other.
+                let Entry { name, records } = entry;
+                for key in table_keys(name, &last.index) {
+                    if let Some((rtype, _)) = records {
+                        self.records.remove(&(name.name.clone(), *rtype, key.0.clone()));
+                    }
+                    self.tables.remove(&key);
+                }
             }
             self.tables.extend(tables);
             self.records.extend(records);
@@ -108,7 +120,8 @@ impl DeclaredNames {
             (self.tables, self.records) = (tables, records);
             steered
         };
-        let last = LastUpdate { state: state.clone(), geoip, steered: steered.clone(), index };
+        let (state, maps) = (state.clone(), maps.active_only());
+        let last = LastUpdate { state, geoip, maps, steered: steered.clone(), index };
         self.last = Some(Arc::new(last));
         Ok(steered)
     }

@@ -8,6 +8,8 @@
 pub(crate) mod addresses;
 pub(super) mod changed_pools;
 pub(super) mod declared_names;
+#[cfg(test)]
+mod declared_names_tests;
 mod degraded;
 #[cfg(test)]
 mod degraded_tests;
