@@ -1,13 +1,12 @@
 //! The metrics of probes and of the committed health.
 
 use super::Probes;
-use crate::probe::{Measured, Target, TargetId, targets};
+use crate::probe::{Measured, probed_endpoints};
 use crate::telemetry::{Exposition, Labels, Metrics, by};
 use gslb_api::DegradedCause;
 use gslb_model::limits::TIMEOUT_MS_MAX;
-use gslb_model::{Endpoint, EndpointId, MonitorId, Pool};
+use gslb_model::{Endpoint, EndpointId, Monitor, MonitorId, Pool};
 use gslb_state::{CheckResult, Checks, ProbingNodes, State};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,15 +89,13 @@ pub(crate) async fn prune_probe_metrics(
     node: u64,
     mut states: watch::Receiver<Arc<State>>,
 ) {
-    let retain = |probed: &BTreeMap<TargetId, Target>| {
-        metrics.retain_probes(&probed.keys().map(|(endpoint, _)| endpoint.as_str()).collect());
-    };
     loop {
         let state = Arc::clone(&states.borrow_and_update());
         let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::from_state(&state));
-        let probed =
-            targets(&state, &|endpoint, monitor| probing_nodes.probes(node, endpoint, monitor));
-        retain(&probed);
+        let is_assigned =
+            |id: &EndpointId, monitor: &Monitor| probing_nodes.probes(node, id, monitor);
+        let probed = probed_endpoints(&state, &is_assigned);
+        metrics.retain_probes(&probed);
         let same = |state: &State| {
             Arc::ptr_eq(&state.config, &config) && ProbingNodes::from_state(state) == probing_nodes
         };
@@ -107,7 +104,7 @@ pub(crate) async fn prune_probe_metrics(
         let has_changed =
             timeout(grace_period, states.wait_for(|state| !same(state))).await.is_ok();
         if !has_changed {
-            retain(&probed);
+            metrics.retain_probes(&probed);
         }
         if states.wait_for(|state| !same(state)).await.is_err() {
             return;

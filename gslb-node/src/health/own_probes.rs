@@ -173,26 +173,28 @@ impl OwnProbes {
     /// Returns the verdicts that apply if the network works, and the time of the next evaluation.
     fn evaluate(&mut self, findings: &mut Findings) -> (OwnVerdicts, Option<Instant>) {
         let lost = *self.lost.borrow_and_update();
-        let mut own = self.board.verdicts();
+        let state = Arc::clone(&self.states.borrow_and_update());
+        let (term, now) = (self.cluster.term(), Instant::now());
+        let leader_term = if lost { 0 } else { term };
+        if self.leader.0 != leader_term {
+            self.leader = (leader_term, now);
+        }
+        // The committed health is still outdated while the nodes report to a new leader.
+        let is_outdated =
+            state.has(Feature::LocalRescue) && (lost || now < self.leader.1 + REPORT_TIME);
+        // A new failure does not apply at once, so in a steady cluster only the down verdicts are read.
+        let is_steady = !is_outdated && findings.0.is_empty() && self.remembered.is_empty();
+        let mut own = self.board.verdicts_if(|verdict| !is_steady || !verdict.up);
         self.remembered.retain(|subject, _| !own.contains_key(subject));
         own.extend(self.remembered.clone());
-        let state = Arc::clone(&self.states.borrow_and_update());
         self.keep_cooling_out(&state, findings, &mut own);
         let is_committed = |id: &Subject| {
             !lost && state.vote_on(id, self.node).is_some_and(|vote| !vote.is_healthy())
         };
         let down = own.iter().filter(|(id, up)| !**up && !state.is_committed_down(id));
         let down = down.map(|(id, _)| (id.clone(), is_committed(id))).collect();
-        let (term, now) = (self.cluster.term(), Instant::now());
         let (mut effective, mut next) =
             findings.update(&down, term, commit_timeout(self.timers), now);
-        let term = if lost { 0 } else { term };
-        if self.leader.0 != term {
-            self.leader = (term, now);
-        }
-        // The committed health is still outdated while the nodes report to a new leader.
-        let is_outdated =
-            state.has(Feature::LocalRescue) && (lost || now < self.leader.1 + REPORT_TIME);
         if !is_outdated && now >= self.leader.1 + DETECTION_TIME {
             self.remembered.clear();
         }

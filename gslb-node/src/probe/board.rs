@@ -108,22 +108,42 @@ pub struct Renewals {
 struct Entry {
     rule: Rule,
     probes: BTreeMap<MonitorId, OwnVerdict>,
+    /// The result of `rule` for `probes`. It is stored because readers scan all entries after every change.
+    verdict: Option<OwnVerdict>,
     /// The verdicts of the probes of each address behind the endpoint's host name.
     addresses: BTreeMap<IpAddr, BTreeMap<MonitorId, OwnVerdict>>,
+}
+
+impl Entry {
+    fn new(rule: Rule) -> Self {
+        Self { rule, probes: BTreeMap::new(), verdict: None, addresses: BTreeMap::new() }
+    }
+
+    /// Applies `change` to the entry, and then combines its probes again.
+    fn update<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
+        let result = change(self);
+        self.verdict = self.rule.verdict(&self.probes);
+        result
+    }
 }
 
 impl Board {
     /// Sets the rule of every probed endpoint. Endpoints without a rule are removed from the board.
     pub fn set_rules(&self, rules: BTreeMap<EndpointId, Rule>) {
+        self.replace_rules(|_| true, rules);
+    }
+
+    /// Like `set_rules`, but keeps the endpoints for which `is_replaced` returns `false`.
+    pub(super) fn replace_rules(
+        &self,
+        is_replaced: impl Fn(&EndpointId) -> bool,
+        rules: BTreeMap<EndpointId, Rule>,
+    ) {
         self.with(|endpoints| {
-            endpoints.retain(|id, _| rules.contains_key(id));
+            endpoints.retain(|id, _| !is_replaced(id) || rules.contains_key(id));
             for (id, rule) in rules {
-                let entry = endpoints.entry(id);
-                entry.and_modify(|entry| entry.rule = rule.clone()).or_insert_with(|| Entry {
-                    rule,
-                    probes: BTreeMap::new(),
-                    addresses: BTreeMap::new(),
-                });
+                let entry = endpoints.entry(id).or_insert_with(|| Entry::new(rule.clone()));
+                entry.update(|entry| entry.rule = rule);
             }
         });
         // Notify the watchers, because a changed rule may change a verdict.
@@ -139,11 +159,11 @@ impl Board {
         let Subject { endpoint, address } = subject.into();
         self.with(|endpoints| {
             if let Some(entry) = endpoints.get_mut(&endpoint) {
-                let probes = match address {
-                    None => &mut entry.probes,
-                    Some(address) => entry.addresses.entry(address).or_default(),
+                let monitor = monitor.clone();
+                match address {
+                    None => entry.update(|entry| entry.probes.insert(monitor, verdict)),
+                    Some(at) => entry.addresses.entry(at).or_default().insert(monitor, verdict),
                 };
-                probes.insert(monitor.clone(), verdict);
             }
         });
         self.changes.send_modify(|count| *count += 1);
@@ -153,8 +173,10 @@ impl Board {
     /// it is stronger.
     pub fn confirm_failure(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
         let strengthened = self.with(|endpoints| {
-            let probe = endpoints.get_mut(endpoint)?.probes.get_mut(monitor)?;
-            (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
+            endpoints.get_mut(endpoint)?.update(|entry| {
+                let probe = entry.probes.get_mut(monitor)?;
+                (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
+            })
         });
         if strengthened.is_some() {
             self.changes.send_modify(|count| *count += 1);
@@ -166,7 +188,9 @@ impl Board {
         let Subject { endpoint, address } = subject.into();
         self.with(|endpoints| {
             let entry = endpoints.get_mut(&endpoint)?;
-            let Some(address) = address else { return entry.probes.remove(monitor) };
+            let Some(address) = address else {
+                return entry.update(|entry| entry.probes.remove(monitor));
+            };
             let verdict = entry.addresses.get_mut(&address)?.remove(monitor);
             entry.addresses.retain(|_, probes| !probes.is_empty());
             verdict
@@ -203,9 +227,18 @@ impl Board {
     }
 
     pub fn all(&self) -> BTreeMap<EndpointId, OwnVerdict> {
+        self.select(|_, _| true)
+    }
+
+    /// Returns the verdicts on endpoints for which `is_wanted` returns `true`. It runs while the board is locked.
+    pub(super) fn select(
+        &self,
+        is_wanted: impl Fn(&EndpointId, &OwnVerdict) -> bool,
+    ) -> BTreeMap<EndpointId, OwnVerdict> {
         self.with(|endpoints| {
             let verdict = |(id, entry): (&EndpointId, &Entry)| {
-                Some((id.clone(), entry.rule.verdict(&entry.probes)?))
+                let verdict = entry.verdict.as_ref().filter(|verdict| is_wanted(id, verdict))?;
+                Some((id.clone(), verdict.clone()))
             };
             endpoints.iter().filter_map(verdict).collect()
         })
@@ -225,8 +258,15 @@ impl Board {
 
     /// Returns whether each endpoint and address with a verdict is up.
     pub fn verdicts(&self) -> BTreeMap<Subject, bool> {
-        let endpoints = self.all().into_iter().map(|(id, verdict)| (Subject::from(id), verdict));
-        endpoints.chain(self.addresses()).map(|(subject, verdict)| (subject, verdict.up)).collect()
+        self.verdicts_if(|_| true)
+    }
+
+    /// Like `verdicts`, but omits the verdicts for which `is_wanted` returns `false`.
+    pub fn verdicts_if(&self, is_wanted: impl Fn(&OwnVerdict) -> bool) -> BTreeMap<Subject, bool> {
+        let endpoints = self.select(|_, verdict| is_wanted(verdict));
+        let endpoints = endpoints.into_iter().map(|(id, verdict)| (Subject::from(id), verdict));
+        let addresses = self.addresses().into_iter().filter(|(_, verdict)| is_wanted(verdict));
+        endpoints.chain(addresses).map(|(subject, verdict)| (subject, verdict.up)).collect()
     }
 
     /// Requests a reset of all verdicts, and waits until the scheduler has discarded the old ones.

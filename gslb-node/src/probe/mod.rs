@@ -58,6 +58,6 @@ pub use reporter::{PeerCheck, Reporter, Sink};
 pub use scheduler::{Outlets, ProbeRates, Scheduler, Watcher};
 #[cfg(test)]
 pub(crate) use target::parse_config;
-pub use target::{LegacyFigures, Target, TargetId, targets, targets_of};
+pub use target::{LegacyFigures, Target, TargetId, probed_endpoints, targets, targets_of};
 pub use tls::TlsSettings;
 pub use verdict::{Phase, Verdict};

@@ -142,7 +142,8 @@ impl Reporter {
         }
     }
 
-    /// Returns this node's verdicts on endpoints, and its verdicts on addresses that differ from its committed votes.
+    /// Returns this node's verdicts that differ from its committed votes, on endpoints and on addresses. The former
+    /// include all down verdicts, which may need a confirmation.
     fn current_verdicts(
         &self,
         state: &State,
@@ -151,13 +152,15 @@ impl Reporter {
         if self.board.is_outdated(state) {
             return Default::default();
         }
+        let is_committed = is_committed(state, self.node, self.incarnation);
+        let own = self.board.select(|id, verdict| !verdict.up || !is_committed(id, verdict));
         let mut changed = self.board.addresses();
         changed.retain(|(subject, verdict)| {
             state.vote_on(subject, self.node).filter(|vote| !vote.is_old).map(|vote| vote.up)
                 != Some(verdict.up)
         });
         if changed.is_empty() || !state.nodes.contains_key(&self.node) {
-            return (self.board.all(), Vec::new());
+            return (own, Vec::new());
         }
         // Failures go first, so that they do not wait for a later batch.
         changed.sort_by_key(|(_, verdict)| verdict.up);
@@ -167,7 +170,7 @@ impl Reporter {
             let is_probed = probed.get(&endpoint)?.contains(&address);
             is_probed.then_some(AddressReport { endpoint, address, up, reason })
         });
-        (self.board.all(), reports.take(ADDRESS_BATCH).collect())
+        (own, reports.take(ADDRESS_BATCH).collect())
     }
 
     /// Builds the next report from the changed verdicts and the confirmed failures.
@@ -339,6 +342,22 @@ fn degradation(state: &State, verdict: &OwnVerdict) -> Option<Degradation> {
     verdict.degraded.filter(|_| state.has(Feature::DegradedState))
 }
 
+/// Returns a predicate for whether a verdict equals the committed vote of this start of the node.
+fn is_committed(
+    state: &State,
+    node: u64,
+    incarnation: u64,
+) -> impl Fn(&EndpointId, &OwnVerdict) -> bool {
+    let probing_node = state.health.probing_nodes.get(&node);
+    let counts = probing_node.is_some_and(|it| it.live && it.incarnation >= incarnation);
+    move |id, verdict| {
+        let vote = state.health.votes.get(id).and_then(|votes| votes.get(&node));
+        vote.filter(|vote| counts && !vote.is_old).is_some_and(|vote| {
+            (vote.up, vote.degraded) == (verdict.up, degradation(state, verdict))
+        })
+    }
+}
+
 /// Returns the verdicts that differ from this node's committed votes, or `None` if no report is needed.
 fn difference(
     state: &State,
@@ -348,28 +367,15 @@ fn difference(
 ) -> Option<Vec<Verdict>> {
     let probing_node =
         state.health.probing_nodes.get(&node).filter(|probing_node| probing_node.live);
-    let counts = probing_node.is_some_and(|probing_node| probing_node.incarnation >= incarnation);
-    let committed_vote = |id: &EndpointId| {
-        state
-            .health
-            .votes
-            .get(id)
-            .and_then(|votes| votes.get(&node))
-            .filter(|vote| !vote.is_old)
-            .map(|vote| (vote.up, vote.degraded))
-    };
+    let is_committed = is_committed(state, node, incarnation);
     let mut changes: Vec<_> = own
         .iter()
-        .filter(|(id, verdict)| {
-            !counts || committed_vote(id) != Some((verdict.up, degradation(state, verdict)))
-        })
+        .filter(|(id, verdict)| !is_committed(id, verdict))
         .map(|(id, verdict)| (id.clone(), verdict.up, verdict.reason.clone()))
         .collect();
-    if !changes.is_empty() {
-        let monitored = state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
-        let probed: BTreeSet<&EndpointId> = monitored.map(|(_, e)| &e.id).collect();
-        changes.retain(|(id, _, _)| probed.contains(id));
-    }
+    changes.retain(|(id, ..)| {
+        state.config.endpoint(id).is_some_and(|(pool, it)| pool.is_monitored(it))
+    });
     // If any monitor limits its number of probing nodes with `vantages`, send this node's first report even if it is
     // empty. Such a monitor only assigns probes to nodes that have reported.
     let limits_vantages =

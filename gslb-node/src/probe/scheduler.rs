@@ -1,12 +1,13 @@
 //! Runs the probes of every target at its own interval, and adapts them to configuration changes.
 
 use gslb_model::host_name::HostName;
-use gslb_model::{Check, Config, DnsName, EndpointId, Monitor, MonitorId, RegionId};
+use gslb_model::{Check, Config, DnsName, EndpointId, Monitor, MonitorId, RegionId, differing};
 use gslb_state::addresses::Exclusions;
-use gslb_state::hosts::{KeptAddresses, OwnHosts};
+use gslb_state::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
+use gslb_state::legacy::Legacy;
 use gslb_state::{EndpointState, Generation, Hosts, ProbePause, ProbingNodes, State, Subject};
 use gslb_sync::IgnorePoison;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{replace, take};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use super::heartbeats::Heartbeats;
 use super::measured::Measures;
 use super::observation::Observation;
 use super::pace::Pace;
-use super::target::{Target, rules, targets};
+use super::target::{Target, is_probed_by_name, rules, targets};
 use super::task::{Shared, await_heartbeats, run_probes};
 use super::tls::TlsSettings;
 
@@ -93,6 +94,8 @@ struct TargetInputs {
     /// The states of the addresses of each host name that is a steered name.
     nested: Vec<BTreeMap<IpAddr, EndpointState>>,
     excluded: Arc<BTreeMap<EndpointId, Exclusions>>,
+    previous_targets: Arc<PreviousTargets>,
+    legacy: Arc<Legacy>,
 }
 
 impl TargetInputs {
@@ -113,12 +116,14 @@ impl TargetInputs {
                 .collect(),
             nested: state.own_hosts.keys().map(|host| state.nested_states(host)).collect(),
             excluded: Arc::clone(&state.excluded_addresses),
+            previous_targets: Arc::clone(&state.previous_targets),
+            legacy: Arc::clone(&state.legacy),
         }
     }
 
-    fn is_same_as(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.config, &other.config)
-            && self.generation == other.generation
+    /// Returns whether all inputs are equal, apart from the configuration.
+    fn has_same_runtime(&self, other: &Self) -> bool {
+        self.generation == other.generation
             && self.withheld == other.withheld
             && self.probing_nodes == other.probing_nodes
             && self.pauses == other.pauses
@@ -128,7 +133,29 @@ impl TargetInputs {
             && self.depends_on_kept == other.depends_on_kept
             && self.nested == other.nested
             && self.excluded == other.excluded
+            && self.previous_targets == other.previous_targets
+            && self.legacy == other.legacy
     }
+}
+
+/// Returns the endpoints whose tasks may change when the configuration of `state` replaces `old`, or `None` if any task
+/// may change.
+fn changed_endpoints<'s>(
+    old: &'s Config,
+    state: &'s State,
+    node: u64,
+) -> Option<BTreeSet<&'s EndpointId>> {
+    let new = &state.config;
+    if old.monitors != new.monitors {
+        return None;
+    }
+    let pools = differing(&old.pools, &new.pools).into_iter();
+    let pools = pools.flat_map(|id| [old.pools.get(id), new.pools.get(id)]).flatten();
+    // Any other object can decide which addresses of a host name are probed.
+    let named = new.endpoints().map(|(_, it)| it).filter(|it| is_probed_by_name(state, it));
+    let changed = pools.flat_map(|pool| &pool.endpoints).chain(named).map(|endpoint| &endpoint.id);
+    let restarted = state.health.votes.keys().filter(|id| state.has_first_verdict(node, id));
+    Some(changed.chain(restarted).collect())
 }
 
 /// Identifies a probe task by its endpoint or address, and its monitor.
@@ -232,11 +259,15 @@ impl Scheduler {
     pub fn reconcile(&mut self, state: &State) {
         *self.shared.state.lock().ignore_poison() = Arc::new(state.clone());
         let (config, inputs) = (&state.config, TargetInputs::new(state));
-        if self.last_inputs.as_ref().is_some_and(|last| last.is_same_as(&inputs)) {
+        let similar = self.last_inputs.as_ref().filter(|last| last.has_same_runtime(&inputs));
+        let old = similar.map(|last| Arc::clone(&last.config));
+        if old.as_ref().is_some_and(|old| Arc::ptr_eq(old, config)) {
             return;
         }
+        let changed = old.as_ref().and_then(|old| changed_endpoints(old, state, self.node));
+        let is_changed = |id: &EndpointId| changed.as_ref().is_none_or(|all| all.contains(id));
         let is_assigned = |endpoint: &EndpointId, monitor: &Monitor| {
-            inputs.probing_nodes.probes(self.node, endpoint, monitor)
+            is_changed(endpoint) && inputs.probing_nodes.probes(self.node, endpoint, monitor)
         };
         let wanted = tasks(state, targets(state, &is_assigned).into_values());
         let rules = rules(config, &is_assigned);
@@ -248,6 +279,9 @@ impl Scheduler {
         self.last_inputs = Some(inputs);
         let outlets = &self.shared.outlets;
         self.running.retain(|id, running| {
+            if !is_changed(&id.0.endpoint) {
+                return true;
+            }
             let stays = !restarts(id)
                 && wanted
                     .get(id)
@@ -259,9 +293,7 @@ impl Scheduler {
             }
             stays
         });
-        outlets.board.set_rules(rules);
-        let addresses: BTreeSet<IpAddr> = wanted.values().map(|t| t.address.ip()).collect();
-        self.paces.retain(|address, _| addresses.contains(address));
+        outlets.board.replace_rules(is_changed, rules);
         for (id, target) in wanted {
             match self.running.get(&id) {
                 Some(running) => {
@@ -274,6 +306,9 @@ impl Scheduler {
                 }
             }
         }
+        let addresses = self.running.values().map(|it| it.target.borrow().address.ip());
+        let addresses = HashSet::<IpAddr>::from_iter(addresses);
+        self.paces.retain(|address, _| addresses.contains(address));
         self.shared.outlets.heartbeats.sweep();
     }
 
@@ -524,5 +559,85 @@ mod tests {
         while Arc::strong_count(&alive) > 1 {
             tokio::task::yield_now().await;
         }
+    }
+
+    /// Returns a state in which each of the lowest five bits of `switches` changes one object.
+    fn variant(switches: u8) -> State {
+        let bit = |at: u8| switches >> at & 1;
+        let mut file = TrafficFile::default();
+        file.region("eu");
+        file.zone("g.example").records(format!(
+            "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 127.0.1.{}",
+            1 + bit(0)
+        ));
+        file.monitor("m", "tcp").port(1 + u16::from(bit(1)));
+        for pool in 0..2 {
+            file.pool(format!("p{pool}")).monitor("m");
+            file.endpoint(format!("e{pool}"), "eu")
+                .address(format!("127.0.0.{}", 1 + pool * (1 + bit(2))));
+            if pool == bit(3) {
+                file.endpoint("moved", "eu").address("127.0.0.9");
+            }
+        }
+        file.pool("named").monitor("m");
+        file.endpoint("n", "eu").alias("ns1.g.example.");
+        if bit(4) == 1 {
+            file.pool("added").monitor("m");
+            file.endpoint("new", "eu").address("127.0.0.8");
+        }
+        state(parse_config(&file.finish()))
+    }
+
+    // The test never yields, so no probe is sent.
+    #[tokio::test]
+    async fn changed_configuration_gives_the_tasks_of_a_new_scheduler() {
+        let describe = |scheduler: &Scheduler| {
+            let board = &scheduler.shared.outlets.board;
+            for id in ["e0", "e1", "moved", "n", "new"] {
+                board.set(&id.parse().unwrap(), &"m".parse().unwrap(), true, "");
+            }
+            let targets = scheduler.running.values().map(|it| it.target.borrow().clone());
+            // A task keeps its rate limiter when its host name gets another address.
+            let paces = scheduler.paces.keys().filter(|it| it.to_string().starts_with("127.0.0."));
+            (Vec::from_iter(targets), Vec::from_iter(paces.copied()), board.all())
+        };
+        let start = |state: &State| {
+            let mut scheduler = scheduler(&Arc::default(), Arc::new(|_, _, _| {}));
+            scheduler.reconcile(state);
+            scheduler
+        };
+        let states = Vec::from_iter((0..32).map(variant));
+        for (old, new) in states.iter().flat_map(|old| states.iter().map(move |new| (old, new))) {
+            let mut updated = start(old);
+            updated.reconcile(new);
+            assert_eq!(describe(&updated), describe(&start(new)));
+        }
+    }
+
+    #[tokio::test]
+    async fn first_verdict_restarts_the_probe_of_an_unchanged_pool() {
+        let mut scheduler = scheduler(&Arc::default(), Arc::new(|_, _, _| {}));
+        let put = |state: State, switches| {
+            let put = gslb_state::command::PutConfig::new(variant(switches).config);
+            state.dry_run(gslb_state::Command::PutConfig(put)).unwrap()
+        };
+        let old = put(State { generation: Generation::NEWEST, ..State::default() }, 0);
+        scheduler.reconcile(&old);
+        let tasks = |it: &Scheduler| Vec::from_iter(it.running.values().map(|it| it.task.id()));
+        let (before, mut new) = (tasks(&scheduler), put(old, 4));
+        let (since_ms, reason) = (new.time_ms, String::new());
+        let vote = gslb_state::Vote {
+            up: true,
+            since_ms,
+            reason,
+            is_confirmed: false,
+            is_old: false,
+            degraded: None,
+        };
+        let votes = &mut Arc::make_mut(&mut new.health).votes;
+        votes.entry("e0".parse().unwrap()).or_default().insert(1, vote);
+        scheduler.reconcile(&new);
+        let kept = tasks(&scheduler).into_iter().map(|task| before.contains(&task));
+        assert_eq!(Vec::from_iter(kept), [false, false, true, true], "e0, e1, moved, n");
     }
 }

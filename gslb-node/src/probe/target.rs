@@ -5,7 +5,7 @@ use gslb_model::monitor::{BalancerCheck, HttpCheck};
 use gslb_model::{Check, Config, DnsName, Endpoint, EndpointId, Monitor, MonitorId};
 use gslb_state::State;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -176,6 +176,19 @@ pub fn targets(
     let assigned = monitored(&state.config, is_assigned);
     let targets = assigned.flat_map(|(endpoint, monitor)| targets_of(state, endpoint, monitor));
     targets.map(|target| (target.id(), target)).collect()
+}
+
+/// Returns the IDs of the endpoints that have any of the [`targets`].
+pub fn probed_endpoints<'s>(state: &'s State, is_assigned: IsAssigned<'s>) -> BTreeSet<&'s str> {
+    let probed = monitored(&state.config, is_assigned).filter(|(endpoint, monitor)| {
+        !is_probed_by_name(state, endpoint) || !targets_of(state, endpoint, monitor).is_empty()
+    });
+    probed.map(|(endpoint, _)| endpoint.id.as_str()).collect()
+}
+
+/// Returns whether the probes of an endpoint go to the addresses of a host name.
+pub(super) fn is_probed_by_name(state: &State, endpoint: &Endpoint) -> bool {
+    matches!(state.followed(endpoint).probe_target(), gslb_model::Target::Alias(_))
 }
 
 /// Returns the targets of one endpoint, one for each monitor that `monitor` combines.
