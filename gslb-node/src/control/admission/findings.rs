@@ -129,6 +129,11 @@ impl Case {
     fn advice(&self) -> Option<String> {
         let risks: BTreeSet<Risk> =
             self.findings.iter().map(|it| it.risk).collect::<Option<_>>()?;
+        let grant = &self.operator.principal.grant;
+        if risks.contains(&Risk::EndsDrain) && !grant.apps.is_empty() && grant.role < Role::Admin {
+            let advice = "Keep the IDs and regions of these endpoints: only an operator without limits can accept this";
+            return Some(advice.to_owned());
+        }
         let released_flag = |risk: &Risk| match risk {
             Risk::Removal => format!("--confirm-removal {}", self.removed_names()),
             Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite => {
