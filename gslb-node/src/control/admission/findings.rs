@@ -35,6 +35,7 @@ impl Case {
                 self.params.confirmed
                     || (self.report.removal.is_some() && counted == Some(self.removed_names()))
             }
+            Risk::EndsDrain if self.is_limited_to_apps() => false,
             Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite
                 if self.params.confirm_losses =>
             {
@@ -42,6 +43,11 @@ impl Case {
             }
             _ => self.proposal.accepts(risk),
         }
+    }
+
+    fn is_limited_to_apps(&self) -> bool {
+        let grant = &self.operator.principal.grant;
+        !grant.apps.is_empty() && grant.role < Role::Admin
     }
 
     fn needs_admin(&self, risk: Risk) -> bool {
@@ -129,8 +135,7 @@ impl Case {
     fn advice(&self) -> Option<String> {
         let risks: BTreeSet<Risk> =
             self.findings.iter().map(|it| it.risk).collect::<Option<_>>()?;
-        let grant = &self.operator.principal.grant;
-        if risks.contains(&Risk::EndsDrain) && !grant.apps.is_empty() && grant.role < Role::Admin {
+        if risks.contains(&Risk::EndsDrain) && self.is_limited_to_apps() {
             let advice = "Keep the IDs and regions of these endpoints: only an operator without limits can accept this";
             return Some(advice.to_owned());
         }

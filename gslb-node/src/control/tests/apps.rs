@@ -215,7 +215,7 @@ async fn an_app_is_read_listed_undone_and_removed_by_itself() {
 }
 
 #[tokio::test]
-async fn an_apps_caller_is_not_advised_to_accept_ends_drain() {
+async fn an_apps_caller_cannot_waive_ends_drain() {
     let node = TestNode::with_traffic().await;
     node.request_ok("POST", "/v1/default-rules", "{}").await;
     let grant = json!({ "grant": { "role": "operator", "apps": ["shop"] } });
@@ -225,7 +225,8 @@ async fn an_apps_caller_is_not_advised_to_accept_ends_drain() {
     let drain = r#"{"target":"fra","kind":"drain","for":"1h","reason":"x"}"#;
     node.request_ok("POST", "/v1/overrides", drain).await;
     let (team, moved) = (Peer::User("team".to_owned()), file.replace("\"fra\"", "\"iad\""));
-    let (_, reply) = node.request_as(Some(team), &[], "PUT", "/v1/apps/shop", &moved).await;
+    let path = "/v1/apps/shop?confirm_losses=true";
+    let (_, reply) = node.request_as(Some(team), &[], "PUT", path, &moved).await;
     assert_eq!(text(&reply["findings"][0]["code"]), "ends-drain", "{reply}");
     assert!(reply.to_string().contains("only an operator without limits"), "{reply}");
 }
