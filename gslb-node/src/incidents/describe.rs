@@ -1,6 +1,6 @@
 //! Describes an incident for people and for the API.
 
-use super::grouping::Incident;
+use super::grouping::{Failure, Incident};
 use crate::context::text::{first_and_more, format_list, without_dot};
 use aws_lc_rs::digest::{SHA256, digest};
 use gslb_api::{AnswerState, IncidentCause, IncidentLine};
@@ -25,9 +25,8 @@ pub(super) fn describe_answer(answer: &AnswerState) -> &'static str {
 impl Incident {
     /// Returns an ID that all nodes derive alike, from the oldest failure.
     pub(super) fn id(&self) -> String {
-        let oldest =
-            self.failures.first().map(|it| format!("{} {} {}", it.since_ms, it.pool, it.site));
-        hex(digest(&SHA256, oldest.unwrap_or_default().as_bytes())
+        let Failure { since_ms, pool, site, .. } = &self.origin;
+        hex(digest(&SHA256, format!("{since_ms} {pool} {site}").as_bytes())
             .as_ref()
             .get(..6)
             .unwrap_or_default())
@@ -35,7 +34,7 @@ impl Incident {
 
     /// Returns the time of the oldest failure, if the state has one.
     pub(super) fn since_ms(&self) -> Option<u64> {
-        self.failures.iter().map(|failure| failure.since_ms).find(|ms| *ms > 0)
+        Some(self.origin.since_ms).filter(|ms| *ms > 0)
     }
 
     pub(crate) fn title(&self) -> String {

@@ -37,6 +37,8 @@ pub(crate) struct Incident {
     pub(crate) failures: Vec<Failure>,
     /// For a site, the number of its applications that fail, and the number of all its applications.
     pub(super) extent: (usize, usize),
+    /// The oldest failure of the cause. For an application, it may belong to the incident of a site.
+    pub(super) origin: Failure,
 }
 
 impl Incident {
@@ -53,8 +55,13 @@ impl Incident {
         let app = Cause::App(app.clone());
         let failures =
             Vec::from_iter(self.failures.iter().filter(|it| it.application == app).cloned());
-        let (cause, extent) = (self.cause.clone(), self.extent);
-        (!failures.is_empty()).then_some(Self { cause, failures, extent })
+        let (cause, extent, origin) = (self.cause.clone(), self.extent, self.origin.clone());
+        (!failures.is_empty()).then_some(Self { cause, failures, extent, origin })
+    }
+
+    /// Returns whether the cause is a site that fails for most of its applications.
+    pub(crate) fn is_site_loss(&self) -> bool {
+        matches!(self.cause, Cause::Site(_)) && self.extent.0 * 2 > self.extent.1
     }
 
     /// Returns the affected names with their worst answers, except for those of secondary failures.
@@ -113,7 +120,7 @@ fn group(
     }
     let pools =
         names.into_iter().filter_map(|(id, names)| Some((state.config.pools.get(id)?, names)));
-    let failures = Vec::from_iter(
+    let mut failures = Vec::from_iter(
         pools.flat_map(|(pool, names)| failures(state, checks, pool, &names.into())),
     );
     if failures.is_empty() {
@@ -122,6 +129,11 @@ fn group(
     let sites = failed_sites(state, &failures);
     let elsewhere = failures.iter().filter(|failure| !sites.contains_key(&failure.site));
     let with_own = BTreeSet::from_iter(elsewhere.map(|failure| failure.application.clone()));
+    let mut oldest: BTreeMap<Cause, Failure> = BTreeMap::new();
+    failures.sort_by_key(|failure| failure.since_ms);
+    for failure in &failures {
+        oldest.entry(failure.application.clone()).or_insert_with(|| failure.clone());
+    }
     let mut by_cause: BTreeMap<Cause, Vec<Failure>> = BTreeMap::new();
     for failure in failures {
         let is_secondary = with_own.contains(&failure.application);
@@ -132,13 +144,14 @@ fn group(
             by_cause.entry(failure.application.clone()).or_default().push(failure);
         }
     }
-    let mut incidents = Vec::from_iter(by_cause.into_iter().map(|(cause, mut failures)| {
+    let mut incidents = Vec::from_iter(by_cause.into_iter().filter_map(|(cause, mut failures)| {
         failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
         let extent = match &cause {
             Cause::Site(site) => sites.get(site).copied().unwrap_or_default(),
             _ => (1, 1),
         };
-        Incident { cause, failures, extent }
+        let origin = oldest.get(&cause).or(failures.first())?.clone();
+        Some(Incident { cause, failures, extent, origin })
     }));
     incidents.sort_by_cached_key(|it| (it.effect().rank(), Reverse(it.answers().count())));
     incidents
@@ -239,6 +252,9 @@ mod tests {
             "fra is down for all 40 applications (HTTP 503); clients of a0.g.example and 38 more get working endpoints",
         ];
         assert_eq!(scene.texts(), expected);
+        let site = &scene.incidents()[1];
+        let of_team = site.of_app(&"a7".parse().unwrap()).unwrap().line();
+        assert_eq!((of_team.id, of_team.since_ms), (site.line().id, site.line().since_ms));
     }
 
     #[test]

@@ -10,9 +10,6 @@ use gslb_api::IncidentLine;
 use gslb_state::webhooks::{Cause, OpenIncident};
 use serde::{Deserialize, Serialize};
 
-/// Minimum time between the announcements of an open incident, in ms.
-const UPDATE_INTERVAL_MS: u64 = 60_000;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Phase {
@@ -31,11 +28,13 @@ pub(crate) struct Announcement {
     pub(crate) line: Option<IncidentLine>,
 }
 
-/// Updates the `open` incidents to match the `current` ones, and returns the announcements that are due.
+/// Updates the `open` incidents to match the `current` ones, and returns the announcements that are due. An open
+/// incident is announced at most once per `interval_ms`.
 pub(crate) fn follow(
     open: &mut Vec<OpenIncident>,
     current: &[Incident],
     now_ms: u64,
+    interval_ms: u64,
 ) -> Vec<Announcement> {
     let mut unmatched = std::mem::take(open);
     let mut take = |matches: &dyn Fn(&OpenIncident) -> bool| {
@@ -54,8 +53,7 @@ pub(crate) fn follow(
         let cause = incident.cause.clone();
         let (phase, id, started_ms) = match known {
             Some(known)
-                if known.announced == announced
-                    || now_ms < known.announced_ms + UPDATE_INTERVAL_MS =>
+                if known.announced == announced || now_ms < known.announced_ms + interval_ms =>
             {
                 // Keep a site as the cause while its last application recovers, so that the end names the site.
                 let is_site = matches!(known.cause, Cause::Site(_));
@@ -109,6 +107,14 @@ fn resolve(known: OpenIncident, current: &[Incident], now_ms: u64) -> Announceme
 mod tests {
     use super::*;
     use crate::incidents::scene::Scene;
+
+    fn follow(
+        open: &mut Vec<OpenIncident>,
+        current: &[Incident],
+        now_ms: u64,
+    ) -> Vec<Announcement> {
+        super::follow(open, current, now_ms, 60_000)
+    }
 
     #[test]
     fn the_gradual_loss_of_a_site_is_one_incident() {

@@ -39,20 +39,27 @@ impl Incidents {
     ) {
         let cluster = &self.context.cluster;
         let (mut states, mut writer) = (cluster.watch(), Writer::new(Arc::clone(&self.history)));
+        let mut is_current = false;
         loop {
+            // A node that has just reached a quorum may still be applying old entries, which are no news.
+            let has_quorum =
+                cluster.status().quorum_age_ms.is_some_and(|ms| ms <= QUORUM_AGE_MS_MAX);
+            is_current = has_quorum && (is_current || cluster.linearizable().await.is_ok());
             states.mark_unchanged();
-            let (age_ms, started) = (cluster.status().quorum_age_ms, Instant::now());
-            let state = without(&cluster.effective_state(), &subtracted());
-            let is_starting = age_ms.is_none() && self.context.started.elapsed() < STARTUP_TIMEOUT;
-            if !is_starting && !state.nodes.is_empty() {
-                let has_quorum = age_ms.is_some_and(|ms| ms <= QUORUM_AGE_MS_MAX);
+            let (mut state, started) = (cluster.effective_state(), Instant::now());
+            let is_alone = !has_quorum
+                && (writer.day.is_some() || self.context.started.elapsed() > STARTUP_TIMEOUT);
+            if is_alone {
+                state = without(&state, &subtracted());
+            }
+            if (is_current || is_alone) && !state.nodes.is_empty() {
                 let (revision, measures) = (state.revision(), Arc::clone(&measures));
                 let work = spawn_blocking(move || {
-                    writer.step(&state, now_ms(&state), has_quorum, &|| measures.first_failures());
+                    writer.step(&state, now_ms(&state), is_current, &|| measures.first_failures());
                     writer
                 });
                 writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));
-                if has_quorum {
+                if is_current {
                     let incidents = &writer.recorder.incidents;
                     self.sightings.send_if_modified(|seen| seen.note(revision, incidents));
                 }
@@ -71,6 +78,7 @@ pub(super) struct Writer {
     recorder: Recorder,
     /// The end of the current period, which is not noted on disk yet. `None` without a quorum and after an error.
     unwritten: Option<Span>,
+    was_alone: bool,
     /// The day of the last step.
     day: Option<u64>,
     /// The time of the last write, if it failed.
@@ -82,7 +90,15 @@ pub(super) struct Writer {
 impl Writer {
     pub(super) fn new(history: Arc<History>) -> Self {
         let recorder = Recorder::default();
-        Self { history, recorder, unwritten: None, day: None, failed_ms: None, logged: (0, 0) }
+        Self {
+            history,
+            recorder,
+            unwritten: None,
+            was_alone: false,
+            day: None,
+            failed_ms: None,
+            logged: (0, 0),
+        }
     }
 
     pub(super) fn step(
@@ -92,6 +108,11 @@ impl Writer {
         has_quorum: bool,
         first_failures: FirstFailures<'_>,
     ) {
+        // The other members have recorded the changes that this node has missed without a quorum.
+        if has_quorum && self.was_alone {
+            self.recorder.forget_state();
+        }
+        self.was_alone = !has_quorum;
         let mut records = self.recorder.examine(state, now_ms, first_failures);
         records.iter_mut().for_each(|(_, record)| record.alone = !has_quorum);
         self.log(&records, now_ms);

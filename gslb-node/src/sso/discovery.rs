@@ -53,9 +53,11 @@ struct Slot {
     fetching: tokio::sync::Mutex<()>,
 }
 
-/// The cached data, by issuer and CA.
+/// The issuer and the CA of a provider.
+type Source = (String, Option<String>);
+
 #[derive(Default)]
-pub(super) struct Discoveries(Mutex<HashMap<(String, Option<String>), Arc<Slot>>>);
+pub(super) struct Discoveries(Mutex<HashMap<Source, Arc<Slot>>>);
 
 impl Discoveries {
     /// Returns the data of a provider. It is fetched again if it is old, or if its keys are not `sufficient`. Unless

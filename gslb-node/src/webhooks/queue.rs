@@ -17,6 +17,8 @@ use tokio::time::{sleep, timeout};
 
 /// How long further failures can join a change before it is announced.
 const GATHER: Duration = Duration::from_secs(2);
+/// Minimum time between the messages about an open incident, in ms.
+const UPDATE_INTERVAL_MS: u64 = 60_000;
 /// The interval at which delayed updates and new webhooks are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -102,7 +104,7 @@ impl Source<'_> {
             let grows =
                 views.peek().is_some_and(|next| current.iter().all(|it| covers(next, &it.cause)));
             if !(continues && grows) {
-                announcements.extend(follow(&mut open, &current, self.now_ms));
+                announcements.extend(follow(&mut open, &current, self.now_ms, UPDATE_INTERVAL_MS));
             }
         }
         let messages =

@@ -112,7 +112,12 @@ fn a_lost_site_and_a_broken_app_are_shown_announced_and_kept() {
     operator.run("drain fra --app pay --for 1h --reason CHG-7 --wait", &[]);
     cluster.add("late", &Setup::default());
     let late = operator_at(&cluster, 3);
-    let timeline = late.wait_for("events --name pay.shop.example --since 1h", "CHG-7");
+    let timeline = late.wait_for("events --name pay.shop.example --since 1h", "iad (admin: drain");
+    assert_eq!(
+        timeline.matches("drain").count(),
+        2,
+        "one change, and one reason for new answers: {timeline}"
+    );
     for text in [
         "pay-fra is down",
         "get working endpoints in iad (pay-fra failed; failover",

@@ -5,7 +5,7 @@ use crate::command::change::{Change, Sender, describe_both};
 use crate::formats::optional;
 use crate::sso::identity_of;
 use crate::{Command, Generation, Reply, State};
-use crate::{Feature, Token};
+use crate::{Feature, Role, Token};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -68,12 +68,17 @@ impl State {
         let label = self.people.get(user).map_or(user, |person| &person.label);
         let short =
             label.split('@').next().unwrap_or(label).to_ascii_lowercase().replace(['.', '_'], "-");
+        // A creator is stored by name only, and a user may have the same name as a token.
+        let can_create = |name: &String| {
+            !self.access.users.contains_key(name)
+                && self.access.tokens.get(name).is_some_and(|it| it.grant.role == Role::Admin)
+        };
         let mut found = BTreeSet::new();
         loop {
             let is_own = |(name, token): &(&String, &Token)| {
                 **name == short
                     || identity_of(&token.by).unwrap_or(&token.by) == user
-                    || found.contains(&token.by)
+                    || (found.contains(&token.by) && can_create(&token.by))
             };
             let all = BTreeSet::from_iter(
                 self.access.tokens.iter().filter(is_own).map(|(name, _)| name.clone()),

@@ -108,7 +108,9 @@ fn a_removal_ends_sign_ins_and_tokens_and_a_restore_revives_neither() {
     };
     bench.done_as(old, ANN, token("made"));
     bench.done_as(Proof::Token, "made", token("indirect"));
-    ["ann", "ci"].into_iter().for_each(|name| _ = bench.done(token(name)));
+    for name in ["ann", "ci"] {
+        bench.done_as(Proof::AdminCertificate, "bob", token(name));
+    }
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     assert_eq!(bench.state.audit.verify(), Ok(()));
     assert!(bench.state.lowered_to(Generation::FIFTEENTH).is_err());

@@ -41,6 +41,8 @@ pub(crate) struct CurrentAnswers {
     pub(crate) clients: Option<ClientsNow>,
     /// Endpoints that are in answers although they fail their health checks.
     pub(crate) failing: BTreeSet<EndpointId>,
+    /// The app to which the state and the incidents are limited.
+    pub(crate) app: Option<AppId>,
     /// The incidents, with the worst effect on clients first.
     pub(crate) incidents: Vec<Incident>,
     /// The recent query rates of the cluster. Empty if collecting the demand timed out.
@@ -77,7 +79,16 @@ impl CurrentAnswers {
         let clients = answers.as_ref().map(|answers| clients_now(&answers.shares, false));
         let incidents = self.incidents.iter().filter_map(|incident| incident.of_app(app)).collect();
         let (failing, rates) = (answers.unwrap_or_default().failing, self.rates.clone());
-        Self { state, checks, clients, failing, incidents, rates, loads: None }
+        Self {
+            state,
+            checks,
+            clients,
+            failing,
+            app: Some(app.clone()),
+            incidents,
+            rates,
+            loads: None,
+        }
     }
 }
 
@@ -121,7 +132,7 @@ impl Inputs {
         let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
         let loads = cells.map(|cells| cells.loads(&state));
         let incidents = grouping::current(&state, &checks);
-        CurrentAnswers { state, checks, clients, failing, incidents, rates, loads }
+        CurrentAnswers { state, checks, clients, failing, app: None, incidents, rates, loads }
     }
 }
 

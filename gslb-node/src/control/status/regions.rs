@@ -9,7 +9,7 @@ use crate::incidents::grouping::Incident;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::{Endpoint, Pool, Region, RegionId};
+use gslb_model::{AppId, Endpoint, Pool, Region, RegionId};
 use gslb_state::webhooks::Cause;
 use gslb_state::{
     CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State,
@@ -246,7 +246,7 @@ fn round_to_tenth(value: f64) -> f64 {
     (value * 10.0).round() / 10.0
 }
 
-pub(crate) fn region_warnings(regions: &[RegionStatus]) -> Vec<String> {
+pub(crate) fn region_warnings(regions: &[RegionStatus], app: Option<&AppId>) -> Vec<String> {
     let warnings = regions.iter().filter_map(|region| {
         let (id, state) = (&region.id, region.own_state());
         Some(match state {
@@ -259,6 +259,9 @@ pub(crate) fn region_warnings(regions: &[RegionStatus]) -> Vec<String> {
                 let pools =
                     first_and_more(region.pools.iter().filter(is_exception).map(|pool| &pool.pool));
                 format!("region {id} is up, except in pool {pools}")
+            }
+            HealthState::Down if let Some(app) = app => {
+                format!("region {id} is down for app {app}")
             }
             HealthState::Down if region.site_state.is_some() => format!("region {id} is down"),
             HealthState::Failing => {

@@ -368,8 +368,9 @@ impl SummaryInputs<'_> {
             [] => "fewer regions".to_owned(),
             some => format_list(some, "or", "regions"),
         };
-        let reasons: Vec<String> =
+        let mut reasons: Vec<String> =
             away.iter().take(LISTED_REGIONS_MAX).map(|region| self.move_reason(region)).collect();
+        reasons.dedup();
         let keeps_some = |id: &&RegionId| {
             let region = self.regions.iter().find(|region| region.id == id.as_str());
             region.and_then(|region| region.kept_per_mille).is_some_and(|kept| kept > 0)
@@ -451,7 +452,11 @@ impl SummaryInputs<'_> {
     /// Describes the application that fails or is drained in a region that is up for the others.
     fn exception_in(&self, status: &RegionStatus, region: &RegionId) -> Option<String> {
         let site = Cause::Site(region.clone());
-        status.site_state.filter(|state| *state == HealthState::Up)?;
+        // The status of an app has only that app's pools, so it cannot tell that a region is down.
+        let is_app_down = self.answers.app.is_some() && status.state == HealthState::Down;
+        if !is_app_down && status.site_state != Some(HealthState::Up) {
+            return None;
+        }
         if let Some(incident) =
             self.answers.incidents.iter().find(|incident| incident.covers(&site))
         {

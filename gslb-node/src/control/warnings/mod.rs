@@ -136,7 +136,7 @@ impl ClusterView<'_> {
             (WarningCode::BalancerErrors, balancer_errors::warnings(state, self.balancer_probes)),
             (WarningCode::RegionUnreachable, lost_paths::warnings(state, self.remarks, now_ms)),
             (WarningCode::PoolOut, pools::bypassed_findings(state, false)),
-            (WarningCode::RegionOut, regions::region_warnings(regions)),
+            (WarningCode::RegionOut, regions::region_warnings(regions, self.app)),
             (WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             (WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
             (WarningCode::NamesStay, StayingNames::describe(self.stays)),
@@ -177,7 +177,7 @@ impl ClusterView<'_> {
             .regions
             .iter()
             .filter(|region| region.state == HealthState::Down && self.app.is_none());
-        let mut critical = regions::region_warnings(&Vec::from_iter(down.cloned()));
+        let mut critical = regions::region_warnings(&Vec::from_iter(down.cloned()), None);
         // The first alarm about members describes the quorum.
         let alarm = warnings.iter().find(|(code, _)| *code == WarningCode::Node);
         critical.extend(alarm.filter(|_| is_stale || has_lost_voter).map(|(_, text)| text.clone()));

@@ -7,7 +7,7 @@ use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::State;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
-use gslb_state::webhooks::Cause;
+
 use gslb_sync::IgnorePoison;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -114,8 +114,7 @@ fn drop_site_failures(list: &mut [Suspect], incidents: &[Incident]) {
     let pools_of = |incident: &Incident| {
         BTreeSet::from_iter(incident.failures.iter().map(|it| it.pool.clone()))
     };
-    let (sites, own): (Vec<_>, Vec<_>) =
-        incidents.iter().partition(|it| matches!(it.cause, Cause::Site(_)));
+    let (sites, own): (Vec<_>, Vec<_>) = incidents.iter().partition(|it| it.is_site_loss());
     let own = BTreeSet::from_iter(own.into_iter().flat_map(pools_of));
     for failed in sites.into_iter().map(pools_of) {
         let is_explained = |symptom: &Symptom| {

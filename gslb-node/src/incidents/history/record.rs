@@ -41,6 +41,7 @@ pub(crate) enum Fact {
     Incident {
         id: String,
         phase: Phase,
+        started_ms: u64,
         text: String,
         scope: Scope,
     },

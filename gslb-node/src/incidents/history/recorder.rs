@@ -14,6 +14,9 @@ use gslb_state::{AuditEntry, Checks, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// Minimum time between the records of an open incident, in ms.
+const UPDATE_INTERVAL_MS: u64 = 10_000;
+
 /// Returns the time at which this node's probes of each failing endpoint began to fail, in ms since 1970.
 pub(crate) type FirstFailures<'f> = &'f dyn Fn() -> BTreeMap<EndpointId, u64>;
 
@@ -55,6 +58,11 @@ impl Recorder {
         self.note_incidents(now_ms, last.is_none());
         let record = |fact| Record { at_ms: now_ms, fact, alone: false, flapping: None };
         self.facts.drain(..).map(|(subject, fact)| (subject, record(fact))).collect()
+    }
+
+    /// Makes the next state count as the first. Open incidents stay open.
+    pub(crate) fn forget_state(&mut self) {
+        (self.last, self.conditions, self.incidents) = Default::default();
     }
 
     pub(crate) fn baseline(&self, at_ms: u64) -> Record {
@@ -204,7 +212,7 @@ impl Recorder {
 
     /// Notes the starts, updates and ends of incidents. An incident of the first state began earlier.
     fn note_incidents(&mut self, now_ms: u64, is_first: bool) {
-        let announcements = follow(&mut self.open, &self.incidents, now_ms);
+        let announcements = follow(&mut self.open, &self.incidents, now_ms, UPDATE_INTERVAL_MS);
         for open in &self.open {
             let new = || (Subject::Incident(open.cause.clone()), Scope::default());
             let (_, scope) = self.affected.entry(open.id.clone()).or_insert_with(new);
@@ -214,14 +222,15 @@ impl Recorder {
                 .extend(incident.iter().flat_map(|it| &it.failures).map(|it| it.pool.clone()));
         }
         for announcement in announcements {
-            let (id, text) = (announcement.id, announcement.text);
+            let (id, text, started_ms) =
+                (announcement.id, announcement.text, announcement.started_ms);
             let (phase, affected) = match announcement.phase {
                 Phase::Resolved => (Phase::Resolved, self.affected.remove(&id)),
                 _ if is_first => (Phase::Updated, self.affected.get(&id).cloned()),
                 phase => (phase, self.affected.get(&id).cloned()),
             };
             let Some((subject, scope)) = affected else { continue };
-            self.facts.push((Some(subject), Fact::Incident { id, phase, text, scope }));
+            self.facts.push((Some(subject), Fact::Incident { id, phase, started_ms, text, scope }));
         }
     }
 }

@@ -22,8 +22,10 @@ struct Totals {
     unhealthy_ms: u64,
     failovers: u64,
     failover_times: Vec<u64>,
-    /// The number of incidents by ID. The summary of a flapping cause counts as several.
-    incidents: BTreeMap<String, u64>,
+    /// The periods of incidents. Their IDs would not do, because a restarted node may derive another one.
+    incidents: Vec<Span>,
+    /// The number of further incidents that summaries replace.
+    summarised: u64,
     /// The times and descriptions of the drills.
     drills: Vec<(u64, String)>,
 }
@@ -107,12 +109,12 @@ fn add(names: &mut BTreeMap<DnsName, Totals>, record: Record, period: Span, reco
                 totals.failover_times.extend(failover.and_then(|failover| failover.took_ms));
             }
         }
-        Fact::Incident { id, scope, .. } if is_counted => {
+        Fact::Incident { started_ms, scope, .. } if is_counted => {
             for (_, totals) in
                 names.iter_mut().filter(|(name, it)| scope.includes(name, &it.condition))
             {
-                let count = totals.incidents.entry(id.clone()).or_insert(1);
-                *count = flapping.map_or(1, |it| it.failures).max(*count);
+                totals.incidents.push(Span(started_ms.min(at_ms), at_ms + 1));
+                totals.summarised += flapping.map_or(0, |it| it.failures.saturating_sub(1));
             }
         }
         Fact::Drill { text, scope, .. } if is_counted => {
@@ -131,7 +133,8 @@ fn availability(name: Option<&DnsName>, all: &[&Totals]) -> Availability {
     };
     let mut times = Vec::from_iter(all.iter().flat_map(|totals| &totals.failover_times).copied());
     times.sort_unstable();
-    let incidents = BTreeMap::from_iter(all.iter().flat_map(|totals| &totals.incidents));
+    let mut incidents = Spans::default();
+    all.iter().flat_map(|totals| &totals.incidents).for_each(|span| incidents.add(*span));
     let drills = BTreeSet::from_iter(all.iter().flat_map(|totals| &totals.drills));
     // Rounding down keeps a short outage from looking like 100 %.
     let thousandths =
@@ -142,7 +145,8 @@ fn availability(name: Option<&DnsName>, all: &[&Totals]) -> Availability {
         healthy_ms: worst.healthy_ms,
         unhealthy_ms: worst.unhealthy_ms,
         healthy_percent: thousandths.map(|thousandths| thousandths as f64 / 1_000.0),
-        incidents: incidents.into_values().sum(),
+        incidents: incidents.count()
+            + all.iter().map(|totals| totals.summarised).max().unwrap_or(0),
         failovers: all.iter().map(|totals| totals.failovers).max().unwrap_or(0),
         failover_median_ms: times.get(times.len() / 2).copied(),
         failover_max_ms: times.last().copied(),

@@ -36,6 +36,10 @@ impl Spans {
         Self(self.0.iter().filter_map(|span| span.overlap(period)).collect())
     }
 
+    pub(super) fn count(&self) -> u64 {
+        self.0.len() as u64
+    }
+
     pub(super) fn first(&self) -> Option<Span> {
         self.0.first().copied()
     }

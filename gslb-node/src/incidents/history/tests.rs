@@ -152,7 +152,31 @@ fn time_without_data_is_unknown_until_another_member_supplies_it() {
     assert_eq!(reply, other.report(&scene));
     assert_eq!(reply.unknown_ms, DAY_MS - 60_000);
     let Availability { unhealthy_ms, incidents, failovers, failover_max_ms, .. } = reply.names[0];
-    assert_eq!((unhealthy_ms, incidents, failovers, failover_max_ms), (102_000, 2, 1, Some(2_000)));
+    assert_eq!((unhealthy_ms, incidents, failovers, failover_max_ms), (102_000, 1, 1, Some(2_000)));
+}
+
+#[test]
+fn a_restart_or_a_returning_quorum_repeats_nothing() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    for apps in [0..1, 1..3] {
+        scene.fail(apps, "fra");
+        node.look(&scene);
+    }
+    node.wait(&mut scene, 10);
+    drop(node);
+    // The oldest failure ends, so the restarted node derives another ID.
+    scene.set([0], "fra", true);
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    node.writer.step(&Arc::new(scene.0.clone()), scene.0.time_ms + 1, false, &Default::default);
+    scene.drain("a1-iad");
+    node.look(&scene);
+    scene.set(1..3, "fra", true);
+    node.look(&scene);
+    assert_eq!(of_app(&node.report(&scene), "a1").incidents, 1);
+    assert!(!node.events(&scene, "a1.g.example").concat().contains("drain"));
 }
 
 #[test]
