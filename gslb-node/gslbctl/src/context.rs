@@ -80,12 +80,6 @@ impl Context {
 
     /// Creates a context for `gslbctl login`, with a copy of the cluster's CA. Its files are named after `path`.
     pub(super) fn for_sign_in(path: &Path, servers: &[String], ca: &Path) -> Result<Self> {
-        if path.exists() {
-            return Err(CtlError::Context(format!(
-                "{} exists: omit --server and --ca, or choose another --context",
-                path.display()
-            )));
-        }
         let url = |server: &String| {
             format!("https://{}", server.trim_start_matches("https://").trim_end_matches('/'))
         };
@@ -94,6 +88,19 @@ impl Context {
             return Err(CtlError::Usage(format!(
                 "--server {server}: expected HOST:PORT, such as 10.0.0.1:8053"
             )));
+        }
+        if path.exists() {
+            // The same command is repeated after a failed sign-in.
+            let is_same = |it: &Self| {
+                it.fields.servers == servers
+                    && fs::read(it.resolve(&it.fields.ca)).ok() == fs::read(ca).ok()
+            };
+            return Self::load(path).ok().filter(is_same).ok_or_else(|| {
+                CtlError::Context(format!(
+                    "{} exists: omit --server and --ca, or choose another --context",
+                    path.display()
+                ))
+            });
         }
         let beside = |extension| {
             PathBuf::from(path.with_extension(extension).file_name().unwrap_or_default())
@@ -182,7 +189,8 @@ impl Context {
             return Ok(Some(given.trim().to_owned()));
         }
         let path = self.resolve(path);
-        let advise = |error| format!("{error}. Run gslbctl login, or set GSLBCTL_TOKEN");
+        let advise =
+            |error| format!("{error}. Run gslbctl login, or set GSLBCTL_TOKEN, which is empty");
         let text = fs::read(&path)
             .map(decode_text)
             .map_err(|e| self.field_error("token", &path, advise(e)))?;

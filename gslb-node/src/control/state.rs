@@ -67,6 +67,10 @@ impl Control {
             features,
         }
     }
+
+    pub(crate) fn sso(&self) -> Arc<Sso> {
+        Arc::clone(&self.authenticator.sso)
+    }
 }
 
 /// Holds the [`Control`] once the node has started. It is empty at first, because the routes for peers must be built

@@ -448,6 +448,7 @@ impl RunningNode {
             );
             self.tasks.spawn(Arc::clone(incidents).fill_gaps());
             self.tasks.spawn(crate::webhooks::quorum::watch(Arc::clone(context)));
+            self.tasks.spawn(self.control.sso().refresh_keys());
             self.tasks.spawn(leader::lead(
                 Arc::clone(&self.features),
                 Arc::clone(reports),

@@ -2,7 +2,7 @@
 
 use super::id_token::{Key, parse_keys};
 use crate::outbound;
-use gslb_state::sso::Provider;
+use gslb_state::sso::{Provider, ProviderUse};
 use gslb_sync::IgnorePoison;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, RequestBuilder, StatusCode};
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 const TIMEOUT: Duration = Duration::from_millis(3_500);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// The age at which the data is fetched again.
-const REFRESH_AGE: Duration = Duration::from_secs(3_600);
+pub(super) const REFRESH_AGE: Duration = Duration::from_secs(3_600);
 /// How long the data is used while fetching fails.
 const AGE_MAX: Duration = Duration::from_secs(86_400);
 /// The minimum time between two fetches that a stranger's token can cause.
@@ -60,43 +60,66 @@ type Source = (String, Option<String>);
 pub(super) struct Discoveries(Mutex<HashMap<Source, Arc<Slot>>>);
 
 impl Discoveries {
-    /// Returns the data of a provider. It is fetched again if it is old, or if its keys are not `sufficient`. Unless
-    /// the need `is_trusted`, that happens at most once per [`RETRY_INTERVAL`].
+    /// Returns the data of a provider. It is fetched if it is missing, or if its keys are not `sufficient`.
     pub(super) async fn get(
         &self,
         provider: &Provider,
         sufficient: impl Fn(&[Key]) -> bool,
         is_trusted: bool,
     ) -> Result<Arc<Discovery>, String> {
-        let key = (provider.issuer.clone(), provider.ca.clone());
-        let slot = Arc::clone(self.0.lock().ignore_poison().entry(key).or_default());
-        let known = |age_max| {
-            slot.entry
-                .lock()
-                .ignore_poison()
-                .known
-                .clone()
-                .filter(|it| it.fetched_at.elapsed() < age_max)
-        };
-        if let Some(fresh) = known(REFRESH_AGE).filter(|it| sufficient(&it.keys)) {
-            return Ok(fresh);
+        let slot = self.slot(provider);
+        if let Some(known) = slot.known(AGE_MAX).filter(|it| sufficient(&it.keys)) {
+            return Ok(known);
         }
-        let _fetching = slot.fetching.lock().await;
-        let attempt = slot.entry.lock().ignore_poison().attempt.clone();
-        let error = match attempt.filter(|(at, _)| !is_trusted && at.elapsed() < RETRY_INTERVAL) {
-            Some((_, error)) => error,
-            None => {
-                let fetched = discover(provider).await.map(Arc::new);
-                let mut entry = slot.entry.lock().ignore_poison();
-                entry.known = fetched.clone().ok().or(entry.known.take());
-                entry.attempt = Some((Instant::now(), fetched.clone().err()));
-                fetched.err()
-            }
-        };
-        let usable = known(AGE_MAX).filter(|it| error.is_none() || sufficient(&it.keys));
+        let error = slot.fetch(provider, is_trusted).await;
+        let usable = slot.known(AGE_MAX).filter(|it| error.is_none() || sufficient(&it.keys));
         usable.ok_or_else(|| {
             format!("cannot get the keys of {}: {}", provider.issuer, error.unwrap_or_default())
         })
+    }
+
+    /// Fetches the data of a provider if it is older than `age_max`, and returns the error.
+    pub(super) async fn refresh(&self, provider: &Provider, age_max: Duration) -> Option<String> {
+        let slot = self.slot(provider);
+        let has_keys = matches!(provider.usage, ProviderUse::Workloads { keys: Some(_), .. });
+        if has_keys || slot.known(age_max).is_some() {
+            None
+        } else {
+            slot.fetch(provider, false).await
+        }
+    }
+
+    fn slot(&self, provider: &Provider) -> Arc<Slot> {
+        let key = (provider.issuer.clone(), provider.ca.clone());
+        Arc::clone(self.0.lock().ignore_poison().entry(key).or_default())
+    }
+}
+
+impl Slot {
+    fn known(&self, age_max: Duration) -> Option<Arc<Discovery>> {
+        self.entry
+            .lock()
+            .ignore_poison()
+            .known
+            .clone()
+            .filter(|it| it.fetched_at.elapsed() < age_max)
+    }
+
+    /// Fetches the data, and returns the error. Unless the need `is_trusted`, the result of the last attempt stands
+    /// for [`RETRY_INTERVAL`].
+    async fn fetch(&self, provider: &Provider, is_trusted: bool) -> Option<String> {
+        let _fetching = self.fetching.lock().await;
+        let attempt = self.entry.lock().ignore_poison().attempt.clone();
+        if let Some((_, error)) =
+            attempt.filter(|(at, _)| !is_trusted && at.elapsed() < RETRY_INTERVAL)
+        {
+            return error;
+        }
+        let fetched = discover(provider).await.map(Arc::new);
+        let mut entry = self.entry.lock().ignore_poison();
+        entry.known = fetched.clone().ok().or(entry.known.take());
+        entry.attempt = Some((Instant::now(), fetched.clone().err()));
+        fetched.err()
     }
 }
 

@@ -13,6 +13,8 @@ use serde_json::Value;
 /// The tolerated difference between the clocks of the provider and this node for a token's start, in seconds. Its end
 /// has no tolerance.
 const LEEWAY_S: f64 = 60.0;
+/// A later expiry is a mistake, such as a time in ms.
+const LIFETIME_S_MAX: f64 = 3_660.0 * 86_400.0;
 
 /// A public key of a provider, with its `kid`.
 pub(super) type Key = (Option<String>, DecodingKey);
@@ -145,6 +147,9 @@ impl<'t> IdToken<'t> {
         match (time("exp"), start) {
             (None, _) => Err("it has no expiry".to_owned()),
             (Some(end), _) if end <= now_s => Err(format!("it expired at {}", date(end))),
+            (Some(end), _) if end > now_s + LIFETIME_S_MAX => {
+                Err("its expiry is over ten years ahead".to_owned())
+            }
             (_, Some(start)) => {
                 Err(format!("it is not valid before {}: check the clocks", date(start)))
             }

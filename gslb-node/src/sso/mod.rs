@@ -20,13 +20,18 @@ pub(crate) mod sign_in;
 use crate::context::caller::unauthorized;
 use crate::context::{ApiError, Context, Principal, Result, now_ms};
 use claims::Claims;
-use discovery::Discoveries;
+use discovery::{Discoveries, REFRESH_AGE};
+use futures::future::join_all;
 use gslb_api::SIGN_IN_PREFIX;
 use gslb_state::sso::{Provider, ProviderUse, SignIn};
 use gslb_state::{Caller, Proof, State};
 use id_token::IdToken;
 use session::Session;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Interval at which a member looks for new providers and old keys.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Sso {
     context: Arc<Context>,
@@ -41,6 +46,16 @@ pub(crate) fn is_sso_token(token: &str) -> bool {
 impl Sso {
     pub(crate) fn new(context: Arc<Context>) -> Self {
         Self { context, discoveries: Discoveries::default() }
+    }
+
+    /// Keeps the keys of all providers fresh, so that every member has them when a provider fails.
+    pub(crate) async fn refresh_keys(self: Arc<Self>) {
+        let mut ticks = gslb_clock::ticks(POLL_INTERVAL);
+        loop {
+            ticks.tick().await;
+            let providers = Arc::clone(&self.context.cluster.state().providers);
+            join_all(providers.values().map(|it| self.discoveries.refresh(it, REFRESH_AGE))).await;
+        }
     }
 
     /// Returns the caller behind a session token or the ID token of a workload.

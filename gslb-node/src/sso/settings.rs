@@ -1,10 +1,13 @@
 //! Checks and lists the settings of providers, and encrypts their client secrets.
 
+use super::Sso;
 use super::id_token::parse_keys;
 use super::session::cluster_key;
 use crate::context::{Context, Read};
 use crate::outbound;
 use axum::Json;
+
+use futures::future::join_all;
 use gslb_api::{ProviderLine, ProviderRuleLine, ProvidersReply};
 use gslb_identity::ClusterKey;
 use gslb_state::sso::{Provider, ProviderRule, ProviderUse};
@@ -47,14 +50,17 @@ pub(super) fn secrets(context: &Context, provider: &Provider) -> Result<Secrets,
         .map_err(|error| error.to_string())
 }
 
-/// `GET /v1/providers`: lists the OpenID Connect providers and their rules, without secrets.
-pub(crate) async fn list(Read { state, read }: Read) -> Json<ProvidersReply> {
+/// `GET /v1/providers`: lists the OpenID Connect providers and their rules, without secrets. The node also
+/// checks that it can get the keys of each provider.
+pub(crate) async fn list(sso: Arc<Sso>, Read { state, read }: Read) -> Json<ProvidersReply> {
+    let checks = state.providers.values().map(|it| sso.discoveries.refresh(it, Duration::ZERO));
+    let problems = join_all(checks).await;
     let rule = |(name, rule): (&String, &ProviderRule)| ProviderRuleLine {
         name: name.clone(),
         claims: rule.claims.clone(),
         grant: (&rule.grant).into(),
     };
-    let line = |(name, provider): (&String, &Arc<Provider>)| {
+    let line = |((name, provider), problem): ((&String, &Arc<Provider>), _)| {
         let (client_id, audience) = match provider.usage.clone() {
             ProviderUse::People { client_id, .. } => (Some(client_id), None),
             ProviderUse::Workloads { audience, .. } => (None, Some(audience)),
@@ -66,12 +72,14 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<ProvidersReply> {
             client_id,
             audience,
             id_claim,
+            settings: provider.describe(),
+            problem,
             rules: provider.rules.iter().map(rule).collect(),
         }
     };
     Json(ProvidersReply {
         revision: state.revision(),
         read,
-        providers: state.providers.iter().map(line).collect(),
+        providers: state.providers.iter().zip(problems).map(line).collect(),
     })
 }

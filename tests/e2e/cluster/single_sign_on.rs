@@ -145,7 +145,9 @@ fn people_sign_in_and_keep_working_without_the_provider() {
     );
     login(&cluster, &browser, "ann", "--no-browser").0.run("status", &[]);
 
+    assert_eq!(admin.json("sso list")["providers"][0]["problem"], json!(null));
     provider.kill();
+    admin.wait_for("sso list", "cannot get the keys of corp");
     cluster.nodes.iter_mut().for_each(|node| node.kill());
     cluster.nodes[0].start();
     bo.retry("drain fra --for 1h --reason INC-3 --emergency", &[]);
@@ -191,6 +193,7 @@ fn a_workloads_token_is_refused_with_its_cause_and_its_expiry_drops_no_emergency
         (changed("aud", json!("other")), "audience is [other], not gslb"),
         (changed("aud", json!(null)), "audience is []"),
         (changed("exp", json!(now - 1)), "expired at"),
+        (changed("exp", json!(now * 1_000)), "ten years ahead"),
         (changed("exp", json!(null)), "no expiry"),
         (changed("nbf", json!(now + 3_000)), "not valid before"),
         (changed("sub", json!(null)), "no subject"),

@@ -108,10 +108,14 @@ fn a_lost_site_and_a_broken_app_are_shown_announced_and_kept() {
             && cluster.logs().contains("an endpoint is down")
     );
     verify_signatures(&cluster, &secret, &receiver.requests("/ops"));
+    a_new_node_has_the_history(&mut cluster);
+}
 
+fn a_new_node_has_the_history(cluster: &mut Cluster) {
+    let operator = cluster.operator.clone();
     operator.run("drain fra --app pay --for 1h --reason CHG-7 --wait", &[]);
     cluster.add("late", &Setup::default());
-    let late = operator_at(&cluster, 3);
+    let late = operator_at(cluster, 3);
     let timeline = late.wait_for("events --name pay.shop.example --since 1h", "iad (admin: drain");
     assert_eq!(
         timeline.matches("drain").count(),

@@ -62,7 +62,7 @@ impl RemoveUser {
 }
 
 impl State {
-    /// Returns the tokens that have a user's name, that the user has created, or that those tokens have created. The
+    /// Returns the tokens that have a user's name, that the user has created, or that the latter have created. The
     /// name of a provider's identity is the start of its email address.
     pub fn tokens_of(&self, user: &str) -> BTreeSet<String> {
         let label = self.people.get(user).map_or(user, |person| &person.label);
@@ -73,20 +73,19 @@ impl State {
             !self.access.users.contains_key(name)
                 && self.access.tokens.get(name).is_some_and(|it| it.grant.role == Role::Admin)
         };
-        let mut found = BTreeSet::new();
+        let tokens = || self.access.tokens.iter();
+        let mut created = BTreeSet::new();
         loop {
-            let is_own = |(name, token): &(&String, &Token)| {
-                **name == short
-                    || identity_of(&token.by).unwrap_or(&token.by) == user
-                    || (found.contains(&token.by) && can_create(&token.by))
+            let is_own = |(_, token): &(&String, &Token)| {
+                identity_of(&token.by).unwrap_or(&token.by) == user
+                    || (created.contains(&token.by) && can_create(&token.by))
             };
-            let all = BTreeSet::from_iter(
-                self.access.tokens.iter().filter(is_own).map(|(name, _)| name.clone()),
-            );
-            if all == found {
-                return found;
+            let all = BTreeSet::from_iter(tokens().filter(is_own).map(|(name, _)| name.clone()));
+            if all == created {
+                created.extend(self.access.tokens.contains_key(&short).then_some(short));
+                return created;
             }
-            found = all;
+            created = all;
         }
     }
 }

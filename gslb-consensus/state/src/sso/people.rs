@@ -21,6 +21,8 @@ pub struct Person {
     pub since_ms: u64,
     /// The time at which an admin last restored the identity, or 0. Earlier sign-ins stay ended.
     pub restored_ms: u64,
+    /// The issuer of an identity that was blocked when its provider was removed.
+    pub blocked_at: Option<String>,
 }
 
 fn is_id(id: &str) -> bool {
@@ -62,16 +64,43 @@ impl State {
             refuse!(Invalid, "an ID has 1 to {ID_LEN_MAX} bytes, and no parentheses");
         }
         let is_known = self.people.contains_key(&format!("{provider}:{id}"));
-        match self
-            .people
-            .iter()
-            .find(|(_, person)| !is_known && person.label.eq_ignore_ascii_case(id))
-        {
-            Some((identity, _)) => {
-                refuse!(Invalid, "{id} is no stable ID: its identity is {identity}")
-            }
-            None => Ok(()),
+        let labelled = self.people.iter().filter(|(_, it)| it.label.eq_ignore_ascii_case(id));
+        let identities = Vec::from_iter(labelled.map(|(identity, _)| identity.as_str()));
+        if !is_known && !identities.is_empty() {
+            refuse!(Invalid, "{id} is no stable ID: its identity is {}", identities.join(" or "));
         }
+        Ok(())
+    }
+
+    /// Forgets the people of a removed provider, except for the issuer of those who are blocked.
+    pub(super) fn forget_people(&mut self, provider: &str, issuer: &str) {
+        let (prefix, people) = (format!("{provider}:"), Arc::make_mut(&mut self.people));
+        people.retain(|identity, _| !identity.starts_with(&prefix));
+        for identity in self.access.users.keys().filter(|it| it.starts_with(&prefix)) {
+            let blocked_at = Some(issuer.to_owned());
+            people.insert(
+                identity.clone(),
+                Person { blocked_at, since_ms: self.time_ms, ..Person::default() },
+            );
+        }
+    }
+
+    /// Refuses to add an issuer under a new name, which would give its blocked people new identities.
+    pub(super) fn check_blocked_elsewhere(
+        &self,
+        provider: &str,
+        issuer: &str,
+    ) -> Result<(), Reply> {
+        let blocked = self.people.iter().filter(|(_, it)| it.blocked_at.as_deref() == Some(issuer));
+        let mut names = blocked.filter_map(|(identity, _)| identity.split_once(':'));
+        if let Some((name, id)) = names.find(|(name, _)| *name != provider) {
+            refuse!(
+                Conflict,
+                "{name}:{id} of this issuer is removed, and could sign in again: name the provider {name}, or run \
+                 gslbctl user restore {name}:{id}"
+            );
+        }
+        Ok(())
     }
 
     /// Returns the command that lists the person behind an actor, unless the person is listed or the list is full.
@@ -131,8 +160,9 @@ impl Change for RestorePerson {
         if Arc::make_mut(&mut state.access).users.remove(identity).is_none() {
             refuse!(NotFound, "{identity} is not removed: see gslbctl user list");
         }
-        Arc::make_mut(&mut state.people).entry(identity.clone()).or_default().restored_ms =
-            state.time_ms;
+        let new = Person { since_ms: state.time_ms, ..Person::default() };
+        let person = Arc::make_mut(&mut state.people).entry(identity.clone()).or_insert(new);
+        (person.restored_ms, person.blocked_at) = (state.time_ms, None);
         Ok(None)
     }
 }

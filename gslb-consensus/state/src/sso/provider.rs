@@ -4,6 +4,7 @@ use super::rules::{ProviderRule, check_stable_claim};
 use crate::access::check_name;
 use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Generation, Reply, State};
+use gslb_model::document::units::format_ms;
 use gslb_model::limits::{PROVIDERS_MAX, SEALED_LEN_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +25,30 @@ pub struct Provider {
     /// The client secrets, encrypted with the cluster key. Empty if there are none.
     pub sealed: Vec<u8>,
     pub rules: BTreeMap<String, ProviderRule>,
+    /// The time at which the provider was added. Earlier sign-ins belong to a removed provider of the same name.
+    pub added_ms: u64,
+}
+
+impl Provider {
+    /// Describes all settings except the issuer, the rules and the values of secrets.
+    pub fn describe(&self) -> String {
+        let mut parts = match &self.usage {
+            ProviderUse::People { client_id, console_client_id, scopes, sign_in_ms } => {
+                let mut parts = vec![format!("people, client {client_id}")];
+                parts.extend(console_client_id.iter().map(|id| format!("console client {id}")));
+                parts.push(format!("scopes {}", scopes.join(" ")));
+                parts.push(format!("sign-in {}", format_ms(*sign_in_ms)));
+                parts
+            }
+            ProviderUse::Workloads { audience, keys } => {
+                let keys = if keys.is_some() { ", fixed keys" } else { "" };
+                vec![format!("workloads, audience {audience}{keys}")]
+            }
+        };
+        parts.extend((!self.sealed.is_empty()).then(|| "secret".to_owned()));
+        parts.extend(self.ca.iter().map(|_| "own CA".to_owned()));
+        parts.join(", ")
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +73,7 @@ pub enum ProviderUse {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetProvider {
     pub name: String,
-    /// The new settings, whose `rules` are ignored. `None` removes the provider with its rules.
+    /// The new settings, whose `rules` and `added_ms` are ignored. `None` removes the provider with its rules.
     pub provider: Option<Box<Provider>>,
     pub reason: String,
 }
@@ -60,26 +85,16 @@ impl Change for SetProvider {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let describe = |provider: &Arc<Provider>| match &provider.usage {
-            ProviderUse::People { client_id, .. } => {
-                format!("{} for people, client {client_id}", provider.issuer)
-            }
-            ProviderUse::Workloads { audience, .. } => {
-                format!("{} for workloads, audience {audience}", provider.issuer)
-            }
-        };
+        let describe = |it: &Arc<Provider>| format!("{} for {}", it.issuer, it.describe());
         describe_both(before, after, |state| or_none(state.providers.get(&self.name).map(describe)))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let name = &self.name;
         let Some(new) = self.provider.as_deref() else {
-            state.provider(name)?;
+            let issuer = state.provider(name)?.issuer.clone();
             Arc::make_mut(&mut state.providers).remove(name);
-            // Keep the removed users, in case the provider is added again.
-            let prefix = format!("{name}:");
-            Arc::make_mut(&mut state.people)
-                .retain(|id, person| !id.starts_with(&prefix) || person.restored_ms > 0);
+            state.forget_people(name, &issuer);
             return Ok(None);
         };
         check_name(name)?;
@@ -97,21 +112,22 @@ impl Change for SetProvider {
         if let Some((other, _)) = same_issuer {
             refuse!(Conflict, "provider {other} already has the issuer {}", new.issuer);
         }
-        let rules = match state.providers.get(name) {
+        state.check_blocked_elsewhere(name, &new.issuer)?;
+        let (rules, added_ms) = match state.providers.get(name) {
             Some(old) if (&old.issuer, &old.id_claim) != (&new.issuer, &new.id_claim) => {
                 refuse!(
                     Conflict,
                     "the identities of provider {name} depend on its issuer and ID claim: remove it first"
                 )
             }
-            Some(old) => old.rules.clone(),
+            Some(old) => (old.rules.clone(), old.added_ms),
             None if state.providers.len() >= PROVIDERS_MAX => {
                 refuse!(Limit, "there can be at most {PROVIDERS_MAX} providers")
             }
-            None => BTreeMap::new(),
+            None => (BTreeMap::new(), state.time_ms),
         };
         Arc::make_mut(&mut state.providers)
-            .insert(name.clone(), Arc::new(Provider { rules, ..new.clone() }));
+            .insert(name.clone(), Arc::new(Provider { rules, added_ms, ..new.clone() }));
         Ok(None)
     }
 }

@@ -128,10 +128,11 @@ impl State {
                 "{actor} was removed; an admin can restore the identity: gslbctl user restore {identity}"
             ));
         }
-        if self.people.get(identity).is_some_and(|person| sign_in.at_ms < person.restored_ms) {
+        let provider = identity.split_once(':').and_then(|(name, _)| self.providers.get(name));
+        let restored_ms = self.people.get(identity).map(|person| person.restored_ms);
+        if Some(sign_in.at_ms) < restored_ms.max(provider.map(|it| it.added_ms)) {
             return Err(format!("this sign-in of {actor} has ended: run gslbctl login"));
         }
-        let provider = identity.split_once(':').and_then(|(name, _)| self.providers.get(name));
         let rules = provider.into_iter().flat_map(|provider| provider.rules.values());
         let grants = rules
             .filter(|rule| sign_in.rules.contains(&rule.fingerprint()))

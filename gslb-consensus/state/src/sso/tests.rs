@@ -11,8 +11,15 @@ const ANN: &str = "ann@corp.example (corp:u1)";
 fn provider(name: &str, issuer: &str) -> Command {
     let usage = ProviderUse::Workloads { audience: "gslb".to_owned(), keys: None };
     let (issuer, id_claim) = (issuer.to_owned(), "sub".to_owned());
-    let provider =
-        Provider { issuer, usage, id_claim, ca: None, sealed: Vec::new(), rules: [].into() };
+    let provider = Provider {
+        issuer,
+        usage,
+        id_claim,
+        ca: None,
+        sealed: Vec::new(),
+        rules: [].into(),
+        added_ms: 0,
+    };
     Command::SetProvider(SetProvider {
         name: name.to_owned(),
         provider: Some(provider.into()),
@@ -90,39 +97,42 @@ fn rules_and_providers_that_admit_strangers_are_refused() {
     bench.refused_because(provider("more", "https://more.example"), RefusalCode::Limit, "at most");
 }
 
+fn token(name: &str) -> Command {
+    let (name, grant) = (name.to_owned(), Grant::new(Role::Admin));
+    Command::PutToken(PutToken {
+        name,
+        sha256: [1; 32],
+        grant,
+        for_ms: None,
+        reason: String::new(),
+    })
+}
+
+fn remove(name: &str) -> Command {
+    Command::RemoveUser(RemoveUser {
+        name: name.to_owned(),
+        expect: None,
+        reason: String::new(),
+        with_tokens: true,
+    })
+}
+
 #[test]
 fn a_removal_ends_sign_ins_and_tokens_and_a_restore_revives_neither() {
     let mut bench = bench();
     bench.done(rule("admins", ("groups", "admins"), Some(Grant::new(Role::Admin))));
     let old = sign_in(&bench, &["admins"]).unwrap();
     bench.done(Command::NotePerson(bench.state.person_to_note(ANN).unwrap()));
-    let token = |name: &str| {
-        let (name, grant) = (name.to_owned(), Grant::new(Role::Admin));
-        Command::PutToken(PutToken {
-            name,
-            sha256: [1; 32],
-            grant,
-            for_ms: None,
-            reason: String::new(),
-        })
-    };
     bench.done_as(old, ANN, token("made"));
     bench.done_as(Proof::Token, "made", token("indirect"));
+    // A local user has the same name as the person, and has created these tokens.
     for name in ["ann", "ci"] {
-        bench.done_as(Proof::AdminCertificate, "bob", token(name));
+        bench.done_as(Proof::AdminCertificate, "ann", token(name));
     }
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     assert_eq!(bench.state.audit.verify(), Ok(()));
     assert!(bench.state.lowered_to(Generation::FIFTEENTH).is_err());
 
-    let remove = |name: &str| {
-        Command::RemoveUser(RemoveUser {
-            name: name.to_owned(),
-            expect: None,
-            reason: String::new(),
-            with_tokens: true,
-        })
-    };
     bench.refused_because(
         remove("corp:ann@corp.example"),
         RefusalCode::Invalid,
@@ -143,6 +153,28 @@ fn a_removal_ends_sign_ins_and_tokens_and_a_restore_revives_neither() {
     }));
     bench.refused_as(old, ANN, token("t"));
     bench.done_as(sign_in(&bench, &["admins"]).unwrap(), ANN, token("t"));
+}
+
+#[test]
+fn adding_a_provider_again_revives_no_sign_in_and_no_blocked_person() {
+    let mut bench = bench();
+    let admins = || rule("admins", ("groups", "admins"), Some(Grant::new(Role::Admin)));
+    bench.done(admins());
+    let old = sign_in(&bench, &["admins"]).unwrap();
+    bench.done(remove("corp:u2"));
+    bench.pass(1_000);
+    let (name, reason) = ("corp".to_owned(), String::new());
+    bench.done(Command::SetProvider(SetProvider { name, provider: None, reason }));
+    bench.refused_because(
+        provider("other", "https://id.example"),
+        RefusalCode::Conflict,
+        "corp:u2",
+    );
+    bench.done(provider("corp", "https://id.example"));
+    bench.done(admins());
+    bench.refused_as(old, ANN, token("t"));
+    bench.done_as(sign_in(&bench, &["admins"]).unwrap(), ANN, token("t"));
+    bench.refused_as(sign_in(&bench, &["admins"]).unwrap(), "corp:u2", token("u"));
 }
 
 #[test]

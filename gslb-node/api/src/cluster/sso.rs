@@ -33,6 +33,10 @@ pub struct ProviderLine {
     pub audience: Option<String>,
     /// The claim with the stable ID.
     pub id_claim: String,
+    /// The other settings, as text.
+    pub settings: String,
+    /// The reason why the answering node cannot get the provider's keys; null if it can.
+    pub problem: Option<String>,
     /// The rules, sorted by name.
     pub rules: Vec<ProviderRuleLine>,
 }

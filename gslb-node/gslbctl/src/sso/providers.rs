@@ -3,7 +3,7 @@
 use crate::access::grant::{GrantArgs, describe_grant, set_rights};
 use crate::change::SettingArgs;
 use crate::input::read_text;
-use crate::print::Table;
+use crate::print::{Table, Tone};
 use crate::read::{Read, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -14,7 +14,7 @@ use gslb_api::{
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Add a provider for people or for workloads, or replace its settings.
+/// Add a provider for people or for workloads, or replace all its settings.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Nobody has access until a rule matches. Register the redirect URIs http://127.0.0.1/callback for gslbctl, and \
@@ -73,8 +73,7 @@ pub struct Add {
 impl Add {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let read = |path: Option<PathBuf>| path.as_deref().map(read_text).transpose();
-        let next =
-            format!("Nobody has access without a rule: gslbctl sso add-rule {} --help", self.name);
+        let next = "Check that the provider is reachable, and has rules: gslbctl sso list";
         let request = ProviderRequest {
             name: self.name,
             issuer: self.issuer,
@@ -90,7 +89,7 @@ impl Add {
             ca: read(self.ca)?,
             reason: self.setting.reason,
         };
-        session.set(&ChangeRequest::Provider(request), self.setting.preview, &next).await
+        session.set(&ChangeRequest::Provider(request), self.setting.preview, next).await
     }
 }
 
@@ -137,7 +136,7 @@ impl AddRule {
     }
 }
 
-/// List the providers and their rules.
+/// List the providers and their rules, and check that the providers are reachable.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  gslbctl sso list")]
 pub struct List {
@@ -155,13 +154,10 @@ impl List {
             let mut rules =
                 Table::new(&["PROVIDER", "RULE", "CLAIMS", "ROLE"]).if_empty("no rules");
             for provider in &reply.providers {
-                let people = provider.client_id.as_ref().map(|id| format!("people, client {id}"));
-                let usage = people
-                    .or(provider.audience.as_ref().map(|it| format!("workloads, audience {it}")));
                 providers.row(&[
                     &provider.name,
                     &provider.issuer,
-                    &usage.unwrap_or_default(),
+                    &provider.settings,
                     &provider.id_claim,
                 ]);
                 for rule in &provider.rules {
@@ -178,6 +174,11 @@ impl List {
             }
             o.table(&providers);
             o.table_below(&rules);
+            for (name, problem) in
+                reply.providers.iter().filter_map(|it| Some((&it.name, it.problem.as_ref()?)))
+            {
+                o.paragraph(Tone::Warn, &format!("cannot get the keys of {name}: {problem}"));
+            }
             print_staleness(o, reply.revision, &reply.read);
         })
     }

@@ -68,8 +68,15 @@ impl ProviderRequest {
         };
         let default_claim = ID_CLAIMS.iter().find(fits).map_or("sub", |(_, claim)| claim);
         let id_claim = self.id_claim.unwrap_or_else(|| default_claim.to_owned());
-        let provider =
-            Provider { issuer, usage, id_claim, ca: self.ca, sealed: Vec::new(), rules: [].into() };
+        let provider = Provider {
+            issuer,
+            usage,
+            id_claim,
+            ca: self.ca,
+            sealed: Vec::new(),
+            rules: [].into(),
+            added_ms: 0,
+        };
         let provider = context
             .keys
             .seal_provider(provider, [self.client_secret, self.console_client_secret])?;
