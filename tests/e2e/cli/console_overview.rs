@@ -11,7 +11,7 @@ use std::path::Path;
 
 const LABELS: &str = "#map .map-label .name";
 const ROWS: &str = "#regions a.region";
-const PROBLEMS: &str = "#problems h3";
+const PROBLEMS: &str = "#region-problems h3";
 
 /// Returns the labels that leave the map, or cover a marker or another label.
 const MISPLACED_LABELS: &str = "
@@ -71,16 +71,17 @@ mod run_alone {
             "gru is forced up and failing",
             "fra is down",
             "iad is drained and down",
-            "sin is partly up",
             "nrt is drained",
         ];
         wait_for_texts(browser, PROBLEMS, &problems);
+        // Only one application fails in `sin`.
+        browser.wait_for("#incidents", "pool api fails in sin");
         browser.wait_for("h1", "gru is failing, and ");
         let height = || number(browser, "document.querySelector('h1').offsetHeight");
         wait::until_matches("a headline of one line", height, |px| *px < 40.0);
         assert_eq!(browser.texts(ROWS), rows);
         assert_eq!(browser.texts(":focus"), ["fra"]);
-        assert_eq!(browser.texts(LABELS), ["gru", "fra", "iad", "sin", "nrt"]);
+        assert_eq!(browser.texts(LABELS), ["gru", "fra", "iad", "nrt"]);
         let arcs = || browser.texts("#map a:has(.arc.dead)").concat();
         wait::until_matches("a red arc", arcs, |all| all.starts_with("Brazil to gru"));
         browser.hover("h1");
