@@ -39,11 +39,19 @@ pub(super) struct Discovery {
     fetched_at: Instant,
 }
 
+/// The reason for a fetch. Each has its own rate limit, so that a failed refresh delays no sign-in.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Need {
+    Refresh,
+    Stranger,
+    Trusted,
+}
+
 #[derive(Default)]
 struct Entry {
     known: Option<Arc<Discovery>>,
-    /// The end of the last fetch, and its error.
-    attempt: Option<(Instant, Option<String>)>,
+    /// The end of the last fetch for each need, and its error.
+    attempts: HashMap<Need, (Instant, Option<String>)>,
 }
 
 /// The cached data of one provider. The asynchronous lock admits one fetch at a time.
@@ -71,7 +79,8 @@ impl Discoveries {
         if let Some(known) = slot.known(AGE_MAX).filter(|it| sufficient(&it.keys)) {
             return Ok(known);
         }
-        let error = slot.fetch(provider, is_trusted).await;
+        let error =
+            slot.fetch(provider, if is_trusted { Need::Trusted } else { Need::Stranger }).await;
         let usable = slot.known(AGE_MAX).filter(|it| error.is_none() || sufficient(&it.keys));
         usable.ok_or_else(|| {
             format!("cannot get the keys of {}: {}", provider.issuer, error.unwrap_or_default())
@@ -85,7 +94,7 @@ impl Discoveries {
         if has_keys || slot.known(age_max).is_some() {
             None
         } else {
-            slot.fetch(provider, false).await
+            slot.fetch(provider, Need::Refresh).await
         }
     }
 
@@ -105,20 +114,20 @@ impl Slot {
             .filter(|it| it.fetched_at.elapsed() < age_max)
     }
 
-    /// Fetches the data, and returns the error. Unless the need `is_trusted`, the result of the last attempt stands
+    /// Fetches the data, and returns the error. Unless the need is trusted, the result of the last attempt stands
     /// for [`RETRY_INTERVAL`].
-    async fn fetch(&self, provider: &Provider, is_trusted: bool) -> Option<String> {
+    async fn fetch(&self, provider: &Provider, need: Need) -> Option<String> {
         let _fetching = self.fetching.lock().await;
-        let attempt = self.entry.lock().ignore_poison().attempt.clone();
+        let attempt = self.entry.lock().ignore_poison().attempts.get(&need).cloned();
         if let Some((_, error)) =
-            attempt.filter(|(at, _)| !is_trusted && at.elapsed() < RETRY_INTERVAL)
+            attempt.filter(|(at, _)| need != Need::Trusted && at.elapsed() < RETRY_INTERVAL)
         {
             return error;
         }
         let fetched = discover(provider).await.map(Arc::new);
         let mut entry = self.entry.lock().ignore_poison();
         entry.known = fetched.clone().ok().or(entry.known.take());
-        entry.attempt = Some((Instant::now(), fetched.clone().err()));
+        entry.attempts.insert(need, (Instant::now(), fetched.clone().err()));
         fetched.err()
     }
 }

@@ -145,7 +145,7 @@ fn people_sign_in_and_keep_working_without_the_provider() {
     );
     login(&cluster, &browser, "ann", "--no-browser").0.run("status", &[]);
 
-    assert_eq!(admin.json("sso list")["providers"][0]["problem"], json!(null));
+    admin.until("the provider", "sso list", |list| list["providers"][0]["problem"].is_null());
     provider.kill();
     admin.wait_for("sso list", "cannot get the keys of corp");
     cluster.nodes.iter_mut().for_each(|node| node.kill());
