@@ -64,7 +64,7 @@ impl CurrentAnswers {
             tally: None,
             servfail,
         };
-        inputs.answers(|state| Arc::new(Cells::uniform(state)))
+        inputs.answers(None, |state| Arc::new(Cells::uniform(state)))
     }
 }
 
@@ -104,14 +104,22 @@ struct Inputs {
 }
 
 impl Inputs {
-    fn is_same_as(&self, other: &Self) -> bool {
+    fn has_same_demand(&self, other: &Self) -> bool {
         self.cells.as_ref().map(Arc::as_ptr) == other.cells.as_ref().map(Arc::as_ptr)
-            && Arc::ptr_eq(&self.committed, &other.committed)
+    }
+
+    fn has_same_answers(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.committed, &other.committed)
             && (&self.subtracted, &self.own_verdicts) == (&other.subtracted, &other.own_verdicts)
             && self.servfail == other.servfail
     }
 
-    fn answers(&self, uniform_demand: impl FnOnce(&State) -> Arc<Cells>) -> CurrentAnswers {
+    /// Computes the result. `last` is a result for the same answers and another demand, whose other parts are reused.
+    fn answers(
+        &self,
+        last: Option<&CurrentAnswers>,
+        uniform_demand: impl FnOnce(&State) -> Arc<Cells>,
+    ) -> CurrentAnswers {
         let state = without(&self.committed, &self.subtracted);
         let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
         let current_cells =
@@ -121,17 +129,19 @@ impl Inputs {
         let measured = current_cells.as_deref().and_then(answers_for);
         // If no demand was measured or any health check fails, also compute the answers for equal demand on all names.
         // This finds the failing endpoints of names without recent queries, which may be queried at any time.
-        let uniform = match measured.is_none() || checks.have_failures() {
+        let uniform = match measured.is_none() || (last.is_none() && checks.have_failures()) {
             true => answers_for(&uniform_demand(&state)),
             false => None,
         };
         let shares = measured.as_ref().or(uniform.as_ref()).map(|answers| answers.shares);
         let clients = shares.map(|shares| clients_now(&shares, measured.is_some()));
         let rates = self.tally.as_deref().map(Tally::query_rates).unwrap_or_default();
-        let failing = uniform.unwrap_or_default().failing;
+        let failing =
+            last.map_or_else(|| uniform.unwrap_or_default().failing, |it| it.failing.clone());
         let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
         let loads = cells.map(|cells| cells.loads(&state));
-        let incidents = grouping::current(&state, &checks);
+        let incidents =
+            last.map_or_else(|| grouping::current(&state, &checks), |it| it.incidents.clone());
         CurrentAnswers { state, checks, clients, failing, app: None, incidents, rates, loads }
     }
 }
@@ -179,15 +189,19 @@ impl Clients {
             tally,
             servfail,
         };
-        if let Some((cached, answers)) = &*self.last_answers.lock().ignore_poison()
-            && cached.is_same_as(&inputs)
-        {
-            return Arc::clone(answers);
-        }
+        let last = match &*self.last_answers.lock().ignore_poison() {
+            Some((cached, answers)) if cached.has_same_answers(&inputs) => {
+                if cached.has_same_demand(&inputs) {
+                    return Arc::clone(answers);
+                }
+                Some(Arc::clone(answers))
+            }
+            _ => None,
+        };
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
         // The computation is slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
-            let answers = Arc::new(inputs.answers(|state| uniform.cells(state)));
+            let answers = Arc::new(inputs.answers(last.as_deref(), |state| uniform.cells(state)));
             *clients.last_answers.lock().ignore_poison() = Some((inputs, Arc::clone(&answers)));
             answers
         };
