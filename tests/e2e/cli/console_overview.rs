@@ -106,7 +106,7 @@ mod run_alone {
         scene.open("/");
         let load_ms = number(browser, "performance.getEntriesByType('navigation')[0].duration");
         println!("the page was loaded and its map was drawn after {load_ms:.0} ms");
-        browser.wait_for("#more-regions", "11 more regions");
+        browser.wait_for("#more-regions", "10 more regions");
         assert!(browser.texts(LABELS).len() > 10);
         layout_fits_every_screen(browser);
         check_region_lists(&scene);

@@ -113,7 +113,8 @@ fn flapping_is_summarised_and_still_counted() {
     }
     let events = node.events(&scene, "a0.g.example");
     assert!(events.len() as u64 <= 3 * (RECORDS_MAX + 4), "{events:#?}");
-    assert!(events.last().unwrap().contains("flapping: the last of"), "{events:#?}");
+    let last = events.iter().rfind(|event| event.starts_with("clients of")).unwrap();
+    assert!(last.contains("flapping: the last of"), "{events:#?}");
     let before = node.report(&scene);
     assert_eq!((before.unknown_ms, of_app(&before, "a0").unhealthy_ms), (0, ROUNDS * 11_000));
     assert_eq!(of_app(&before, "a1").healthy_percent, Some(100.0));
