@@ -21,10 +21,9 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak, mpsc};
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
-use tokio::runtime;
+use std::time::{Duration, Instant};
+use tokio::runtime::{self, LocalOptions};
 use tokio::sync::oneshot;
-use tokio::task::LocalSet;
 
 /// Maximum number of listen addresses.
 const ADDRESSES_MAX: usize = 32;
@@ -149,8 +148,7 @@ impl Running {
         self.stop_streams = Some(stop);
         let (slow_worker, operations) = (self.worker("slow"), config.operations.clone());
         let handler = Arc::new(Handler::new(Arc::clone(&publication), slow_worker, operations));
-        let runtime = runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(ServeError::Thread)?;
+
         let mut transports = vec![(listeners.tcp, self.worker("tcp"), None)];
         let mut handshake_thread = None;
         if let Some(tls) = &config.tls {
@@ -159,7 +157,15 @@ impl Running {
             handshake_thread = Some(thread);
         }
         let counters = Arc::clone(&self.streams);
+        let (failure, failed) = mpsc::channel();
         self.spawn("dns-tcp".to_owned(), move || {
+            // A `LocalSet` would cost two more system calls each time that a connection wakes up.
+            let mut builder = runtime::Builder::new_current_thread();
+            let runtime = match builder.enable_all().build_local(LocalOptions::default()) {
+                Ok(runtime) => runtime,
+                Err(error) => return drop(failure.send(error)),
+            };
+            drop(failure);
             let taps = Taps::new(&config.taps);
             let shared =
                 Shared::new(&config, publication, Arc::clone(&handler), counters, taps.clone());
@@ -173,15 +179,17 @@ impl Running {
                 }
                 tokio::select! {
                     () = slow::run(jobs, handler, taps) => {}
+                    () = keep_a_timer() => {}
                     _ = stopped => {}
                 }
                 io::Result::Ok(())
             };
-            if let Err(error) = LocalSet::new().block_on(&runtime, served) {
+            if let Err(error) = runtime.block_on(served) {
                 tracing::error!(%error, "DNS over TCP stopped");
             }
-            drop(handshake_thread);
-        })
+            drop((runtime, handshake_thread));
+        })?;
+        failed.recv().map_or(Ok(()), |error| Err(ServeError::Thread(error)))
     }
 
     /// Returns the bound UDP and TCP addresses with their actual ports, in configuration order.
@@ -267,6 +275,14 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.halt();
+    }
+}
+
+/// Keeps a timer that ends before the timeouts of new connections. Tokio makes two extra system calls for each timer
+/// that becomes the earliest.
+async fn keep_a_timer() {
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
 

@@ -65,8 +65,11 @@ pub(super) fn bind_tls(address: SocketAddr) -> Result<TcpListener, ServeError> {
 fn tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = open(address, Type::STREAM, Protocol::TCP)?;
     socket.set_reuse_address(true)?;
-    // Accepted connections inherit this option.
+    // Accepted connections inherit these options.
     socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
+    socket.set_tcp_nodelay(true)?;
+    // Wake the thread only once the first data has arrived. A silent connection is accepted after a second.
+    sys::set_option(socket.as_fd(), libc::IPPROTO_TCP, libc::TCP_DEFER_ACCEPT, &1)?;
     socket.bind(&address.into())?;
     socket.listen(1024)?;
     socket.set_nonblocking(true)?;

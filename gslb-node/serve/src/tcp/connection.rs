@@ -6,6 +6,7 @@ use super::frames::{self, Frames};
 use super::limits::Admission;
 use super::opening::{Client, Stream};
 use super::{Streams, options};
+use crate::protocol::Protocol;
 use crate::slow;
 use gslb_data_path::answer::Disposition;
 use std::io;
@@ -27,6 +28,8 @@ struct Connection<'s> {
     unsent: Vec<u8>,
     /// Time at which the last answer was sent. A partial query does not keep a connection open (RFC 7766 6.2.3).
     last_sent: Instant,
+    /// Whether the client may send more. A client that has closed its sending side still gets its answers.
+    is_sending: bool,
 }
 
 /// Answers queries until the client closes the connection or the idle timeout expires.
@@ -46,8 +49,12 @@ pub(super) async fn serve(
         answer: Vec::new(),
         unsent: Vec::new(),
         last_sent: Instant::now(),
+        is_sending: true,
     };
     connection.run().await?;
+    if client.protocol == Protocol::Tcp && !connection.is_sending {
+        return Ok(());
+    }
     // Over TLS, the shutdown sends close_notify, which shows that the stream was not truncated.
     timeout(streams.shared.limits.idle_timeout, connection.stream.shutdown()).await?
 }
@@ -55,8 +62,7 @@ pub(super) async fn serve(
 impl Connection<'_> {
     async fn run(&mut self) -> io::Result<()> {
         let shared = &self.streams.shared;
-        // A client that has closed its sending side still gets its answers.
-        let mut is_sending = true;
+
         loop {
             while self.received.has_message() && !self.backlog.is_full() {
                 if !self.answer_next().await? {
@@ -69,19 +75,19 @@ impl Connection<'_> {
             self.send().await?;
             let fill = self.received.fill(&mut self.stream);
             if !self.backlog.is_empty() {
-                let may_read = is_sending && !self.backlog.is_full();
+                let may_read = self.is_sending && !self.backlog.is_full();
                 tokio::select! {
                     message = self.backlog.next() => {
                         message.map_or(Ok(()), |message| frames::put(&mut self.unsent, &message))?;
                     }
-                    more = fill, if may_read => is_sending = more?,
+                    more = fill, if may_read => self.is_sending = more?,
                 }
-            } else if !is_sending {
+            } else if !self.is_sending {
                 return Ok(());
             } else if let Ok(more) =
                 timeout_at(self.last_sent + shared.limits.idle_timeout, fill).await
             {
-                is_sending = more?;
+                self.is_sending = more?;
             } else {
                 shared.counters.timed_out.add();
                 return Ok(());

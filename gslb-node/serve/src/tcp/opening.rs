@@ -46,7 +46,6 @@ impl Streams {
         mut stream: TcpStream,
         peer: SocketAddr,
     ) -> io::Result<(Stream, Client)> {
-        stream.set_nodelay(true)?;
         let anycast = &self.shared.anycast;
         let mut client = Client {
             address: peer,
