@@ -5,6 +5,7 @@
 //! are then accurate to about 1e-15, far better than the half km that rounding requires.
 
 use crate::location::point::Point;
+use std::hint::select_unpredictable;
 
 /// The mean radius of the Earth in km (IUGG).
 const EARTH_RADIUS_KM: f64 = 6371.0088;
@@ -46,6 +47,9 @@ const ARCSINE: [f64; 10] = [
     12_155.0 / 1_245_184.0,
 ];
 
+/// Number of distances that [`km_to_each`] computes at once.
+const BATCH: usize = 8;
+
 /// A full circle and a quarter circle, in units of 1e-4 degrees.
 const CIRCLE_E4: i64 = 3_600_000;
 const QUARTER_E4: i64 = CIRCLE_E4 / 4;
@@ -53,15 +57,34 @@ const QUARTER_E4: i64 = CIRCLE_E4 / 4;
 /// Returns the great-circle distance in whole km, from 0 to 20,015.
 #[must_use]
 pub fn km(a: Point, b: Point) -> u32 {
+    let [km] = distances(a, [b]);
+    km
+}
+
+/// Returns the distance from `from` to each point, exactly as [`km`] does, but faster. Does not allocate.
+pub fn km_to_each(from: Point, to: impl IntoIterator<Item = Point>) -> impl Iterator<Item = u32> {
+    let mut to = to.into_iter();
+    let batches = std::iter::from_fn(move || {
+        let mut points = [from; BATCH];
+        let count = points.iter_mut().zip(&mut to).map(|(slot, point)| *slot = point).count();
+        (count > 0).then(|| distances(from, points).into_iter().take(count))
+    });
+    batches.flatten()
+}
+
+/// Computes several distances step by step, so that the processor can work on all of them at once.
+fn distances<const N: usize>(from: Point, to: [Point; N]) -> [u32; N] {
     // The haversine formula is well-conditioned for nearby points, where precision matters most for ranking regions.
-    let (lat_a, lat_b) = (i64::from(a.lat_e4), i64::from(b.lat_e4));
-    let sine_of_half = |angle_e4| sine_of(angle_e4, CIRCLE_E4 * 2);
-    let half_lat = sine_of_half(lat_a - lat_b);
-    let half_lon = sine_of_half(i64::from(a.lon_e4) - i64::from(b.lon_e4));
-    let h = half_lat * half_lat
-        + sine(QUARTER_E4 + lat_a) * sine(QUARTER_E4 + lat_b) * half_lon * half_lon;
-    let h = if h > 1.0 { 1.0 } else { h };
-    (2.0 * EARTH_RADIUS_KM * arcsine(h.sqrt()) + 0.5) as u32
+    let (lat, lon) = (i64::from(from.lat_e4), i64::from(from.lon_e4));
+    let half_lat = sines(to.map(|to| lat - i64::from(to.lat_e4)), CIRCLE_E4 * 2);
+    let half_lon = sines(to.map(|to| lon - i64::from(to.lon_e4)), CIRCLE_E4 * 2);
+    let [cosine] = sines([QUARTER_E4 + lat], CIRCLE_E4);
+    let mut roots = sines(to.map(|to| QUARTER_E4 + i64::from(to.lat_e4)), CIRCLE_E4);
+    for ((root, half_lat), half_lon) in roots.iter_mut().zip(half_lat).zip(half_lon) {
+        let h = half_lat * half_lat + cosine * *root * half_lon * half_lon;
+        *root = if h > 1.0 { 1.0 } else { h }.sqrt();
+    }
+    arcsines(roots).map(|angle| (2.0 * EARTH_RADIUS_KM * angle + 0.5) as u32)
 }
 
 /// Scales a distance by a region's `bias`. A positive bias attracts more clients, and a negative bias fewer.
@@ -80,39 +103,45 @@ pub fn biased_km(km: u32, bias: i8) -> u32 {
     u32::try_from(biased).unwrap_or(u32::MAX)
 }
 
-#[inline(always)]
-fn sine(angle_e4: i64) -> f64 {
-    sine_of(angle_e4, CIRCLE_E4)
-}
-
-/// Returns the sine of `angle`, where a full circle has `circle` units. `circle` must be a multiple of 8.
+/// Returns the sine of each angle, where a full circle has `circle` units. `circle` must be a multiple of 8.
 #[inline(always)] // With a constant `circle`, the divisions disappear.
-fn sine_of(angle: i64, circle: i64) -> f64 {
-    let angle = angle.rem_euclid(circle);
-    let (angle, sign) = if angle >= circle / 2 { (angle - circle / 2, -1.0) } else { (angle, 1.0) };
-    let angle = if angle > circle / 4 { circle / 2 - angle } else { angle };
-    let radians = |units: i64| units as f64 * (std::f64::consts::TAU / circle as f64);
-    if angle <= circle / 8 {
-        let x = radians(angle);
-        sign * x * series(x, &SINE)
-    } else {
-        sign * series(radians(circle / 4 - angle), &COSINE)
+fn sines<const N: usize>(angles: [i64; N], circle: i64) -> [f64; N] {
+    let mut sines = [0.0; N];
+    for (sine, angle) in sines.iter_mut().zip(angles) {
+        // The angles of clients are random, so branches would often be mispredicted.
+        let angle = angle.rem_euclid(circle);
+        let is_negative = angle >= circle / 2;
+        let angle = select_unpredictable(is_negative, angle - circle / 2, angle);
+        let angle = angle.min(circle / 2 - angle);
+        let x = angle.min(circle / 4 - angle) as f64 * (std::f64::consts::TAU / circle as f64);
+        let (factor, terms) = select_unpredictable(
+            angle <= circle / 8,
+            (x.to_bits(), &SINE),
+            (1_f64.to_bits(), &COSINE),
+        );
+        *sine = f64::from_bits(factor | u64::from(is_negative) << 63) * series(x * x, terms);
     }
+    sines
 }
 
-fn series(x: f64, terms: &[f64]) -> f64 {
-    terms.iter().rev().fold(0.0, |sum, term| sum * (x * x) + term)
+#[inline(always)]
+fn series(square: f64, terms: &[f64]) -> f64 {
+    terms.iter().rev().copied().reduce(|sum, term| sum * square + term).unwrap_or(0.0)
 }
 
-/// Returns the arcsine of a value in 0..=1. Halves the angle three times, so that the series is evaluated at pi/16 or
-/// less.
-fn arcsine(x: f64) -> f64 {
-    let mut x = x;
+/// Returns the arcsine of each value in 0..=1. Halves the angle three times, so that the series is evaluated at pi/16
+/// or less.
+#[inline(always)]
+fn arcsines<const N: usize>(mut values: [f64; N]) -> [f64; N] {
     for _ in 0..3 {
-        let cosine = (1.0 - x * x).sqrt();
-        x /= (2.0 * (1.0 + cosine)).sqrt();
+        for x in &mut values {
+            *x /= (2.0 * (1.0 + (1.0 - *x * *x).sqrt())).sqrt();
+        }
     }
-    8.0 * x * series(x, &ARCSINE)
+    for x in &mut values {
+        *x = 8.0 * *x * series(*x * *x, &ARCSINE);
+    }
+    values
 }
 
 #[cfg(test)]
@@ -146,6 +175,23 @@ mod tests {
         }
     }
 
+    /// Nodes of different versions must rank alike, so no distance may ever change.
+    #[test]
+    fn a_million_distances_are_those_of_released_versions() {
+        let point = |n: i64| Point {
+            lat_e4: (n * 7_919_311 % 1_800_001 - 900_000) as i32,
+            lon_e4: (n * 104_729_131 % 3_600_001 - 1_800_000) as i32,
+        };
+        let mix = |sum: u64, km: u32| sum.wrapping_mul(31).wrapping_add(km.into());
+        let (mut single, mut batched) = (0, 0);
+        for from in 0..1_000 {
+            let to = (0..1_001).map(|n| point(from * 1_000 + n));
+            single = to.clone().map(|to| km(point(from), to)).fold(single, mix);
+            batched = km_to_each(point(from), to).fold(batched, mix);
+        }
+        assert_eq!([single, batched], [17_526_063_166_439_368_132; 2]);
+    }
+
     #[test]
     fn bias_matches_route_53() {
         let table = [(1000, 0, 1000), (1000, 50, 500), (1000, -50, 2000), (1000, 99, 10)];
@@ -177,7 +223,7 @@ mod tests {
 
         #[test]
         fn sines_are_exact_to_1e_15(angle in -7_200_000..=7_200_000i64) {
-            prop_assert!((sine(angle) - (angle as f64 / 10_000.0).to_radians().sin()).abs() < 4e-15);
+            prop_assert!((sines([angle], CIRCLE_E4)[0] - (angle as f64 / 10_000.0).to_radians().sin()).abs() < 4e-15);
         }
     }
 }

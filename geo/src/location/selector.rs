@@ -22,6 +22,7 @@ pub enum Selector {
 impl Selector {
     /// Returns whether the selector matches the location.
     #[must_use]
+    #[inline]
     pub fn matches(&self, place: &Place) -> bool {
         match self {
             Self::Anywhere => true,

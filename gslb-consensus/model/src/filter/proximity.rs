@@ -5,7 +5,7 @@ use super::{Kind, KindInfo, by_cost};
 use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
 use geo::Place;
-use geo::distance::{biased_km, km};
+use geo::distance::{biased_km, km, km_to_each};
 
 pub(super) struct Proximity;
 
@@ -59,10 +59,11 @@ fn by_distance(regions: &[&Region], client_location: &Place) -> PerRegion<u8> {
     let Some(here) = client_location.location else {
         return PerRegion::from_elem(0, regions.len());
     };
-    let distance = |region: &&Region| {
-        region.location.map_or(u32::MAX, |there| biased_km(km(here, there), region.bias))
-    };
-    let distances: PerRegion<u32> = regions.iter().map(distance).collect();
+    let mut distances: PerRegion<u32> = PerRegion::new();
+    let all = km_to_each(here, regions.iter().map(|region| region.location.unwrap_or(here)));
+    for (region, km) in regions.iter().zip(all) {
+        distances.push(region.location.map_or(u32::MAX, |_| biased_km(km, region.bias)));
+    }
     let is_tied = |first, km| km == first || km - first < u32::from(client_location.radius_km);
     by_cost::ranks(&distances, is_tied)
 }

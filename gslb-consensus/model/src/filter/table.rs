@@ -209,9 +209,13 @@ impl Filter {
         matches!(self, Self::Latency(filter) if filter.explores(client))
     }
 
-    /// Returns one flag per region: 1 if the region should get some answers so that its RTT is measured, otherwise 0.
+    /// Returns the rank of each region, and whether the region should get some answers so that its RTT is measured.
     /// Returns `None` if the filter sends no answers for measurement.
-    pub fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
+    pub fn explored(
+        &self,
+        regions: &[&Region],
+        client: &Client<'_>,
+    ) -> Option<PerRegion<(u8, bool)>> {
         match self {
             Self::Latency(filter) => filter.explored(regions, client),
             _ => None,

@@ -170,10 +170,13 @@ impl Classifier {
         let mut explored = None;
         let mut filters = self.filters().peekable();
         while let Some(filter) = filters.next() {
-            if filter.explores(&client) {
-                explored = Some(ranks_within(&tied, |regions| filter.explored(regions, &client)));
-            }
-            let mut ranks = ranks_within(&tied, |regions| filter.ranks(regions, client));
+            let mut ranks = if filter.explores(&client) {
+                let both = ranks_within(&tied, |regions| filter.explored(regions, &client));
+                explored = Some(PerRegion::from_iter(both.iter().map(|(_, flag)| u8::from(*flag))));
+                both.iter().map(|(rank, _)| *rank).collect()
+            } else {
+                ranks_within(&tied, |regions| filter.ranks(regions, client))
+            };
             if is_complete {
                 buffer.ranks.extend_from_slice(&ranks);
             }
@@ -236,11 +239,11 @@ struct Tied<'r> {
 
 /// Ranks each group of tied regions separately. Otherwise, regions that earlier filters ranked lower could use up the
 /// few distinct ranks that a filter can assign.
-fn ranks_within(
+fn ranks_within<R: Copy + Default>(
     tied: &[Tied<'_>],
-    ranks: impl Fn(&[&Region]) -> Option<PerRegion<u8>>,
-) -> PerRegion<u8> {
-    let mut all = PerRegion::from_elem(0, tied.len());
+    ranks: impl Fn(&[&Region]) -> Option<PerRegion<R>>,
+) -> PerRegion<R> {
+    let mut all = PerRegion::from_elem(R::default(), tied.len());
     let mut regions: PerRegion<&Region> = PerRegion::new();
     for group in tied.chunk_by(|a, b| a.group == b.group) {
         regions.clear();

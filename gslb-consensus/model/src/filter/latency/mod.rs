@@ -19,7 +19,7 @@ use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Estimate, is_equal, typical_rtt_tenths};
 use crate::limits::EXPLORE_MAX;
 use crate::traffic::region::{PerRegion, Region};
-use geo::distance::{biased_km, km};
+use geo::distance::{biased_km, km_to_each};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -122,14 +122,18 @@ impl Latency {
     fn round_trips(&self, regions: &[&Region], client: &Client<'_>, each: impl FnMut(RoundTrip)) {
         let table = self.table.matching_rows(client);
         let measured = client.measured.map(|measured| measured.for_client(client));
+        let mut distances = client.place.location.map(|here| {
+            km_to_each(here, regions.iter().map(move |region| region.location.unwrap_or(here)))
+        });
         let round_trip = |region: &&Region| {
+            let km =
+                distances.as_mut().and_then(Iterator::next).filter(|_| region.location.is_some());
             let row =
                 self.table.region_index(&region.id).and_then(|at| table.get(at).copied().flatten());
             if let Some(row) = row {
                 return RoundTrip::Table(row.value.into(), row.clients);
             }
-            let km =
-                client.place.location.zip(region.location).map(|(here, there)| km(here, there));
+
             let typical = km.map(typical_rtt_tenths);
             match (measured.as_ref().and_then(|known| known.round_trip(region, typical)), km) {
                 (Some(estimate), _) => RoundTrip::Measured(estimate, typical),
@@ -146,13 +150,13 @@ impl Latency {
         self.explore > 0 && client.measured.is_some_and(|measured| !measured.reporting.is_empty())
     }
 
-    /// Returns one flag per region: 1 if the region should get some answers so that its RTT is measured, otherwise 0. A
-    /// region qualifies if its RTT is close to the best RTT and its load balancers report measurements.
+    /// Returns the rank of each region, and whether it should get some answers so that its RTT is measured. A region
+    /// qualifies if its RTT is close to the best RTT and its load balancers report measurements.
     pub(super) fn explored(
         &self,
         regions: &[&Region],
         client: &Client<'_>,
-    ) -> Option<PerRegion<u8>> {
+    ) -> Option<PerRegion<(u8, bool)>> {
         let measured = client.measured.filter(|_| self.explores(client))?;
         // Judge each region by the lower of its measured RTT and the typical RTT for its distance. A nearby but
         // congested region then keeps being measured. Otherwise it would get no clients, and the end of the congestion
@@ -163,18 +167,20 @@ impl Latency {
             }
             known => known.tenths(),
         };
-        let (mut all, mut best) = (PerRegion::new(), u32::MAX);
+        let (mut all, mut rtts) = (PerRegion::new(), PerRegion::new());
         self.round_trips(regions, client, |rtt| {
-            best = best.min(rtt.tenths());
+            rtts.push(rtt.tenths());
             all.push(best_case(&rtt));
         });
+        let best = rtts.iter().copied().min().unwrap_or(u32::MAX);
         let is_near = |tenths: u32| {
             tenths != u32::MAX && tenths.saturating_sub(best) <= EXPLORE_MARGIN_TENTHS
         };
         let is_worth = |(region, tenths): (&&Region, &u32)| {
-            u8::from(is_near(*tenths) && measured.reporting.contains(&region.id))
+            is_near(*tenths) && measured.reporting.contains(&region.id)
         };
-        Some(regions.iter().zip(&all).map(is_worth).collect())
+        let ranks = by_cost::ranks(&rtts, is_equal);
+        Some(ranks.iter().copied().zip(regions.iter().zip(&all).map(is_worth)).collect())
     }
 
     fn write_table(&self, out: &mut String) {
