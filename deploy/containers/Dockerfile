@@ -7,8 +7,8 @@ COPY . .
 ARG GSLB_COMMIT
 # Link statically, so that the image needs no libraries. With --target, proc macros and build scripts stay dynamic.
 RUN target="$(rustc --print host-tuple)" \
-    && RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --release --target "$target" -p gslb-node --bin gslb-node \
-    && install -D "target/$target/release/gslb-node" /image/usr/bin/gslb-node
+    && RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --profile packaged --target "$target" -p gslb-node --bin gslb-node \
+    && install -D "target/$target/packaged/gslb-node" /image/usr/bin/gslb-node
 # HTTPS probes need the public CA certificates.
 RUN ln -s gslb-node /image/usr/bin/gslbctl \
     && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \

@@ -102,15 +102,23 @@ fn target_directory() -> Result<PathBuf, String> {
 fn build(target: &Path) -> Result<PathBuf, String> {
     println!("building gslb-node for release");
     let mut cargo = programs::cargo();
-    cargo.args(["build", "--locked", "--release", "--package", "gslb-node", "--bin", "gslb-node"]);
+    cargo.args([
+        "build",
+        "--locked",
+        "--profile=packaged",
+        "--package",
+        "gslb-node",
+        "--bin",
+        "gslb-node",
+    ]);
     // Include line tables for the debug symbol package. The installed binary is stripped.
-    cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "line-tables-only");
+    cargo.env("CARGO_PROFILE_PACKAGED_DEBUG", "line-tables-only");
     let status = cargo.arg("--target-dir").arg(target).status();
     let status = status.map_err(|error| format!("cargo cannot be started: {error}"))?;
     if !status.success() {
         return Err("gslb-node could not be built".to_owned());
     }
-    Ok(target.join("release/gslb-node"))
+    Ok(target.join("packaged/gslb-node"))
 }
 
 /// Returns the version that a `gslb-node` binary reports, and its commit if it has one.
