@@ -2,18 +2,21 @@
 
 use crate::address::packed::PackedRuns;
 use crate::address::prefix::Prefix;
-use crate::address::runs::Runs;
+use crate::address::runs::{Runs, exact};
 use crate::address::special::{embedded, shortest_length_outside};
 use crate::database::builtin;
 use crate::database::edition::{Edition, EditionId};
 use crate::database::merge::Interner;
 use crate::location::country;
 use crate::location::place::{Country, Place};
+use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// An immutable table that maps every IP address to a location. IPv6 addresses are distinguished by their top 64 bits.
 /// IPv4-mapped, NAT64, Teredo and 6to4 addresses have the location of the embedded IPv4 address.
-#[derive(Clone, Debug)]
+///
+/// The serialized form is meant for caches: it may change in any version, and is not validated.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PlaceTable {
     edition: Edition,
     /// ID of the GeoIP edition before any overlay of operator-defined locations was applied.
@@ -21,7 +24,7 @@ pub struct PlaceTable {
     storage: Storage,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 enum Storage {
     Own(Places),
     /// The built-in table. It is unpacked on first use, because most nodes either have their own GeoIP files or serve
@@ -29,9 +32,10 @@ enum Storage {
     Builtin,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Places {
     /// The distinct locations. Index 0 is the unknown location.
+    #[serde(deserialize_with = "exact")]
     places: Vec<Place>,
     v4: PackedRuns<u32>,
     v6: PackedRuns<u64>,

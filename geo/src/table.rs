@@ -3,10 +3,11 @@
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
-use crate::address::runs::{Key, Runs, last_of_block};
+use crate::address::runs::{Key, Runs, exact, last_of_block};
 use crate::address::special::{PRIVATE_V4, PRIVATE_V6, embedded, shortest_length_outside};
 use crate::location::place::Place;
 use crate::places::PlaceTable;
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::net::IpAddr;
 
@@ -22,7 +23,9 @@ const MAX_ROOT_BITS: u8 = 20;
 const UNLOCATED_PRIVATE: u16 = u16::MAX;
 
 /// An immutable table that maps every address to a class, for one classification of locations. Lookups never allocate.
-#[derive(Clone, Debug)]
+///
+/// The serialized form is meant for caches: it may change in any version, and is not validated.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClassTable {
     source_v4: Index<u32>,
     source_v6: Index<u64>,
@@ -243,7 +246,7 @@ impl ClassTable {
 
 /// The majority class of each client subnet that spans several location classes. Such subnets are rare. The majority
 /// class is therefore stored only for addresses whose own class differs from it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct SplitSubnets<K> {
     /// The majority class of the subnet around each key. `None` if the key itself belongs to the majority class.
     majority: Runs<K, Option<u16>>,
@@ -334,11 +337,12 @@ impl Rooted for u64 {
 
 /// Sorted address ranges, divided into buckets ("roots") by the leading key bits. A lookup searches only the few ranges
 /// in one bucket.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Index<K> {
     runs: Runs<K, u16>,
     /// For each root (bucket), the index of the first range that starts at or after the bucket's first key. A final
     /// entry marks the end.
+    #[serde(deserialize_with = "exact")]
     roots: Vec<u32>,
     /// Number of key bits after the bits that select a root (bucket).
     shift: u8,

@@ -8,14 +8,20 @@ use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
+use std::collections::HashSet;
 use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
+use std::time::Duration;
 
+use crate::table_cache::TableCache;
 use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
+
+/// Interval at which new class tables are stored for the next start.
+const CACHE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The node-local inputs for compiling a state.
 #[derive(Clone, Copy)]
@@ -31,12 +37,49 @@ pub(crate) struct SharedCompiler {
     compiler: Arc<Mutex<Compiler>>,
     /// The compiler of the last trial build of a proposed state. The next real build reuses its results.
     last_trial: Arc<Mutex<Option<Compiler>>>,
+    cache: TableCache,
 }
 
 impl SharedCompiler {
     /// Creates an empty compiler. `seed` randomizes the hash table of names against collision attacks.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), last_trial: Arc::default() }
+        let compiler = Arc::new(Mutex::new(Compiler::new(seed)));
+        Self { compiler, last_trial: Arc::default(), cache: TableCache::default() }
+    }
+
+    pub(crate) fn with_cache(self, cache: TableCache) -> Self {
+        Self { cache, ..self }
+    }
+
+    /// Adds the class tables of the node's previous run to `compiler`, if they fit the GeoIP data.
+    pub(crate) fn restore_maps(
+        &self,
+        compiler: &mut Compiler,
+        state: &State,
+        table: &Arc<PlaceTable>,
+    ) {
+        if let Ok(geoip) = compiler.patched_geoip(state, table) {
+            compiler.add_maps(self.cache.load_maps(&geoip));
+        }
+    }
+
+    /// Stores the class tables of the active serving set whenever they have changed, until the node stops.
+    pub(crate) async fn cache_maps(self) {
+        let (mut ticks, mut stored) = (gslb_clock::ticks(CACHE_INTERVAL), None);
+        loop {
+            ticks.tick().await;
+            let active = self.lock().active_maps();
+            let Some((geoip, maps)) = active.filter(|(_, maps)| !maps.is_empty()) else { continue };
+            let content = Some((
+                geoip.edition().id,
+                HashSet::<_>::from_iter(maps.iter().filter_map(Map::built_key)),
+            ));
+            if content != stored {
+                let cache = self.cache.clone();
+                let _ = run_low_priority(move || cache.store_maps(&geoip, &maps)).await;
+                stored = content;
+            }
+        }
     }
 
     /// Runs `work` on the compiler of the active serving set. Only the fast lane, which publishes changes of health,

@@ -46,6 +46,7 @@ pub mod query_log;
 mod rollback;
 mod serving;
 mod sso;
+mod table_cache;
 mod takeover;
 pub mod telemetry;
 mod trial;

@@ -19,7 +19,8 @@ const DATA_PATH: &[Row] = &[
 
 const NODE: &[Row] = &[
     // The following modules are shared infrastructure, which the feature modules build on.
-    ("compiling", &[]),
+    ("table_cache", &[]),
+    ("compiling", &["table_cache"]),
     ("config", &[]),
     ("day_files", &[]),
     ("probe", &[]),
@@ -48,7 +49,10 @@ const NODE: &[Row] = &[
         "dnssec",
         &["certificates", "compiling", "config", "context", "sso", "telemetry", "tsig", "webhooks"],
     ),
-    ("geoip", &["compiling", "context", "dns", "fallback", "telemetry", "watched_files"]),
+    (
+        "geoip",
+        &["compiling", "context", "dns", "fallback", "table_cache", "telemetry", "watched_files"],
+    ),
     ("capacity", &["context", "day_files", "dns", "geoip", "health", "probe", "telemetry"]),
     (
         "serving",
@@ -174,6 +178,7 @@ const NODE: &[Row] = &[
             "probe",
             "probe_first",
             "serving",
+            "table_cache",
             "telemetry",
             "trial",
             "webhooks",

@@ -5,24 +5,26 @@
 //! search the block without unpacking it.
 
 use super::runs::{Key, Runs, length_between};
+use serde::{Deserialize, Serialize};
 
 /// Number of ranges in each block, except for the last block.
 const BLOCK_RUNS: usize = 32;
 
 /// Maps every key to a number, like the `Runs` that it was built from. Lookups never allocate.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PackedRuns<K> {
     /// The start of the first range in each block.
     firsts: Box<[K]>,
     blocks: Box<[Block]>,
     /// The entries of all blocks, followed by padding so that a whole `u64` can be read at any entry.
+    #[serde(with = "serde_bytes")]
     bytes: Box<[u8]>,
     len: usize,
 }
 
 /// The layout of a block's entries. An entry is the distance of a range from the block's first key, followed by the
 /// value of the range. Both are little-endian.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Block {
     /// Position of the first entry in `PackedRuns::bytes`.
     at: usize,

@@ -1,5 +1,7 @@
 //! Sorted address ranges ("runs"), the data structure in which tables are built, merged and searched.
 
+use serde::{Deserialize, Deserializer, Serialize};
+
 /// An integer key by which address ranges are sorted. It holds an IPv4 address or the leading bits of an IPv6 address.
 pub(crate) trait Key: Copy + Ord + std::fmt::Debug {
     /// Width of the key in bits: 32 for an IPv4 address, 64 for the top half of an IPv6 address.
@@ -66,10 +68,20 @@ pub(super) fn length_between<K: Key>(below: Option<K>, key: K, above: Option<K>)
 ///
 /// Invariants: the first start is zero, starts are strictly ascending, adjacent runs have different values, and there
 /// are as many values as starts.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(bound(deserialize = "K: Deserialize<'de>, V: Deserialize<'de>"))]
 pub(crate) struct Runs<K, V> {
+    #[serde(deserialize_with = "exact")]
     starts: Vec<K>,
+    #[serde(deserialize_with = "exact")]
     values: Vec<V>,
+}
+
+/// Deserializes a vector without spare capacity.
+pub(crate) fn exact<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<Vec<T>, D::Error> {
+    Box::<[T]>::deserialize(from).map(Vec::from)
 }
 
 impl<K: Key, V: Copy + PartialEq> Runs<K, V> {

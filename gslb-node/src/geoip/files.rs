@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::tables::GeoipTables;
+use crate::table_cache::{Slot, TableCache};
 use crate::telemetry::Metrics;
 use crate::watched_files::WatchedFiles;
 use gslb_clock as clock;
@@ -21,6 +22,7 @@ pub(crate) struct GeoipFiles {
     source: Option<watch::Receiver<Vec<PathBuf>>>,
     pub(crate) tables: watch::Sender<GeoipTables>,
     pub(crate) reports: watch::Sender<GeoipReport>,
+    pub(crate) cache: TableCache,
     metrics: Metrics,
 }
 
@@ -33,6 +35,7 @@ impl GeoipFiles {
             source: None,
             reports: watch::Sender::new(report_of(&table, &[])),
             tables: watch::Sender::new(GeoipTables::new(table)),
+            cache: TableCache::default(),
             metrics: metrics.clone(),
         }
     }
@@ -48,7 +51,7 @@ impl GeoipFiles {
     /// Missing or corrupt files do not prevent the node from starting. Until there is a valid file, the node reports
     /// the problem and answers with the default region order of each name.
     pub(crate) fn load_first(&mut self) {
-        match read(&self.files.paths) {
+        match read(&self.files.paths, &self.cache) {
             Ok(table) => self.activate(table),
             Err(error) => {
                 tracing::error!(%error, "no GeoIP data: every client is treated as unknown");
@@ -77,8 +80,8 @@ impl GeoipFiles {
     }
 
     async fn load(&mut self) {
-        let files = self.files.paths.clone();
-        let read = tokio::task::spawn_blocking(move || read(&files)).await;
+        let (files, cache) = (self.files.paths.clone(), self.cache.clone());
+        let read = tokio::task::spawn_blocking(move || read(&files, &cache)).await;
         if !self.files.note_read() {
             return;
         }
@@ -122,8 +125,12 @@ pub(crate) struct GeoipReport {
 }
 
 /// Loads the table from `files`, or returns the built-in table if there are no files.
-fn read(files: &[PathBuf]) -> Result<PlaceTable, geo::LoadError> {
-    if files.is_empty() { Ok(PlaceTable::builtin()) } else { PlaceTable::load(files) }
+fn read(files: &[PathBuf], cache: &TableCache) -> Result<PlaceTable, geo::LoadError> {
+    if files.is_empty() {
+        Ok(PlaceTable::builtin())
+    } else {
+        cache.load_geoip(Slot::OwnGeoip, files)
+    }
 }
 
 pub(crate) fn report_of(table: &PlaceTable, files: &[PathBuf]) -> GeoipReport {

@@ -1,7 +1,6 @@
 //! Handles the GeoIP data that is rolled out to all nodes. The files are fetched from a member that has them, and
 //! loaded before they become active.
 
-use geo::PlaceTable;
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
 use gslb_state::State;
@@ -17,6 +16,7 @@ use super::routes::piece_from_members;
 use super::tables::{GeoipTables, RolledOut};
 use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::fallback::Fallback;
+use crate::table_cache::{Slot, TableCache};
 
 /// Delay before a failed fetch or load is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -25,6 +25,7 @@ pub(crate) struct GeoipRollout {
     cluster: Cluster,
     compiling: SharedCompiler,
     fallback: Fallback,
+    cache: TableCache,
     /// Start time of the current fetch, load or build. `None` while idle.
     pub(super) build_started: watch::Sender<Option<Instant>>,
     pub(crate) store: PlaceStore,
@@ -47,6 +48,7 @@ impl GeoipRollout {
             cluster: cluster.clone(),
             compiling: compiling.clone(),
             fallback: fallback.clone(),
+            cache: own.cache.clone(),
             build_started: watch::Sender::default(),
             store: PlaceStore::new(data),
             tables: own.tables.clone(),
@@ -141,14 +143,18 @@ impl GeoipRollout {
         let paths = self.store.download(files, &fetch_piece).await?;
         self.store.add_edition(files, self.needed_files()).await?;
         let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == *files);
+        let cache = self.cache.clone();
         if let Some(tried) = tried {
+            let table = Arc::clone(&tried.table);
             self.tables.send_modify(|tables| tables.add(tried));
+            let _ =
+                run_low_priority(move || cache.store_geoip(Slot::RolledOutGeoip, &paths, &table))
+                    .await;
             return Ok(());
         }
         let (to_load, fallback, state) = (paths.clone(), self.fallback.clone(), state.clone());
-        let table =
-            run_low_priority(move || fallback.attempting(&state, || PlaceTable::load(&to_load)))
-                .await?;
+        let load = move || cache.load_geoip(Slot::RolledOutGeoip, &to_load);
+        let table = run_low_priority(move || fallback.attempting(&state, load)).await?;
         let table = Arc::new(table.map_err(|error| error.to_string())?);
         let loaded = RolledOut { files: files.clone(), paths, table };
         self.tables.send_modify(|tables| tables.add(loaded));

@@ -7,6 +7,7 @@ use crate::config::{NodeConfig, ensure_writable};
 use crate::control;
 use crate::dnssec::signatures::Signatures;
 use crate::geoip::files::GeoipFiles;
+use crate::table_cache::TableCache;
 use crate::telemetry::{Metrics, start_log};
 use gslb_consensus::follow;
 use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Gate};
@@ -74,7 +75,8 @@ pub(super) fn geoip_files(
     } else {
         config.databases.clone()
     };
-    let geoip = GeoipFiles::new(&files, metrics);
+    let mut geoip = GeoipFiles::new(&files, metrics);
+    geoip.cache = TableCache::new(&config.data);
     let fetched = watch::Sender::new(files);
     if config.geoip_from_feed {
         (geoip.with_source(fetched.subscribe()), fetched)

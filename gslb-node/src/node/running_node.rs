@@ -81,7 +81,7 @@ impl RunningNode {
         let (geoip_watcher, fetched) = geoip_files(&config, &metrics);
         let tables = geoip_watcher.tables.subscribe();
         let signatures = Signatures::load(&config.data, &identity);
-        let compiling = SharedCompiler::new(seed()?);
+        let compiling = SharedCompiler::new(seed()?).with_cache(geoip_watcher.cache.clone());
         let Signatures { store, keys, .. } = &signatures;
         let trials = Trials::new(config.budget, &compiling, &geoip_watcher.tables, store, keys);
         let cluster = cluster_config(&config, &identity, &slot, trials.gate(), &signatures);
@@ -130,6 +130,7 @@ impl RunningNode {
         node.start_anycast();
         node.start_feeding(feed.geoip_files, fetched);
         node.tasks.spawn(lanes.run(node.cluster().timers().clock_check_duration()));
+        node.tasks.spawn(compiling.cache_maps());
         node.start_backups();
         node.start_probes(alone);
         node.start_api(sockets.api, sockets.plain)?;

@@ -154,10 +154,14 @@ impl Builder {
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
         let (compiling, keyring) = (self.compiling.clone(), self.signatures.keys.clone());
         // DNS is closed until the first build finishes, so that build need not yield CPU time to queries.
-        let priority = if active.state.index == 0 { Priority::Normal } else { Priority::Low };
+        let is_first = active.state.index == 0;
+        let priority = if is_first { Priority::Normal } else { Priority::Low };
         let built = on_thread(priority, move || {
             let mut compiler = compiling.for_next_build();
             compacted.into_iter().for_each(|copy| compiler.adopt_names(copy));
+            if is_first {
+                compiling.restore_maps(&mut compiler, &inputs.state, &inputs.table);
+            }
             let keys = keyring.keys_for(&inputs.state, fetched);
             let build = AssertUnwindSafe(|| Compiled::build(&mut compiler, inputs, keys, limit));
             let compiled =

@@ -15,3 +15,4 @@ mod pools;
 mod region_loss;
 mod same_answer;
 mod sticky;
+mod table_cache;

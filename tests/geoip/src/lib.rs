@@ -187,6 +187,21 @@ pub fn file(version: IpVersion, records: &[(&str, Value)]) -> Vec<u8> {
     encode("Test", version, RecordSize::Bits24, records)
 }
 
+/// Returns a file in which each of `count` /24 networks from 11.0.0.0 on has its own position in one country.
+pub fn many_locations(count: u32, country: &str) -> Vec<u8> {
+    let record = |n: u32| {
+        let prefix =
+            IpNet::new(Ipv4Addr::from_bits((11 << 24) + (n << 8)).into(), 24).expect("a prefix");
+        let position = [("latitude", 50.0), ("longitude", f64::from(n) / 1e3)];
+        let location = Value::map(position.map(|(key, degrees)| (key, Value::from(degrees))));
+        (
+            prefix,
+            Value::map([("country", Value::map([("iso_code", country)])), ("location", location)]),
+        )
+    };
+    encode("Test-City", IpVersion::V4, RecordSize::Bits24, (0..count).map(record))
+}
+
 fn encode(
     database_type: &str,
     version: IpVersion,

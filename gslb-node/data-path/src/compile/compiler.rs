@@ -244,6 +244,11 @@ impl Compiler {
         Ok(self.maps.reconcile(state, &geoip, self.table_limits))
     }
 
+    /// Returns the GeoIP table in use, and the maps that were built from it.
+    pub fn active_maps(&self) -> Option<(Arc<PlaceTable>, Vec<Map>)> {
+        Some((Arc::clone(&self.geoip.as_ref()?.patched), self.maps.active()))
+    }
+
     pub fn add_maps(&mut self, maps: Vec<Map>) {
         self.maps.add(maps);
     }

@@ -4,14 +4,15 @@
 use super::classifier::Classifier;
 use gslb_model::{Filter, Policy, PolicyId, Pool};
 use gslb_state::State;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+
 use siphasher::sip128::SipHasher13;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The key of a region set. It is equal for equal location-dependent filters over equal regions. The key holds digests,
 /// so comparing keys is cheap regardless of the number of rules and measured networks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MapKey {
     pub filters: Digest,
     /// The digest of the measured RTTs, or `None` if no filter uses them.
@@ -19,7 +20,7 @@ pub struct MapKey {
     regions: Digest,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Digest(u128);
 
 impl Digest {

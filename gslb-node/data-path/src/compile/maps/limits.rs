@@ -5,6 +5,7 @@ use super::needed::RegionSetUse;
 use crate::steer::Ranks;
 use geo::PlaceTable;
 use gslb_model::Filter;
+use serde::{Deserialize, Serialize};
 
 /// Maximum total number of decision table rows for all region sets that have a class table. A single health change may
 /// recompute all these rows.
@@ -39,7 +40,7 @@ impl Default for TableLimits {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Size {
     /// Size of the table that maps addresses to classes, in bytes.
     pub(super) bytes: usize,
@@ -76,7 +77,7 @@ impl Budget {
             return false;
         }
         let work = |filter: &Filter| match filter {
-            // The latency filter costs double, because it ranks the regions again to find each client's second choice.
+            // The latency filter costs double, because it also looks up RTTs.
             Filter::Latency(_) => 2 * DISTANCE_WORK * set.classifier.regions().len(),
             Filter::Proximity => DISTANCE_WORK * set.classifier.regions().len(),
             _ => RULES_WORK,

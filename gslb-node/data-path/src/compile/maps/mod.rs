@@ -22,11 +22,12 @@ use gslb_model::{PolicyId, PoolId};
 use gslb_state::State;
 use limits::{Budget, Size};
 use needed::NeededMaps;
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The result of building the class table of a region set.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Map {
     key: MapKey,
     size: Size,
@@ -35,7 +36,7 @@ pub struct Map {
     own: Option<OwnTable>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct OwnTable {
     pub(super) classes: Arc<[Ranks]>,
     pub(super) table: Arc<ClassTable>,
@@ -48,6 +49,13 @@ pub struct MissingMap {
     key: MapKey,
     classifier: Classifier,
     geoip: Arc<PlaceTable>,
+}
+
+impl Map {
+    /// Returns the key of the region set, or `None` if its table exceeds the limits.
+    pub fn built_key(&self) -> Option<MapKey> {
+        self.own.as_ref().map(|_| self.key)
+    }
 }
 
 impl MissingMap {
@@ -187,6 +195,10 @@ impl Maps {
         Arc::ptr_eq(new, old)
             || (sets.all(|(new, old)| new.key == old.key)
                 && classes.all(|(new, old)| new.map() == old.map() && new.is_equivalent(old)))
+    }
+
+    pub(super) fn active(&self) -> Vec<Map> {
+        self.active.maps.values().cloned().collect()
     }
 
     pub(super) fn tables(&self) -> &[Arc<ClassTable>] {
