@@ -15,6 +15,7 @@
 //! size       cost of many names
 //! endpoints  cost of `gslbctl health` and `status` with many endpoints
 //! region_sets  cost of many region sets
+//! paths      TCP, restarts and floods
 //! limits     each documented limit at a tenth and in full
 //! storm      three nodes under simultaneous disruptions    ---> weather   the disruptions
 //! xdp        AF_XDP against sockets, over veth
@@ -35,6 +36,7 @@ mod cpu;
 mod endpoints;
 mod limits;
 mod options;
+mod paths;
 mod region_sets;
 mod report;
 mod rounds;
@@ -84,6 +86,7 @@ fn measure(options: &Options) -> bool {
         (true, ..) => storm::run(options),
         (_, true, _) => size::run(options),
         (.., true) => size::run_endpoints(options),
+        _ if options.paths => paths::run(options),
         _ if options.region_sets => region_sets::run(options),
         _ => rounds::run(options),
     };

@@ -90,6 +90,12 @@ pub(crate) struct Options {
     /// Instead of the scenarios, compare AF_XDP with sockets, over veth in network namespaces. Needs root and ethtool.
     #[arg(long, conflicts_with_all = ["storm", "size", "endpoints", "region_sets", "limits"])]
     pub(crate) xdp: bool,
+    /// Instead of the scenarios, measure TCP, and check that floods cause no election and no false verdict.
+    #[arg(long, conflicts_with_all = ["storm", "size", "endpoints", "region_sets", "limits", "xdp"])]
+    pub(crate) paths: bool,
+    /// With --paths: also measure a restart with this GeoIP city database. May be repeated.
+    #[arg(long, value_name = "FILE", requires = "paths")]
+    pub(crate) geoip: Vec<PathBuf>,
     /// With --limits: measure only this limit. May be repeated [default: all].
     #[arg(long, value_name = "NAME", requires = "limits", value_parser = crate::limits::names())]
     pub(crate) only: Vec<String>,

@@ -13,6 +13,7 @@ use gslb_tests::load::quartiles::Quartiles;
 use gslb_tests::load::verdict::Expected;
 use gslb_tests::{programs, wait};
 use serde_json::{Value, json};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// Number of static names on the small node, and on the node that measures steered names.
@@ -137,10 +138,18 @@ pub(crate) struct SingleNode(Cluster);
 
 impl SingleNode {
     pub(crate) fn form(traffic: &str) -> Self {
+        Self::with_geoip(traffic, &[])
+    }
+
+    pub(crate) fn with_geoip(traffic: &str, files: &[PathBuf]) -> Self {
         let cluster =
-            Cluster::form(&Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() });
+            Cluster::form(&Setup { nodes: 1, geoip_files: files.to_vec(), ..Setup::default() });
         cluster.apply_within(traffic, Duration::from_secs(180));
         Self(cluster)
+    }
+
+    pub(crate) fn data(&self) -> PathBuf {
+        self.0.nodes[0].config().with_file_name("data")
     }
 
     /// Restarts the node, and returns the seconds until its first answer.
@@ -166,7 +175,7 @@ impl SingleNode {
     fn sign(&mut self) -> &mut Self {
         let line = format!("dnssec enable {} --wait --reason bench --timeout", world::ZONE);
         self.0.operator.run(&line, &[&format!("{}s", START_TIMEOUT.as_secs())]);
-        let cache = self.0.nodes[0].config().with_file_name("data").join("signatures");
+        let cache = self.data().join("signatures");
         wait::until_within(START_TIMEOUT, "the signature cache to be written", || cache.metadata());
         self
     }
