@@ -4,6 +4,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicU32, Ordering};
 
+/// The number of addresses of one process: six blocks of 250.
+const ADDRESSES_MAX: u32 = 1_500;
+
 /// Returns a loopback address that nothing else in this test run listens on.
 ///
 /// The second and third byte are derived from the process ID. The last byte is a counter, and the second byte advances
@@ -28,10 +31,10 @@ pub fn fresh_port() -> u16 {
 
 /// Returns the loopback address with index `number` (from 0) in the range reserved for a process ID.
 fn nth(process: u32, number: u32) -> IpAddr {
-    assert!(number < 750, "a process may use at most 750 loopback addresses");
+    assert!(number < ADDRESSES_MAX, "a process may use at most {ADDRESSES_MAX} loopback addresses");
     let [_, _, high, low] = process.to_be_bytes();
     let (block, last) = ((number / 250) as u8, (number % 250) as u8);
-    IpAddr::V4(Ipv4Addr::new(127, 64 + high % 64 + 64 * block, low, 1 + last))
+    IpAddr::V4(Ipv4Addr::new(127, 64 + high % 32 + 32 * block, low, 1 + last))
 }
 
 /// Returns the reason why port 53 of a loopback address cannot be bound, or `None` if it can.
@@ -48,8 +51,8 @@ mod tests {
     fn addresses_are_unique_and_avoid_lab_clients() {
         for process in [0, 1, 0x3fff, 0xffff, 4_194_304] {
             let all: std::collections::BTreeSet<IpAddr> =
-                (0..750).map(|number| nth(process, number)).collect();
-            assert_eq!(all.len(), 750);
+                (0..ADDRESSES_MAX).map(|number| nth(process, number)).collect();
+            assert_eq!(all.len(), ADDRESSES_MAX as usize);
             let second = |address: &IpAddr| match address {
                 IpAddr::V4(v4) => v4.octets()[1],
                 IpAddr::V6(_) => 0,

@@ -96,7 +96,8 @@ fn observe(cluster: &Cluster, series: &[(UdpSocket, Vec<u8>)], earlier: usize) -
     let mut counters = settled(total, before["dropped_total"] + 1);
     counters.retain(|name, count| {
         *count -= before.get(name).unwrap_or(&0);
-        *count > 0 && !name.starts_with("xdp_")
+        // The answers per pool are estimated from samples, with a delay.
+        *count > 0 && !name.starts_with("xdp_") && !name.starts_with("pool_answers")
     });
     let log = wait::until_matches("the query log", || logged(cluster), |log| log.len() == total);
     let mut log = log[earlier..].to_vec();
