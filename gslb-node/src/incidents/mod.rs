@@ -26,7 +26,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch as channel;
 
-/// The number of recent lists of incidents that a member keeps, in case it becomes the leader.
+/// The number of recent lists of incidents that a member keeps, in case no leader has announced them.
 const SIGHTINGS_MAX: usize = 64;
 
 pub(crate) struct Incidents {

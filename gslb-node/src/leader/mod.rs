@@ -35,7 +35,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = until_leading(context, false) => {}
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor) => return,
-            () = webhooks::queue::lead(context, &features.incidents) => return,
+
             () = webhooks::deliver::lead(context) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,

@@ -448,6 +448,8 @@ impl RunningNode {
                     .watch(move || serving.subtracted(), Arc::clone(&probes.measures)),
             );
             self.tasks.spawn(Arc::clone(incidents).fill_gaps());
+            self.tasks
+                .spawn(crate::webhooks::queue::run(Arc::clone(context), Arc::clone(incidents)));
             self.tasks.spawn(crate::webhooks::quorum::watch(Arc::clone(context)));
             self.tasks.spawn(self.control.sso().refresh_keys());
             self.tasks.spawn(leader::lead(

@@ -1,8 +1,8 @@
 //! Webhooks, which announce incidents to chat rooms and other programs.
 //!
 //! ```text
-//! leader:  sightings --> queue --> message --> Raft: outbox --> deliver --> receiver: signed request
-//! members without a quorum: quorum --> message ---------------------------------'
+//! members: sightings --> queue --> message --> Raft: outbox --> leader: deliver --> receiver: signed request
+//! members without a quorum: quorum --> message -----------------------------------------'
 //! ```
 
 pub(crate) mod deliver;

@@ -1,4 +1,7 @@
-//! The leader's task that turns incidents into the messages of each webhook.
+//! The task that turns incidents into the messages of each webhook.
+//!
+//! The leader queues the messages. A leader that has just restarted can miss a short incident, so each follower queues
+//! the messages that are still due one round later.
 
 use super::message::about_incident;
 use crate::context::{Context, now_ms};
@@ -22,15 +25,17 @@ const UPDATE_INTERVAL_MS: u64 = 60_000;
 /// The interval at which delayed updates and new webhooks are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Queues the messages that are due, while this node is the leader.
-pub(crate) async fn lead(context: &Context, incidents: &Incidents) {
+/// Queues the messages that are due, until the node stops.
+pub(crate) async fn run(context: Arc<Context>, incidents: Arc<Incidents>) {
     let mut sightings = incidents.sightings.subscribe();
-    // For each webhook, the revision up to which this leader has found nothing to announce.
+    // For each webhook, the revision up to which this node has found nothing to announce.
     let mut quiet: BTreeMap<String, Revision> = BTreeMap::new();
+    let mut overdue = Overdue::default();
     loop {
         let (seen, state) = (sightings.borrow_and_update().clone(), context.cluster.state());
         let (cluster, checked, known) =
             (context.identity.cluster.clone(), seen.checked, quiet.clone());
+        let changed = seen.lists.back().map(|(revision, _)| *revision).unwrap_or_default();
         let work = move || {
             let due = state.webhooks.iter().map(|(name, webhook)| {
                 let outbox = state.outboxes.get(name).cloned().unwrap_or_default();
@@ -46,15 +51,38 @@ pub(crate) async fn lead(context: &Context, incidents: &Incidents) {
         if !context.cluster.state().webhooks.is_empty() {
             for (name, due) in spawn_blocking(work).await.unwrap_or_default() {
                 match due {
-                    Some(queue) => commands.push(Command::QueueMessages(queue)),
+                    Some(queue) => commands.push(queue),
                     None => drop(quiet.insert(name, checked)),
                 }
             }
         }
-        let applied = join_all(commands.into_iter().map(|it| context.propose_as_leader(it))).await;
-        if applied.contains(&false) || timeout(POLL_INTERVAL, sightings.changed()).await.is_ok() {
+        let (due, leader) = (commands.len(), context.cluster.status().leader);
+        if leader != Some(context.node_id()) {
+            commands.retain(|_| leader.is_some());
+            overdue.retain(&mut commands, changed);
+        }
+        let propose = |queue| context.propose_as_leader(Command::QueueMessages(queue));
+        let applied = join_all(commands.into_iter().map(propose)).await;
+        let is_done = applied.len() == due && !applied.contains(&false);
+        if !is_done || timeout(POLL_INTERVAL, sightings.changed()).await.is_ok() {
             sleep(GATHER).await;
         }
+    }
+}
+
+/// The [`Outbox::seen`] of each webhook whose messages a follower has left to the leader in the previous round.
+#[derive(Default)]
+struct Overdue(BTreeMap<String, Revision>);
+
+impl Overdue {
+    /// Keeps the commands that the leader has not proposed within one round. `changed` is the revision at which this
+    /// node's incidents changed last. A follower adds only newer changes, so that two nodes never revert each other.
+    fn retain(&mut self, commands: &mut Vec<QueueMessages>, changed: Revision) {
+        let previous = std::mem::take(&mut self.0);
+        commands.retain(|QueueMessages { webhook, expected: (seen, _), .. }| {
+            self.0.insert(webhook.clone(), *seen);
+            changed > *seen && previous.get(webhook) == Some(seen)
+        });
     }
 }
 
@@ -166,5 +194,27 @@ mod tests {
         assert_eq!(source.due("other", Some(&"a6".parse().unwrap()), &outbox, None), None);
         let updated = Outbox { seen: queue.seen, open: queue.open, ..Outbox::default() };
         assert_eq!(source.due("ops", None, &updated, None), None);
+    }
+
+    #[test]
+    fn a_follower_queues_only_newer_changes_that_the_leader_has_left() {
+        let mut scene = Scene::new(1);
+        let [old, new] = [false, true].map(|up| {
+            scene.set([0], "fra", up);
+            scene.0.revision()
+        });
+        let mut overdue = Overdue::default();
+        let mut is_kept = |seen, changed| {
+            let (webhook, expected) = ("ops".to_owned(), (seen, Vec::new()));
+            let (open, messages) = Default::default();
+            let mut commands = vec![QueueMessages { webhook, expected, seen: new, open, messages }];
+            overdue.retain(&mut commands, changed);
+            !commands.is_empty()
+        };
+        let rounds = [(Revision::default(), new), (old, new), (old, new), (old, old)];
+        assert_eq!(
+            rounds.map(|(seen, changed)| is_kept(seen, changed)),
+            [false, false, true, false]
+        );
     }
 }
