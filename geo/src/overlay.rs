@@ -5,6 +5,7 @@ use crate::address::runs::{Key, Runs, last_of_block};
 use crate::address::special::EMBEDDING_RANGES;
 use crate::database::edition::Edition;
 use crate::database::merge::Interner;
+use crate::location::country;
 use crate::location::place::{Continent, Country, Place, Subdivision};
 use crate::location::point::Point;
 use crate::places::PlaceTable;
@@ -161,19 +162,18 @@ impl PlaceTable {
         }
         let mut chain = |outer, patch| chains.extend(outer, patch);
         let (v4, v6) = (flatten_prefixes(&v4, &mut chain), flatten_prefixes(&v6, &mut chain));
-        let mut interner = Interner::new();
+        // The numbers of the patched locations follow those of the table.
+        let (mut added, first_added) = (Interner::new(), self.places().len() as u32);
         let mut joined: HashMap<(u32, u32), u32> = HashMap::new();
-        let mut join = |number: u32, chain: u32| {
-            *joined.entry((number, chain)).or_insert_with(|| {
+        let mut join = |number: u32, chain: u32| match chain {
+            0 => number,
+            _ => *joined.entry((number, chain)).or_insert_with(|| {
                 let below = self.places().get(number as usize).cloned().unwrap_or_default();
-                interner.intern(chains.apply(chain, &below))
-            })
+                first_added + added.intern(country::complete(&chains.apply(chain, &below)))
+            }),
         };
         let (v4, v6) = (self.v4().zip(&v4, &mut join), self.v6().zip(&v6, &mut join));
-        let mut table =
-            Self::assemble(edition_with_overlay(self.edition(), overlay), &interner, &v4, &v6);
-        table.base = self.base;
-        Ok(table)
+        Ok(self.with_ranges(edition_with_overlay(self.edition(), overlay), &added, &v4, &v6))
     }
 }
 

@@ -10,6 +10,7 @@ use crate::database::merge::Interner;
 use crate::location::country;
 use crate::location::place::{Country, Place};
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// An immutable table that maps every IP address to a location. IPv6 addresses are distinguished by their top 64 bits.
@@ -93,6 +94,36 @@ impl PlaceTable {
             edition,
             storage: Storage::Own(Places::assemble(interner, v4, v6)),
         }
+    }
+
+    /// Returns a table with other ranges. Their values number this table's locations, followed by the complete
+    /// locations in `added`. The result equals that of `assemble`, which would hash each location several times.
+    pub(crate) fn with_ranges(
+        &self,
+        edition: Edition,
+        added: &Interner,
+        v4: &Runs<u32, u32>,
+        v6: &Runs<u64, u32>,
+    ) -> Self {
+        let (own, first_added) = (self.places(), self.places().len() as u32);
+        let duplicates: HashMap<u32, u32> =
+            own.iter().zip(0..).filter_map(|(place, at)| Some((added.find(place)?, at))).collect();
+        let (mut places, mut numbers) = (vec![Place::default()], vec![Some(0)]);
+        let mut renumber = |raw: u32| {
+            let raw =
+                *raw.checked_sub(first_added).and_then(|it| duplicates.get(&it)).unwrap_or(&raw);
+            numbers.resize(numbers.len().max(raw as usize + 1), None);
+            let Some(number) = numbers.get_mut(raw as usize) else { return 0 };
+            *number.get_or_insert_with(|| {
+                let place = own.get(raw as usize).or_else(|| added.get(raw - first_added));
+                places.push(place.cloned().unwrap_or_default());
+                places.len() as u32 - 1
+            })
+        };
+        let v4 = PackedRuns::new(&v4.map(&mut renumber));
+        let v6 = PackedRuns::new(&v6.map(&mut renumber));
+        places.shrink_to_fit();
+        Self { edition, base: self.base, storage: Storage::Own(Places { places, v4, v6 }) }
     }
 
     fn data(&self) -> &Places {

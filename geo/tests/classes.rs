@@ -440,3 +440,13 @@ fn the_compiled_table_equals_the_place_table_on_generated_files() {
         assert!(next_index > 100, "{name}: {next_index}");
     }
 }
+
+#[test]
+fn overlay_keeps_each_location_once_in_address_order() {
+    let entries = [("10.0.0.0/8", 1), ("11.0.0.0/8", 2), ("12.0.0.0/8", 3), ("14.0.0.0/8", 4)];
+    let below = PlaceTable::empty().with_overlay(&overlay(&entries)).unwrap();
+    let table = below.with_overlay(&overlay(&[("9.0.0.0/8", 5), ("11.0.0.0/8", 3)])).unwrap();
+    assert_eq!(Vec::from_iter(table.places().iter().map(by_asn)), [0, 5, 1, 3, 4]);
+    assert_eq!(table.ranges(), (below.ranges().0, 1), "one range is new, and two are joined");
+    assert_eq!(table.base_edition(), below.base_edition());
+}

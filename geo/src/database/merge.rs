@@ -24,6 +24,10 @@ impl Interner {
         })
     }
 
+    pub(crate) fn find(&self, place: &Place) -> Option<u32> {
+        self.numbers.get(place).copied()
+    }
+
     pub(crate) fn get(&self, number: u32) -> Option<&Place> {
         self.places.get(number as usize)
     }
