@@ -173,7 +173,7 @@ impl Running {
                 for (listeners, worker, handshakes) in transports {
                     let streams = Streams::new(shared.clone(), worker, handshakes);
                     for listener in listeners {
-                        let listener = tokio::net::TcpListener::from_std(listener)?;
+                        let listener = crate::sys::register(listener)?;
                         tokio::task::spawn_local(Rc::clone(&streams).accept(listener));
                     }
                 }

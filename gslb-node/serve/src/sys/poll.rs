@@ -1,9 +1,12 @@
-//! Waits for sockets with `poll`.
+//! Waits for sockets with `poll`, or with the event loop.
 
-#![expect(unsafe_code, reason = "poll takes a raw pointer")]
+#![expect(unsafe_code, reason = "poll takes a raw pointer, and the event loop a raw descriptor")]
 
+use std::io;
+use std::net::TcpListener;
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::time::Duration;
+use tokio::io::unix::AsyncFd;
 
 /// A list of sockets to wait for. It does not keep the sockets open, so replace it when one of them closes.
 pub(crate) struct PollSet(Vec<libc::pollfd>);
@@ -18,6 +21,18 @@ impl PollSet {
         let has_events = poll(&mut self.0, timeout);
         self.0.iter().map(move |entry| has_events && entry.revents != 0)
     }
+}
+
+/// Returns whether a socket is readable now. It also returns `true` if `poll` fails.
+pub(crate) fn is_readable(socket: BorrowedFd<'_>) -> bool {
+    // SAFETY: the pointer refers to one entry.
+    unsafe { libc::poll(&mut entry(socket, libc::POLLIN), 1, 0) != 0 }
+}
+
+/// Registers a listener with the event loop of the current runtime.
+pub(crate) fn register(listener: TcpListener) -> io::Result<AsyncFd<TcpListener>> {
+    // SAFETY: the listener owns its descriptor, and no caller replaces the listener.
+    Ok(unsafe { AsyncFd::register(listener) }?)
 }
 
 pub(super) fn wait_writable(socket: BorrowedFd<'_>, timeout: Duration) {

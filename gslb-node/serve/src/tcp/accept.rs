@@ -1,12 +1,36 @@
 //! Accepts the next TCP connection, retrying after any error.
 
 use super::limits::StreamCounters;
+use crate::sys;
+use socket2::SockRef;
+use std::future::poll_fn;
 use std::io;
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::fd::AsFd;
 use std::time::Duration;
+use tokio::io::unix::AsyncFd;
 
 /// Delay before the next `accept` when the process is out of file descriptors or memory.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
+/// Waits for a connection, and accepts it in non-blocking mode.
+pub(super) async fn one(listener: &AsyncFd<TcpListener>) -> io::Result<(TcpStream, SocketAddr)> {
+    loop {
+        let mut ready = poll_fn(|context| listener.poll_read_ready(context)).await?;
+        let flags = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
+        let Ok(accepted) = ready.try_io(|it| SockRef::from(it.get_ref()).accept4(flags)) else {
+            continue;
+        };
+        // An `accept` that finds no connection costs far more than a `poll`, because it first allocates a socket.
+        if !sys::is_readable(listener.get_ref().as_fd()) {
+            ready.clear_ready();
+        }
+        let (socket, peer) = accepted?;
+        return Ok((socket.into(), peer.as_socket().ok_or(io::ErrorKind::ConnectionAborted)?));
+    }
+}
+
+/// Repeats `accept` until it succeeds.
 pub(super) async fn next<T>(
     accept: impl AsyncFn() -> io::Result<T>,
     counters: &StreamCounters,

@@ -10,8 +10,9 @@ use crate::protocol::Protocol;
 use crate::slow;
 use gslb_data_path::answer::Disposition;
 use std::io;
+use std::pin::pin;
 use tokio::io::AsyncWriteExt;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// Answers are buffered up to this many bytes. The server then stops reading until the client has accepted them.
 const WRITE_BUFFER_BYTES: usize = 16 << 10;
@@ -62,7 +63,8 @@ pub(super) async fn serve(
 impl Connection<'_> {
     async fn run(&mut self) -> io::Result<()> {
         let shared = &self.streams.shared;
-
+        // The timer is moved only when it expires, because that is cheaper than once per query.
+        let mut idle = pin!(sleep_until(self.last_sent + shared.limits.idle_timeout));
         loop {
             while self.received.has_message() && !self.backlog.is_full() {
                 if !self.answer_next().await? {
@@ -84,13 +86,19 @@ impl Connection<'_> {
                 }
             } else if !self.is_sending {
                 return Ok(());
-            } else if let Ok(more) =
-                timeout_at(self.last_sent + shared.limits.idle_timeout, fill).await
-            {
-                self.is_sending = more?;
             } else {
-                shared.counters.timed_out.add();
-                return Ok(());
+                tokio::select! {
+                    biased;
+                    more = fill => self.is_sending = more?,
+                    () = &mut idle => {
+                        let deadline = self.last_sent + shared.limits.idle_timeout;
+                        if deadline <= idle.deadline() {
+                            shared.counters.timed_out.add();
+                            return Ok(());
+                        }
+                        idle.as_mut().reset(deadline);
+                    }
+                }
             }
         }
     }
@@ -112,7 +120,7 @@ impl Connection<'_> {
             }
             Disposition::Slow => {
                 let answered = slow::answer(&shared.handler, query.to_vec(), address, protocol);
-                let Some(answered) = answered.await else { return Ok(false) };
+                let Some(answered) = Box::pin(answered).await else { return Ok(false) };
                 *answer = answered;
             }
         }

@@ -6,7 +6,8 @@
 use crate::config::TcpLimits;
 use crate::cut_networks::network_of;
 use gslb_data_path::answer::counters::Count;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -36,24 +37,27 @@ pub(super) struct Gate {
     counters: Arc<StreamCounters>,
 }
 
-/// The open connections, ordered by last use. The key is a counter that increases with each use.
+/// The open connections, ordered by a counter that increases with each use. A connection moves to the position of its
+/// last use only when it is about to be evicted, which keeps that work off the query path.
 #[derive(Default)]
 struct OpenConnections {
     uses: u64,
-    all: BTreeMap<u64, Connection>,
+    all: BTreeMap<u64, Rc<Connection>>,
     by_source: HashMap<Option<IpAddr>, BTreeSet<u64>>,
 }
 
 struct Connection {
     source: Option<IpAddr>,
-    end: Rc<Notify>,
+    /// The key in [`OpenConnections`].
+    position: Cell<u64>,
+    last_use: Cell<u64>,
+    end: Notify,
 }
 
 /// A guard that counts one admitted connection against the connection limits until the guard is dropped.
 pub(super) struct Admission {
     open: Rc<RefCell<OpenConnections>>,
-    used: u64,
-    end: Rc<Notify>,
+    connection: Rc<Connection>,
 }
 
 impl Gate {
@@ -71,41 +75,46 @@ impl Gate {
         }
         let source = address.map(network_of);
         let mut open = self.open.borrow_mut();
-        let source_connections = open.by_source.get(&source).filter(|_| source.is_some());
-        let oldest = if source_connections
-            .is_some_and(|uses| uses.len() >= self.limits.connections_per_source)
-        {
-            source_connections.and_then(|uses| uses.first()).copied()
-        } else if open.all.len() >= self.limits.connections {
-            open.all.keys().next().copied()
-        } else {
-            None
-        };
-        if let Some(evicted) = oldest.and_then(|used| open.remove(used)) {
-            evicted.end.notify_one();
-            self.counters.displaced.add();
+        while let Some(oldest) = open.excess(source, &self.limits).and_then(|at| open.remove(at)) {
+            if oldest.position == oldest.last_use {
+                oldest.end.notify_one();
+                self.counters.displaced.add();
+            } else {
+                open.add(oldest);
+            }
         }
-        let end = Rc::new(Notify::new());
-        let used = open.add(Connection { source, end: Rc::clone(&end) });
+        open.uses += 1;
+        let (position, last_use, end) = (open.uses.into(), open.uses.into(), Notify::new());
+        let connection = Rc::new(Connection { source, position, last_use, end });
+        open.add(Rc::clone(&connection));
         self.counters.accepted.add();
-        Some(Admission { open: Rc::clone(&self.open), used, end })
+        Some(Admission { open: Rc::clone(&self.open), connection })
     }
 }
 
 impl OpenConnections {
-    fn add(&mut self, connection: Connection) -> u64 {
-        self.uses += 1;
-        self.by_source.entry(connection.source).or_default().insert(self.uses);
-        self.all.insert(self.uses, connection);
-        self.uses
+    /// Returns the first position among the connections that leave no room for another one from `source`.
+    fn excess(&self, source: Option<IpAddr>, limits: &TcpLimits) -> Option<u64> {
+        match self.by_source.get(&source).filter(|_| source.is_some()) {
+            Some(own) if own.len() >= limits.connections_per_source => own.first().copied(),
+            _ if self.all.len() >= limits.connections => self.all.keys().next().copied(),
+            _ => None,
+        }
     }
 
-    fn remove(&mut self, used: u64) -> Option<Connection> {
-        let connection = self.all.remove(&used)?;
-        if let Some(source_connections) = self.by_source.get_mut(&connection.source) {
-            source_connections.remove(&used);
-            if source_connections.is_empty() {
-                self.by_source.remove(&connection.source);
+    fn add(&mut self, connection: Rc<Connection>) {
+        let position = connection.last_use.get();
+        connection.position.set(position);
+        self.by_source.entry(connection.source).or_default().insert(position);
+        self.all.insert(position, connection);
+    }
+
+    fn remove(&mut self, position: u64) -> Option<Rc<Connection>> {
+        let connection = self.all.remove(&position)?;
+        if let Entry::Occupied(mut own) = self.by_source.entry(connection.source) {
+            own.get_mut().remove(&position);
+            if own.get().is_empty() {
+                own.remove();
             }
         }
         Some(connection)
@@ -116,22 +125,20 @@ impl Admission {
     /// Marks the connection as recently used.
     pub(super) fn touch(&mut self) {
         let mut open = self.open.borrow_mut();
-        // Do nothing if the connection was already evicted.
-        if let Some(connection) = open.remove(self.used) {
-            self.used = open.add(connection);
-        }
+        open.uses += 1;
+        self.connection.last_use.set(open.uses);
     }
 
     /// Waits until this connection is evicted to make room for another connection.
     pub(super) fn evicted(&self) -> impl Future<Output = ()> + use<> {
-        let end = Rc::clone(&self.end);
-        async move { end.notified().await }
+        let connection = Rc::clone(&self.connection);
+        async move { connection.end.notified().await }
     }
 }
 
 impl Drop for Admission {
     fn drop(&mut self) {
-        self.open.borrow_mut().remove(self.used);
+        self.open.borrow_mut().remove(self.connection.position.get());
     }
 }
 

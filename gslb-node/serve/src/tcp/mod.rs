@@ -10,6 +10,7 @@ mod accept;
 mod backlog;
 mod connection;
 mod frames;
+mod lazy_stream;
 mod limits;
 mod opening;
 mod options;
@@ -27,11 +28,11 @@ use gslb_data_path::answer::{Disposition, Worker, answer};
 use limits::Gate;
 use opening::Client;
 use std::cell::RefCell;
-use std::net::IpAddr;
+use std::net::{IpAddr, TcpListener};
 use std::rc::Rc;
 use std::sync::Arc;
 pub(super) use tls::Handshakes;
-use tokio::net::TcpListener;
+use tokio::io::unix::AsyncFd;
 
 /// State shared by all connections of one transport.
 pub(super) struct Streams {
@@ -81,10 +82,11 @@ impl Streams {
         Rc::new(Self { engine: RefCell::new(Engine { worker, buffer }), shared, handshakes })
     }
 
-    pub(super) async fn accept(self: Rc<Self>, listener: TcpListener) {
+    pub(super) async fn accept(self: Rc<Self>, listener: AsyncFd<TcpListener>) {
         let Shared { gate, proxies, counters, .. } = &self.shared;
         loop {
-            let (stream, peer) = accept::next(async || listener.accept().await, counters).await;
+            let (stream, peer) =
+                accept::next(async || accept::one(&listener).await, counters).await;
             let source = (!proxies.contains(peer.ip())).then(|| peer.ip());
             let Some(admission) = gate.admit(source) else { continue };
             let streams = Rc::clone(&self);

@@ -1,6 +1,7 @@
 //! The steps before the first query on a connection: the PROXY header and the TLS handshake.
 
 use super::Streams;
+use super::lazy_stream::LazyStream;
 use crate::protocol::Protocol;
 use crate::proxy::ProxyHeader;
 use std::io;
@@ -33,27 +34,33 @@ pub(super) struct Client {
 impl Streams {
     pub(super) async fn open(
         &self,
-        stream: TcpStream,
-        peer: SocketAddr,
-    ) -> io::Result<(Stream, Client)> {
-        let opened =
-            timeout(self.shared.limits.handshake_timeout, self.handshake(stream, peer)).await;
-        opened.inspect_err(|_| self.shared.counters.timed_out.add())?
-    }
-
-    async fn handshake(
-        &self,
-        mut stream: TcpStream,
+        stream: std::net::TcpStream,
         peer: SocketAddr,
     ) -> io::Result<(Stream, Client)> {
         let anycast = &self.shared.anycast;
-        let mut client = Client {
+        let client = Client {
             address: peer,
             protocol: Protocol::Tcp,
             transfer_protocol: Protocol::Tcp,
             is_anycast: !anycast.is_empty() && anycast.contains(&stream.local_addr()?.ip()),
         };
         let is_proxy = self.shared.proxies.contains(peer.ip());
+        if !is_proxy && self.handshakes.is_none() {
+            return Ok((Box::new(LazyStream::Accepted(stream)), client));
+        }
+        // The box keeps the large state of a handshake out of the task of every connection.
+        let handshake = Box::pin(self.handshake(TcpStream::from_std(stream)?, client, is_proxy));
+        let opened = timeout(self.shared.limits.handshake_timeout, handshake).await;
+        opened.inspect_err(|_| self.shared.counters.timed_out.add())?
+    }
+
+    async fn handshake(
+        &self,
+        mut stream: TcpStream,
+        mut client: Client,
+        is_proxy: bool,
+    ) -> io::Result<(Stream, Client)> {
+        let peer = client.address;
         // A proxy that passes TLS through sends its header before the handshake. A proxy that opens its own TLS
         // connection may send the header inside the TLS stream.
         let mut first = [0];
