@@ -179,8 +179,29 @@ fn describe_symptom(symptom: &Symptom) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::incidents::scene::Scene;
     use gslb_api::released_text::split_command;
     use gslb_state::Revision;
+
+    #[test]
+    fn a_lost_site_is_blamed_only_on_a_change_of_most_of_its_pools() {
+        let mut scene = Scene::new(5);
+        scene.fail(0..5, "fra");
+        let revision = scene.0.revision();
+        let symptom = |app| {
+            Symptom::RegionsDown(format!("a{app}").parse().unwrap(), vec!["fra".parse().unwrap()])
+        };
+        let mut list = [0..2, 2..5].map(|apps| Suspect {
+            revision,
+            at_ms: 0,
+            actor: "ann".to_owned(),
+            reason: String::new(),
+            way_back: RevertTarget::Undo(revision),
+            symptoms: apps.map(symptom).collect(),
+        });
+        drop_site_failures(&mut list, &scene.incidents());
+        assert_eq!(list.map(|suspect| suspect.symptoms.len()), [0, 3]);
+    }
 
     #[test]
     fn reason_cannot_replace_the_command_of_a_warning() {
