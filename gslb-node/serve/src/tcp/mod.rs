@@ -96,8 +96,10 @@ impl Streams {
                     let (stream, client) = streams.open(stream, peer).await?;
                     connection::serve(&streams, stream, client, admission).await
                 };
-                // Ignore the result, because errors on a client connection need no action.
+                // Ignore the result, because errors on a client connection need no action. A connection that a
+                // burst has evicted before its first turn still gets the answers to its first read.
                 tokio::select! {
+                    biased;
                     _ = served => {}
                     () = ended => {}
                 }
