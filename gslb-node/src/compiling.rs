@@ -63,6 +63,13 @@ impl SharedCompiler {
         }
     }
 
+    /// Returns the class tables of the active serving set, if they were built from `geoip`.
+    pub(crate) fn maps_of(&self, geoip: &PlaceTable) -> Vec<Map> {
+        let active = self.lock().active_maps();
+        let fitting = active.filter(|(used, _)| used.edition().id == geoip.edition().id);
+        fitting.map(|(_, maps)| maps).unwrap_or_default()
+    }
+
     /// Stores the class tables of the active serving set whenever they have changed, until the node stops.
     pub(crate) async fn cache_maps(self) {
         let (mut ticks, mut stored) = (gslb_clock::ticks(CACHE_INTERVAL), None);

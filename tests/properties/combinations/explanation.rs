@@ -18,7 +18,7 @@ pub(super) fn check(stage: &Stage<'_>, query: Query<'_>, response: &Response, ex
         false => Asker::Source(query.client),
     };
     let kind = if query.family == Family::V4 { Kind::V4 } else { Kind::V6 };
-    let explained = explain(state, places, name, asker, kind, stage.incremental.lookup(name));
+    let explained = explain(state, places, name, asker, kind, stage.incremental.lookup(name, &[]));
     let explained = explained.unwrap();
     let require = |is_right: bool, part: &str| {
         assert!(is_right, "wrong {part} in {explained:?}\ngot {response:?}\nexpected {expected:?}");

@@ -174,8 +174,10 @@ fn build_reply(
     let asker = resolver.map_or(subnet, Asker::Source);
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
     let published = features.serving.publication.current();
-    let decide =
-        |name: &DnsName, asker| decide(state, &table, name, asker, kind, published.lookup(name));
+    let maps = features.serving.compiling.maps_of(&table);
+    let decide = |name: &DnsName, asker| {
+        decide(state, &table, name, asker, kind, published.lookup(name, &maps))
+    };
     let decision = decide(&name, asker);
     let describe = |decision: &Explanation, asker| {
         chain_summary(state, decision, &rtype, |name| decide(name, asker))

@@ -2,7 +2,7 @@
 
 use crate::compile::decision::answer_source::{AnswerSource, Outcome};
 use crate::compile::decision::client_hash::sticky_network;
-use crate::compile::maps::{OwnTable, Rankers};
+use crate::compile::maps::{Map, OwnTable, Rankers};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::published::{Published, Steered};
 use crate::steer::{Classifier, MapKey, MapKeys, RankBuffer, Ranks};
@@ -73,22 +73,25 @@ impl Asker {
 }
 
 /// How the clients of a name are classified, which determines the ECS scope.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lookup {
+#[derive(Clone, Copy, Debug)]
+pub enum Lookup<'m> {
+    /// By a class table that is built for the explanation, which takes seconds with a city database.
     OwnTable,
+    /// Like `OwnTable`, but the table is built only if these maps lack it. They must come from the same GeoIP table.
+    BuiltTable(&'m [Map]),
     PerQuery,
 }
 
 impl Published {
-    /// Returns how the clients of a steered name are classified.
-    pub fn lookup(&self, name: &DnsName) -> Lookup {
+    /// Returns how the clients of a steered name are classified. `maps` are reused for the explanation.
+    pub fn lookup<'m>(&self, name: &DnsName, maps: &'m [Map]) -> Lookup<'m> {
         let steered =
             [rtype::A, rtype::AAAA].into_iter().find_map(|qtype| self.find_steered(name, qtype));
         let has_map = |steered: &Steered| match steered.table.pools() {
             Some(pools) => pools.members().all(|member| member.steered.map.is_some()),
             None => steered.map.is_some(),
         };
-        if steered.is_some_and(has_map) { Lookup::OwnTable } else { Lookup::PerQuery }
+        if steered.is_some_and(has_map) { Lookup::BuiltTable(maps) } else { Lookup::PerQuery }
     }
 }
 
@@ -105,14 +108,19 @@ pub(super) fn classify(
     geoip: &Arc<PlaceTable>,
     source: &AnswerSource,
     origin: Asker,
-    lookup: Lookup,
+    lookup: Lookup<'_>,
 ) -> Classified {
     let (key, classifier) =
         MapKeys::new(state).key_and_classifier(source.policy.as_ref(), &source.view.pool);
     if !classifier.is_location_dependent() {
         return Classified::default();
     }
-    let own = (lookup == Lookup::OwnTable).then(|| OwnTable::build(&classifier, geoip)).flatten();
+    let build = || OwnTable::build(&classifier, geoip);
+    let own = match lookup {
+        Lookup::OwnTable => build(),
+        Lookup::BuiltTable(maps) => OwnTable::find(maps, key).or_else(build),
+        Lookup::PerQuery => None,
+    };
     let listed = own.map(|own| {
         let (class, scope) = origin.class(&own.table);
         let ranks = own.classes.get(usize::from(class)).cloned().unwrap_or_default();

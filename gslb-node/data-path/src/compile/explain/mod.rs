@@ -37,7 +37,7 @@ pub fn explain(
     name: &DnsName,
     origin: Asker,
     kind: Kind,
-    lookup: Lookup,
+    lookup: Lookup<'_>,
 ) -> Option<Explanation> {
     let client = origin.address();
     let steered = find(state, name)?;

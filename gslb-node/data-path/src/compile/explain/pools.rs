@@ -18,7 +18,7 @@ pub(super) struct Question<'q> {
     pub(super) name: &'q SteeredName,
     pub(super) origin: Asker,
     pub(super) kind: Kind,
-    pub(super) lookup: Lookup,
+    pub(super) lookup: Lookup<'q>,
     pub(super) sticky_client: StickyClient,
 }
 

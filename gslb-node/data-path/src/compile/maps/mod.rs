@@ -70,6 +70,10 @@ impl MissingMap {
 }
 
 impl OwnTable {
+    pub(super) fn find(maps: &[Map], key: MapKey) -> Option<Self> {
+        maps.iter().find(|map| map.key == key)?.own.clone()
+    }
+
     /// Builds the class table of a region set. Returns `None` if the set has more client classes than `ROWS_MAX`, the
     /// limit on the decision table rows of all sets together.
     pub(super) fn build(classifier: &Classifier, geoip: &PlaceTable) -> Option<Self> {

@@ -56,7 +56,7 @@ fn served(published: &Published, state: &State) -> Vec<u8> {
 }
 
 /// Returns the regions that `explain` names for [`CLIENT`].
-fn explained(state: &State, lookup: Lookup) -> Vec<String> {
+fn explained(state: &State, lookup: Lookup<'_>) -> Vec<String> {
     let geoip = Compiler::new(1).patched_geoip(state, &Arc::new(PlaceTable::empty())).unwrap();
     let (name, asker) = ("web.g.example".parse().unwrap(), Asker::Source(CLIENT.parse().unwrap()));
     let regions = explain(state, &geoip, &name, asker, Kind::V4, lookup).unwrap().regions;

@@ -283,10 +283,8 @@ fn per_query_ranking_matches_own_table() {
         compiler.table_limits.tables = 0;
         let ranked = compiler.compile(&state, &base).unwrap();
         let name = "www.g.example".parse().unwrap();
-        assert_eq!(
-            [&own, &ranked].map(|set| set.lookup(&name)),
-            [Lookup::OwnTable, Lookup::PerQuery]
-        );
+        let lookups = [&own, &ranked].map(|set| set.lookup(&name, &[]));
+        assert!(matches!(lookups, [Lookup::BuiltTable(_), Lookup::PerQuery]));
         ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
         let geoip = compiler.patched_geoip(&state, &base).unwrap();
         for network in [1, rng.below(8), rng.below(8)] {
@@ -298,6 +296,25 @@ fn per_query_ranking_matches_own_table() {
         }
     }
     assert!(ranked_cases > 100 && sticky_answers > 20, "{ranked_cases} {sticky_answers}");
+}
+
+#[test]
+fn explanation_reuses_the_built_table() {
+    let (mut compiler, empty) = (Compiler::new(1), Arc::new(PlaceTable::empty()));
+    let (name, origin) = ("www.g.example".parse().unwrap(), Asker::Source([10, 1, 0, 1].into()));
+    let mut located_cases = 0;
+    for seed in 0..20 {
+        let state = random_state(&mut Rng(seed));
+        let published = compiler.compile(&state, &empty).unwrap();
+        let (geoip, maps) = compiler.active_maps().unwrap();
+        let class =
+            |geoip, lookup| explain(&state, geoip, &name, origin, Kind::V4, lookup).unwrap().class;
+        // A table that is built again from the empty GeoIP data would not locate the client.
+        let reused = class(&empty, published.lookup(&name, &maps));
+        assert_eq!(reused, class(&geoip, Lookup::OwnTable), "seed {seed}");
+        located_cases += usize::from(reused != class(&empty, Lookup::OwnTable));
+    }
+    assert!(located_cases > 0);
 }
 
 #[test]
