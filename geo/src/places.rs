@@ -47,24 +47,25 @@ impl Places {
     /// table.
     pub(crate) fn assemble(interner: &Interner, v4: &Runs<u32, u32>, v6: &Runs<u64, u32>) -> Self {
         let mut complete = Interner::new();
-        let mut numbers: Vec<Option<u32>> = Vec::new();
-        let mut renumber = |raw: u32| {
-            let index = raw as usize;
-            if let Some(Some(number)) = numbers.get(index) {
-                return *number;
-            }
-            let place = interner.get(raw).map(country::complete).unwrap_or_default();
-            let number = complete.intern(place);
-            numbers.resize(numbers.len().max(index + 1), None);
-            if let Some(slot) = numbers.get_mut(index) {
-                *slot = Some(number);
-            }
-            number
-        };
-        let v4 = PackedRuns::new(&v4.map(&mut renumber));
-        let v6 = PackedRuns::new(&v6.map(&mut renumber));
+        let (v4, v6) = renumber(v4, v6, |raw| {
+            complete.intern(interner.get(raw).map(country::complete).unwrap_or_default())
+        });
         Self { places: complete.into_places(), v4, v6 }
     }
+}
+
+/// Packs the ranges with new location numbers. Calls `assign` once per old number, in the order of first use.
+fn renumber(
+    v4: &Runs<u32, u32>,
+    v6: &Runs<u64, u32>,
+    mut assign: impl FnMut(u32) -> u32,
+) -> (PackedRuns<u32>, PackedRuns<u64>) {
+    let mut numbers: Vec<Option<u32>> = Vec::new();
+    let mut number = |raw: u32| {
+        numbers.resize(numbers.len().max(raw as usize + 1), None);
+        numbers.get_mut(raw as usize).map_or(0, |slot| *slot.get_or_insert_with(|| assign(raw)))
+    };
+    (PackedRuns::new(&v4.map(&mut number)), PackedRuns::new(&v6.map(&mut number)))
 }
 
 impl PlaceTable {
@@ -96,8 +97,9 @@ impl PlaceTable {
         }
     }
 
-    /// Returns a table with other ranges. Their values number this table's locations, followed by the complete
-    /// locations in `added`. The result equals that of `assemble`, which would hash each location several times.
+    /// Returns a table with other ranges. A value below the number of this table's locations refers to one of them,
+    /// and a higher value to a location in `added`. All locations must be complete, which makes this faster than
+    /// `assemble`.
     pub(crate) fn with_ranges(
         &self,
         edition: Edition,
@@ -105,23 +107,21 @@ impl PlaceTable {
         v4: &Runs<u32, u32>,
         v6: &Runs<u64, u32>,
     ) -> Self {
-        let (own, first_added) = (self.places(), self.places().len() as u32);
-        let duplicates: HashMap<u32, u32> =
-            own.iter().zip(0..).filter_map(|(place, at)| Some((added.find(place)?, at))).collect();
-        let (mut places, mut numbers) = (vec![Place::default()], vec![Some(0)]);
-        let mut renumber = |raw: u32| {
-            let raw =
-                *raw.checked_sub(first_added).and_then(|it| duplicates.get(&it)).unwrap_or(&raw);
-            numbers.resize(numbers.len().max(raw as usize + 1), None);
-            let Some(number) = numbers.get_mut(raw as usize) else { return 0 };
-            *number.get_or_insert_with(|| {
-                let place = own.get(raw as usize).or_else(|| added.get(raw - first_added));
-                places.push(place.cloned().unwrap_or_default());
+        let own = self.places();
+        // Only a location in `added` can have two values. The unknown location is one of them, and keeps number 0.
+        let (mut places, mut of_added) = (vec![Place::default()], HashMap::from([(0, 0)]));
+        let (v4, v6) = renumber(v4, v6, |raw| {
+            let place = own.get(raw as usize).or_else(|| added.get(raw - own.len() as u32));
+            let place = place.unwrap_or(&UNKNOWN);
+            let mut push = || {
+                places.push(place.clone());
                 places.len() as u32 - 1
-            })
-        };
-        let v4 = PackedRuns::new(&v4.map(&mut renumber));
-        let v6 = PackedRuns::new(&v6.map(&mut renumber));
+            };
+            match added.find(place) {
+                Some(number) => *of_added.entry(number).or_insert_with(push),
+                None => push(),
+            }
+        });
         places.shrink_to_fit();
         Self { edition, base: self.base, storage: Storage::Own(Places { places, v4, v6 }) }
     }

@@ -69,7 +69,7 @@ fn explained_shares(
     let asker = Asker::Subnet { client, resolver: client };
     let mut shares: BTreeMap<String, f64> = BTreeMap::new();
     for kind in [Kind::V4, Kind::V6] {
-        let explanation = explain(state, places, name, asker, kind, Lookup::OwnTable).unwrap();
+        let explanation = explain(state, places, name, asker, kind, Lookup::Table(&[])).unwrap();
         if explanation.all_down.is_some() {
             return None;
         }

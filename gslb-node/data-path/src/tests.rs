@@ -80,7 +80,7 @@ pub(crate) fn explained(
     client: &str,
 ) -> Option<Explanation> {
     let asker = Asker::Source(client.parse().unwrap());
-    explain(state, geoip, &name.parse().unwrap(), asker, Kind::V4, Lookup::OwnTable)
+    explain(state, geoip, &name.parse().unwrap(), asker, Kind::V4, Lookup::Table(&[]))
 }
 
 /// Returns a sampled A query.

@@ -118,7 +118,7 @@ impl Imported {
             &name.parse().unwrap(),
             asker,
             kind,
-            Lookup::OwnTable,
+            Lookup::Table(&[]),
         );
         let explained = explained.unwrap_or_else(|| panic!("{name}: {}", self.files[0].text));
         let matches_family = |target: &String| {

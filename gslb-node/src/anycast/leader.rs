@@ -29,7 +29,7 @@ pub(crate) async fn record_observers(context: &Context) {
         let observers = context.observers(&state).await;
         let is_settled = context.started.elapsed() > STARTUP_GRACE;
         for report in changed_reports(&state, &observers, is_settled) {
-            context.propose_as_leader(Command::ReportAnnouncer(report)).await;
+            context.propose_automatic(Command::ReportAnnouncer(report)).await;
         }
     }
 }

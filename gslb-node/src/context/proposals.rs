@@ -18,16 +18,16 @@ impl Context {
         }
     }
 
-    /// Proposes a command of a leader task, and returns whether it was applied. A refusal is not an error, because the
-    /// previous leader may have made the same change.
-    pub(crate) async fn propose_as_leader(&self, command: Command) -> bool {
+    /// Proposes a command that no operator requested, and returns whether it was applied. A refusal is not an error,
+    /// because another node may have made the same change.
+    pub(crate) async fn propose_automatic(&self, command: Command) -> bool {
         let change = command.summary();
         match self.cluster.propose(command, Origin::new("leader")).await {
             Ok(Reply::Done { .. }) => return true,
             Ok(Reply::Refused { message, .. }) => {
-                tracing::debug!(change, message, "the leader's change was refused as unnecessary")
+                tracing::debug!(change, message, "an automatic change was refused as unnecessary")
             }
-            Err(error) => tracing::warn!(change, %error, "the leader's change failed"),
+            Err(error) => tracing::warn!(change, %error, "an automatic change failed"),
         }
         false
     }

@@ -86,7 +86,7 @@ pub(crate) async fn run<F: Future<Output = bool>>(
         let (state, raft) = (context.cluster.state(), context.cluster.status());
         let parents = dnssec.parents();
         for command in steps_after_parents(&state, &parents, context.cluster.voters_ms()) {
-            context.propose_as_leader(command).await;
+            context.propose_automatic(command).await;
         }
         let checks_schedule =
             last_schedule_check.is_none_or(|at| at.elapsed() >= SCHEDULE_CHECK_INTERVAL);
@@ -94,7 +94,7 @@ pub(crate) async fn run<F: Future<Output = bool>>(
             last_schedule_check = Some(Instant::now());
             for command in planned_keys(context, &state) {
                 if passes_trial(command.clone()).await {
-                    context.propose_as_leader(command).await;
+                    context.propose_automatic(command).await;
                 }
             }
         }
@@ -115,7 +115,7 @@ pub(crate) async fn run<F: Future<Output = bool>>(
             && nodes.iter().all(can_decrypt_keys)
         {
             for command in commands {
-                context.propose_as_leader(command).await;
+                context.propose_automatic(command).await;
             }
         }
         nodes.retain(|status| status.node.serves());
@@ -125,7 +125,7 @@ pub(crate) async fn run<F: Future<Output = bool>>(
             let is_due = step.at_ms <= context.cluster.voters_ms()
                 && nodes.iter().all(|node| step.blocking_reason(&own, node).is_none());
             if all_serve((step.zone.clone(), step.since_ms), &nodes) && is_due {
-                context.propose_as_leader(step.command).await;
+                context.propose_automatic(step.command).await;
             }
         }
     }

@@ -83,7 +83,7 @@ pub(crate) async fn start_due_drills(supervisor: &Supervisor<'_>, drills: &Drill
         };
         tracing::warn!(name, reason, "scheduled drill skipped");
         let skip = SkipSchedule { name: name.clone(), due_ms, reason };
-        supervisor.context.propose_as_leader(Command::SkipSchedule(skip)).await;
+        supervisor.context.propose_automatic(Command::SkipSchedule(skip)).await;
     }
 }
 
@@ -99,7 +99,7 @@ async fn check_abort_condition(supervisor: &Supervisor<'_>, drill: &Drill) {
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
         supervisor
             .context
-            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
+            .propose_automatic(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
             .await;
     }
 }
@@ -119,7 +119,7 @@ async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
         served_ms,
         shares: if later { BTreeMap::new() } else { shares },
     };
-    supervisor.context.propose_as_leader(Command::NoteDrill(note)).await;
+    supervisor.context.propose_automatic(Command::NoteDrill(note)).await;
 }
 
 /// Returns the delay from a drill step until each reachable node served it, in ms by node ID.

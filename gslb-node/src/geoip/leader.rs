@@ -19,7 +19,7 @@ pub(crate) async fn run(reports: &Reports) {
             && context::activation::wait(reports, next).await
             && reports
                 .context
-                .propose_as_leader(Command::UsePlaces(UsePlaces { index: next.index }))
+                .propose_automatic(Command::UsePlaces(UsePlaces { index: next.index }))
                 .await
         {
             tracing::info!(files = next.files.len(), "the new GeoIP data is active");

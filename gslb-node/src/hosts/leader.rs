@@ -60,7 +60,7 @@ pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
             }
         }
         if !hosts.is_empty() {
-            context.propose_as_leader(Command::PutHosts(PutHosts { hosts })).await;
+            context.propose_automatic(Command::PutHosts(PutHosts { hosts })).await;
         }
     }
 }

@@ -181,18 +181,18 @@ async fn activate_pending_table(context: &Context, reports: &Reports) {
         unreported_build_time: Duration::from_secs(rows / UNREPORTED_ROWS_PER_S),
     };
     if context::activation::wait(reports, &pending).await {
-        context.propose_as_leader(Command::UseMeasured(UseMeasured {})).await;
+        context.propose_automatic(Command::UseMeasured(UseMeasured {})).await;
     }
 }
 
 async fn propose_table(context: &Context, measured: &Measured) {
     let (chunks, put) = PutMeasured::with_chunks(measured);
     for bytes in chunks {
-        if !context.propose_as_leader(Command::StageChunk(StageChunk { bytes })).await {
+        if !context.propose_automatic(Command::StageChunk(StageChunk { bytes })).await {
             return;
         }
     }
-    if context.propose_as_leader(Command::PutMeasured(put)).await {
+    if context.propose_automatic(Command::PutMeasured(put)).await {
         let (networks, regions) = (measured.networks, measured.reporting.len());
         tracing::info!(networks, regions, "new latency table from measured RTTs");
     }

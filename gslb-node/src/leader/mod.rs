@@ -35,7 +35,6 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = until_leading(context, false) => {}
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor) => return,
-
             () = webhooks::deliver::lead(context) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,

@@ -108,7 +108,7 @@ pub(crate) async fn finish(
         claims.sign_in(name, &client.provider, now_ms(&state)).map_err(ApiError::forbidden)?;
     let who = principal(&state, actor.clone(), sign_in, connection.from)?.describe();
     if let Some(note) = state.person_to_note(&actor) {
-        let _ = timeout(NOTE_TIMEOUT, context.propose_as_leader(Command::NotePerson(note))).await;
+        let _ = timeout(NOTE_TIMEOUT, context.propose_automatic(Command::NotePerson(note))).await;
     }
     tracing::info!(actor, from = who.from, "signed in");
     let (cluster, expires_ms) =

@@ -74,7 +74,7 @@ async fn empty_outbox(context: &Context, name: String) -> String {
                 tracing::warn!(webhook = name, ?delivery, "cannot deliver a message");
             }
             let note = NoteDelivery { webhook: name.clone(), message: message.id, delivery };
-            while !context.propose_as_leader(Command::NoteDelivery(note.clone())).await
+            while !context.propose_automatic(Command::NoteDelivery(note.clone())).await
                 && !is_replaced(&context.cluster.state())
             {
                 sleep(RETRY_DELAYS.0).await;

@@ -61,7 +61,7 @@ pub(crate) async fn run(context: Arc<Context>, incidents: Arc<Incidents>) {
             commands.retain(|_| leader.is_some());
             overdue.retain(&mut commands, changed);
         }
-        let propose = |queue| context.propose_as_leader(Command::QueueMessages(queue));
+        let propose = |queue| context.propose_automatic(Command::QueueMessages(queue));
         let applied = join_all(commands.into_iter().map(propose)).await;
         let is_done = applied.len() == due && !applied.contains(&false);
         if !is_done || timeout(POLL_INTERVAL, sightings.changed()).await.is_ok() {
@@ -70,13 +70,15 @@ pub(crate) async fn run(context: Arc<Context>, incidents: Arc<Incidents>) {
     }
 }
 
-/// The [`Outbox::seen`] of each webhook whose messages a follower has left to the leader in the previous round.
+/// The webhooks that had messages due in the previous round, each with its [`Outbox::seen`] at that time.
 #[derive(Default)]
 struct Overdue(BTreeMap<String, Revision>);
 
 impl Overdue {
-    /// Keeps the commands that the leader has not proposed within one round. `changed` is the revision at which this
-    /// node's incidents changed last. A follower adds only newer changes, so that two nodes never revert each other.
+    /// Keeps the commands that were already due in the previous round, because the leader has missed them.
+    ///
+    /// `changed` is the revision at which this node's incidents last changed. It must be newer than the outbox, or two
+    /// nodes with different views would revert each other's messages.
     fn retain(&mut self, commands: &mut Vec<QueueMessages>, changed: Revision) {
         let previous = std::mem::take(&mut self.0);
         commands.retain(|QueueMessages { webhook, expected: (seen, _), .. }| {

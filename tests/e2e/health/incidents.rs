@@ -8,8 +8,13 @@ use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::receiver::{RESPONSE_BODY, Receiver, Request};
 use gslb_tests::{loopback, programs, wait};
+use nix::libc::O_NONBLOCK;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -237,6 +242,39 @@ fn no_incident_is_missed_across_leader_kills() {
         "{count} incidents, {} repeats, slowest first message {slowest:?}",
         requests.len() - bodies.len()
     );
+}
+
+/// Replaces each file below a directory with a full pipe. A write then blocks, as on a stalled disk, until the
+/// returned pipes are dropped.
+fn stall_files(directory: &Path) -> Vec<File> {
+    let stall = |path: PathBuf| {
+        if path.is_dir() {
+            return stall_files(&path);
+        }
+        let staged = path.with_extension("pipe");
+        assert!(Command::new("mkfifo").arg(&staged).status().unwrap().success());
+        let mut pipe =
+            File::options().read(true).write(true).custom_flags(O_NONBLOCK).open(&staged).unwrap();
+        while pipe.write(&[b'\n'; 4096]).is_ok() {}
+        std::fs::rename(staged, path).unwrap();
+        vec![pipe]
+    };
+    let paths = Vec::from_iter(directory.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+    paths.into_iter().flat_map(stall).collect()
+}
+
+#[test]
+fn followers_announce_an_incident_that_the_leader_misses() {
+    let ((cluster, sites), receiver) = (traffic::probed(3), Receiver::start());
+    add_webhook(&cluster, &receiver, "ops", "");
+    // The leader sees no further incident while it waits to write its history.
+    let pipes = stall_files(&cluster.nodes[cluster.leader()].directory.join("data/events"));
+    assert!(!pipes.is_empty());
+    for (status, event) in [(503, "incident.opened"), (200, "incident.resolved")] {
+        sites[0].answer_with(status);
+        wait_for_events(&receiver, "/ops", event, 1);
+    }
+    assert_eq!(messages(&receiver, "/ops").len(), 2);
 }
 
 #[test]

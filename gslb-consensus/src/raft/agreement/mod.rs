@@ -170,7 +170,7 @@ impl Core {
         if theirs.history == state.history && theirs.index > own {
             drop(state);
             let (command, origin) = (Command::PassTime(PassTime {}), Origin::new(self.actor()));
-            self.propose_as_leader(command, origin, self.timers.election()).await.ok()?;
+            self.propose_automatic(command, origin, self.timers.election()).await.ok()?;
             self.exchange_hashes(node).await?;
         }
         Some(())

@@ -175,7 +175,7 @@ impl Core {
     }
 
     /// Proposes a command if this node is the leader. Never forwards the command.
-    pub(in crate::raft) async fn propose_as_leader(
+    pub(in crate::raft) async fn propose_automatic(
         self: &Arc<Self>,
         proposal: impl Into<Proposal>,
         origin: Origin,

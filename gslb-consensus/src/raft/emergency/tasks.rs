@@ -143,7 +143,7 @@ impl Core {
             let id = change.id;
             let commit = CommitEmergency { change: Box::new(Arc::unwrap_or_clone(change)) };
             let (command, origin) = (Command::CommitEmergency(commit), Origin::new("leader"));
-            match self.propose_as_leader(command, origin, COMMIT_TIMEOUT).await {
+            match self.propose_automatic(command, origin, COMMIT_TIMEOUT).await {
                 Ok(Reply::Done { .. }) => tracing::info!(%id, "committed an emergency change"),
                 Ok(Reply::Refused { message: reason, .. }) | Err(reason) => {
                     tracing::warn!(%id, reason, "cannot commit an emergency change; retrying");

@@ -203,7 +203,7 @@ impl Core {
             // Propose the command only while this node is the leader, and never forward it. If this node has lost
             // leadership, the other node may be healthy and simply responding to the new leader.
             let origin = Origin::new("leader");
-            if let Err(error) = self.propose_as_leader(command, origin, COMMAND_TIMEOUT).await {
+            if let Err(error) = self.propose_automatic(command, origin, COMMAND_TIMEOUT).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");
             }
         }
@@ -222,7 +222,7 @@ impl Core {
             }
             let (node, site, condition) = (*node, announcer.site.clone(), Condition::Gone);
             let report = Command::ReportAnnouncer(ReportAnnouncer { node, site, condition });
-            if self.propose_as_leader(report, Origin::new("leader"), COMMAND_TIMEOUT).await.is_err()
+            if self.propose_automatic(report, Origin::new("leader"), COMMAND_TIMEOUT).await.is_err()
             {
                 return;
             }

@@ -81,7 +81,7 @@ impl Core {
         let missing = sightings.filter_map(note).find(|note| state.needs(note));
         if let Some(note) = missing.filter(|_| self.has_fresh_quorum()) {
             let (command, origin) = (Command::NoteConflict(note), Origin::new(self.actor()));
-            let _ = self.propose_as_leader(command, origin, COMMIT_TIMEOUT).await;
+            let _ = self.propose_automatic(command, origin, COMMIT_TIMEOUT).await;
         }
     }
 

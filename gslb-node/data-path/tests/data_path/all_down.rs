@@ -137,7 +137,7 @@ impl World {
         let asker = Asker::Source("203.0.113.1".parse().unwrap());
         let qname = name.parse().unwrap();
         let reason =
-            explain(&self.state, &geoip, &qname, asker, Kind::V4, Lookup::OwnTable).unwrap();
+            explain(&self.state, &geoip, &qname, asker, Kind::V4, Lookup::Table(&[])).unwrap();
         assert_eq!(reason.all_down.is_some(), expected_ede.is_some(), "{reason:?}");
         let fallback = reason.fallback.into_iter();
         let (pools, fixed): (Vec<_>, Vec<_>) =

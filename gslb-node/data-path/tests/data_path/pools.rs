@@ -208,7 +208,7 @@ fn sticky_clients_keep_their_pool_independently_of_their_region() {
             Asker::Prefix { subnet: client.parse().unwrap(), resolver: zone.engine.meta.source };
         let name = "www.z.example".parse().unwrap();
         let explained =
-            explain(&zone.state, &zone.geoip, &name, asker, Kind::V4, Lookup::OwnTable).unwrap();
+            explain(&zone.state, &zone.geoip, &name, asker, Kind::V4, Lookup::Table(&[])).unwrap();
         assert_eq!(explained.pool == "green", answer == GREEN);
         assert_eq!(
             (explained.scope, zone.engine.ask(&ask("www.z.example", A).subnet(client)).scope()),

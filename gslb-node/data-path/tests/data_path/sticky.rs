@@ -85,7 +85,7 @@ impl World {
             Asker::Prefix { subnet: client.parse().unwrap(), resolver: self.engine.meta.source };
         let name = format!("{name}.s.example").parse().unwrap();
         let geoip = Arc::new(PlaceTable::empty());
-        explain(&self.state, &geoip, &name, asker, kind, Lookup::OwnTable).unwrap()
+        explain(&self.state, &geoip, &name, asker, kind, Lookup::Table(&[])).unwrap()
     }
 }
 

@@ -96,8 +96,8 @@ impl Streams {
                     let (stream, client) = streams.open(stream, peer).await?;
                     connection::serve(&streams, stream, client, admission).await
                 };
-                // Ignore the result, because errors on a client connection need no action. A connection that a
-                // burst has evicted before its first turn still gets the answers to its first read.
+                // Ignore the result, because errors on a client connection need no action. A burst can evict
+                // a connection before this task starts. Serve it first, so that its waiting queries are answered.
                 tokio::select! {
                     biased;
                     _ = served => {}

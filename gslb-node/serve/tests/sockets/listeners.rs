@@ -2,7 +2,8 @@
 
 use crate::ask::ask;
 use crate::client::{
-    TlsServer, connect, exchange, framed, is_closed, start, txt_query, wait_until,
+    MockNode, TlsServer, connect, exchange, framed, is_closed, receive, send, start, txt_query,
+    update, wait_until,
 };
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::Running;
@@ -25,6 +26,29 @@ fn source_limit_evicts_and_garbage_closes_connection() {
     third.write_all(&[0, 3, 1, 2, 3]).unwrap();
     assert!(is_closed(&mut third));
     assert_eq!(exchange(&mut good, &txt_query()).answers().len(), 1);
+}
+
+#[test]
+fn burst_above_the_source_limit_is_answered() {
+    let node = MockNode::new();
+    let (running, _) = start(|config| {
+        config.tcp.connections_per_source = 2;
+        config.operations = Some(node.clone());
+    });
+    let open = |query| {
+        let mut stream = connect(running.addresses()[0]);
+        send(&mut stream, &[query]);
+        stream
+    };
+    // The update blocks the server's thread on this lock, so that the burst waits in the listen queue.
+    let lock = node.sources.lock().unwrap();
+    let _updater = open(update());
+    wait_until("the first connection", || running.stream_counters().accepted.get() == 1);
+    let burst: Vec<_> = (0..40).map(|_| open(txt_query())).collect();
+    drop(lock);
+    for mut stream in burst {
+        assert_eq!(receive(&mut stream, &txt_query()).answers().len(), 1);
+    }
 }
 
 #[test]

@@ -64,7 +64,7 @@ async fn abort_overloading_drills(capacity: &Capacity, cells: &Cells, state: &St
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
         capacity
             .context
-            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
+            .propose_automatic(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
             .await;
         found = true;
     }
@@ -114,7 +114,7 @@ async fn shed_load(
     let manual_shares = kept.keys().filter(|region| manual.get(*region) != kept.get(*region));
     let manual_shares = manual_shares.map(|id| (id.clone(), share(&manual, id))).collect();
     let command = Command::SetLoadShedding(SetLoadShedding { kept, reason, manual_shares });
-    let is_committed = capacity.context.propose_as_leader(command).await;
+    let is_committed = capacity.context.propose_automatic(command).await;
     if is_committed && changes_all {
         *last_change = Some(Instant::now());
     }

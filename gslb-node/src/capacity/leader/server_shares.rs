@@ -25,7 +25,7 @@ pub(crate) async fn reconcile(capacity: &Capacity) {
         if !shares.is_empty() {
             capacity
                 .context
-                .propose_as_leader(Command::PutServerShares(PutServerShares { shares }))
+                .propose_automatic(Command::PutServerShares(PutServerShares { shares }))
                 .await;
         }
     }

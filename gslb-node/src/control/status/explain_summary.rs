@@ -204,7 +204,7 @@ mod tests {
         Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), addresses);
         let (geoip, name) = (Arc::new(PlaceTable::empty()), "www.a.example".parse().unwrap());
         let client = Asker::Source("10.0.0.1".parse().unwrap());
-        let decision = explain(&state, &geoip, &name, client, kind, Lookup::OwnTable).unwrap();
+        let decision = explain(&state, &geoip, &name, client, kind, Lookup::Table(&[])).unwrap();
         summary(&state, &decision, rtype)
     }
 

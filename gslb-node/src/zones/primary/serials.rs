@@ -45,5 +45,5 @@ async fn raise(zones: &Arc<Zones>, state: &Arc<State>) -> bool {
     // Ignore compile errors here. They are reported when the state is compiled for serving.
     let Ok(Ok(digests)) = spawn_blocking(changed).await else { return true };
     digests.is_empty()
-        || zones.context.propose_as_leader(Command::RaiseSerials(RaiseSerials { digests })).await
+        || zones.context.propose_automatic(Command::RaiseSerials(RaiseSerials { digests })).await
 }

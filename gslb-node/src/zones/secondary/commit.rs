@@ -95,7 +95,7 @@ impl<'a> Committer<'a> {
         );
         let context = &self.zones.context;
         if context.cluster.state().has(Feature::GuardedTransfers) {
-            context.propose_as_leader(Command::NoteTransferLoss(note)).await;
+            context.propose_automatic(Command::NoteTransferLoss(note)).await;
         }
     }
 

@@ -292,7 +292,7 @@ async fn refresh_and_commit(
             confirmed_ms: confirmed_ms.unwrap_or(last_ms),
             failure,
         };
-        zones.context.propose_as_leader(Command::NoteRefresh(note)).await;
+        zones.context.propose_automatic(Command::NoteRefresh(note)).await;
     }
     Finished { apex, confirmed_ms, queries: unanswered }
 }

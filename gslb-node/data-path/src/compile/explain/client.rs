@@ -75,10 +75,9 @@ impl Asker {
 /// How the clients of a name are classified, which determines the ECS scope.
 #[derive(Clone, Copy, Debug)]
 pub enum Lookup<'m> {
-    /// By a class table that is built for the explanation, which takes seconds with a city database.
-    OwnTable,
-    /// Like `OwnTable`, but the table is built only if these maps lack it. They must come from the same GeoIP table.
-    BuiltTable(&'m [Map]),
+    /// By a class table. If these maps lack it, it is built, which takes seconds with a city database. The maps must
+    /// come from the same GeoIP table.
+    Table(&'m [Map]),
     PerQuery,
 }
 
@@ -91,7 +90,7 @@ impl Published {
             Some(pools) => pools.members().all(|member| member.steered.map.is_some()),
             None => steered.map.is_some(),
         };
-        if steered.is_some_and(has_map) { Lookup::BuiltTable(maps) } else { Lookup::PerQuery }
+        if steered.is_some_and(has_map) { Lookup::Table(maps) } else { Lookup::PerQuery }
     }
 }
 
@@ -115,10 +114,10 @@ pub(super) fn classify(
     if !classifier.is_location_dependent() {
         return Classified::default();
     }
-    let build = || OwnTable::build(&classifier, geoip);
     let own = match lookup {
-        Lookup::OwnTable => build(),
-        Lookup::BuiltTable(maps) => OwnTable::find(maps, key).or_else(build),
+        Lookup::Table(maps) => {
+            OwnTable::find(maps, key).or_else(|| OwnTable::build(&classifier, geoip))
+        }
         Lookup::PerQuery => None,
     };
     let listed = own.map(|own| {

@@ -73,7 +73,7 @@ fn clients_get_the_best_remaining_region() {
         for drained in [0, 2, 4, 7, 0] {
             let state = without_first(&all_up, drained);
             for (compiler, lookup) in
-                [(&mut own, Lookup::OwnTable), (&mut ranked, Lookup::PerQuery)]
+                [(&mut own, Lookup::Table(&[])), (&mut ranked, Lookup::PerQuery)]
             {
                 let published = compiler.compile(&state, &geoip).unwrap();
                 assert_eq!(served(&published, &state), [drained as u8; 2], "{filter} {lookup:?}");
@@ -108,7 +108,7 @@ fn pools_share_a_table_that_ranks_some_classes() {
 fn ranks_are_merged_below_generation_15() {
     let (geoip, mut compiler) = (Arc::new(PlaceTable::empty()), Compiler::new(1));
     let old = without_first(&line("proximity", Generation::FOURTEENTH), 4);
-    assert_eq!(explained(&old, Lookup::OwnTable).len(), REGIONS - 4);
+    assert_eq!(explained(&old, Lookup::Table(&[])).len(), REGIONS - 4);
     assert!(compiler.compile(&old, &geoip).unwrap().steered[0].table.ranked().is_none());
     let new = State { generation: Generation::FIFTEENTH, ..old };
     assert!(compiler.compile(&new, &geoip).unwrap().steered[0].table.ranked().is_some());

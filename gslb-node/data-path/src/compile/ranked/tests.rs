@@ -245,7 +245,7 @@ fn compare_shares(
 ) {
     let name = "www.g.example".parse().unwrap();
     let origin = Asker::Subnet { client, resolver: client };
-    let [listed, per_query] = [Lookup::OwnTable, Lookup::PerQuery]
+    let [listed, per_query] = [Lookup::Table(&[]), Lookup::PerQuery]
         .map(|lookup| explain(state, geoip, &name, origin, Kind::V4, lookup).unwrap());
     // A query that gets the same fallback as all other clients is not ranked.
     let is_unranked = per_query.scope == 0 && per_query.all_down.is_some();
@@ -284,7 +284,7 @@ fn per_query_ranking_matches_own_table() {
         let ranked = compiler.compile(&state, &base).unwrap();
         let name = "www.g.example".parse().unwrap();
         let lookups = [&own, &ranked].map(|set| set.lookup(&name, &[]));
-        assert!(matches!(lookups, [Lookup::BuiltTable(_), Lookup::PerQuery]));
+        assert!(matches!(lookups, [Lookup::Table(_), Lookup::PerQuery]));
         ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
         let geoip = compiler.patched_geoip(&state, &base).unwrap();
         for network in [1, rng.below(8), rng.below(8)] {
@@ -311,8 +311,8 @@ fn explanation_reuses_the_built_table() {
             |geoip, lookup| explain(&state, geoip, &name, origin, Kind::V4, lookup).unwrap().class;
         // A table that is built again from the empty GeoIP data would not locate the client.
         let reused = class(&empty, published.lookup(&name, &maps));
-        assert_eq!(reused, class(&geoip, Lookup::OwnTable), "seed {seed}");
-        located_cases += usize::from(reused != class(&empty, Lookup::OwnTable));
+        assert_eq!(reused, class(&geoip, Lookup::Table(&[])), "seed {seed}");
+        located_cases += usize::from(reused != class(&empty, Lookup::Table(&[])));
     }
     assert!(located_cases > 0);
 }

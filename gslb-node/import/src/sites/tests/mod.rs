@@ -60,7 +60,7 @@ impl Imported {
             &name,
             Asker::Source(address),
             kind,
-            Lookup::OwnTable,
+            Lookup::Table(&[]),
         );
         let explained = explained.unwrap_or_else(|| panic!("{name}: {}", self.files[0].text));
         let policy = self.config.names[&name].policy.as_ref().map(|id| &self.config.policies[id]);

@@ -187,7 +187,7 @@ impl Checker<'_> {
         );
         self.zones
             .context
-            .propose_as_leader(Command::AdvanceSerials(AdvanceSerials { past }))
+            .propose_automatic(Command::AdvanceSerials(AdvanceSerials { past }))
             .await;
     }
 
