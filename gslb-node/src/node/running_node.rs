@@ -58,13 +58,22 @@ pub struct RunningNode {
     control: Control,
     stop: watch::Sender<bool>,
     /// Background tasks that may be aborted at any time, such as GeoIP loading, builds, probes and reports.
-    tasks: JoinSet<()>,
+    tasks: Tasks,
     /// The API listeners. At shutdown they exit by themselves after answering the requests in progress.
     listeners: JoinSet<()>,
     /// A task that finishes once the node has a state to serve.
     ready: JoinSet<()>,
     /// Whether the node was removed from the cluster before it was started.
     removed: watch::Sender<bool>,
+}
+
+struct Tasks(JoinSet<()>);
+
+impl Tasks {
+    /// Starts a task. The box gives all tasks one type, so that the runtime's code for a task is compiled only once.
+    fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        self.0.spawn(futures::FutureExt::boxed(task));
+    }
 }
 
 impl RunningNode {
@@ -144,7 +153,7 @@ impl RunningNode {
             control: Control::new(Arc::clone(&features)),
             features,
             stop: watch::Sender::new(false),
-            tasks: JoinSet::new(),
+            tasks: Tasks(JoinSet::new()),
             listeners: JoinSet::new(),
             ready: JoinSet::new(),
             removed: watch::Sender::new(false),
@@ -215,7 +224,7 @@ impl RunningNode {
             served: self.features.context.served.clone(),
             queries: Arc::new(move || dns.total(|counters| counters.anycast.get())),
         };
-        let _ = self.features.anycast.announcer.set(Announcer::start(parts, &mut self.tasks));
+        let _ = self.features.anycast.announcer.set(Announcer::start(parts, &mut self.tasks.0));
     }
 
     fn start_demand(&mut self, sampler: Sampler) {
@@ -280,8 +289,8 @@ impl RunningNode {
         }
         self.features.dns.logs.close().await;
         self.stop.send_replace(true);
-        self.tasks.abort_all();
-        while self.tasks.join_next().await.is_some() {}
+        self.tasks.0.abort_all();
+        while self.tasks.0.join_next().await.is_some() {}
         while self.listeners.join_next().await.is_some() {}
         self.cluster().shutdown().await;
         tracing::info!("ended");

@@ -23,7 +23,7 @@ use std::process::{Command, ExitCode};
 use std::thread;
 use steps::{
     ALONE, BACKGROUND, BENCHMARKS, BUILD, CONDA, FIXES, FOREGROUND, FORMAT, OLDER_RELEASES, QUICK,
-    RELEASE,
+    RELEASE, SCENARIOS, SHORT_UNIT_TESTS,
 };
 
 /// Checks the project, and prints the duration of each step. It does not modify the source tree.
@@ -60,7 +60,8 @@ struct Arguments {
 
 /// The last line of a default run.
 const FULL_ADDS: &str = "`cargo verify --full` adds the other end-to-end tests (other DNS servers, browsers, packages, \
-                         old binaries), network faults, all simulation seeds and benchmarks. It needs root.";
+                         old binaries), the longest unit and property tests, network faults, all simulation seeds \
+                         and benchmarks. It needs root.";
 
 fn main() -> ExitCode {
     if let Some(code) = documentation::write() {
@@ -90,7 +91,8 @@ fn main() -> ExitCode {
     }
     runner.run_together(&[&[FORMAT, BUILD]], &[]);
     runner.prepare_tests(configured_slowdown);
-    runner.run_together(&steps::DEFAULT, &[]);
+    runner.run_together(&SCENARIOS, &[]);
+    runner.run_together(&[&[SHORT_UNIT_TESTS]], &[]);
     let code = runner.summary();
     println!("{FULL_ADDS}");
     code

@@ -143,6 +143,7 @@ impl Runner {
     fn command(&self, step: &Step) -> Command {
         let mut command = programs::cargo();
         command.args(step.line.split_whitespace()).envs(step.flag.map(|name| (name, "1")));
+        command.args(step.omitted.iter().flat_map(|name| ["--skip", name]));
         if step.flag == Some(documentation::VARIABLE) {
             documentation::set_up(&mut command);
         }

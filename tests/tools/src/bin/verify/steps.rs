@@ -9,28 +9,69 @@ pub(crate) struct Step {
     pub(crate) line: &'static str,
     /// An environment variable that is set to `1` for this step.
     pub(crate) flag: Option<&'static str>,
+    /// Parts of the names of the tests that this step omits. `line` must then contain `--`.
+    pub(crate) omitted: &'static [&'static str],
 }
 
 const fn step(heading: &'static str, line: &'static str) -> Step {
-    Step { heading, line, flag: None }
+    Step { heading, line, flag: None, omitted: &[] }
 }
 
 pub(crate) const FORMAT: Step = step("format", "fmt --all --check");
 
 /// Builds the binaries and all tests. A benchmark is built and linted only by `--full` and `--quick`.
 pub(crate) const BUILD: Step =
-    step("build and lints", "test --locked --workspace --no-run --lib --bins --test *");
+    step("build and lints", "test --locked --workspace --no-run --tests --test *");
 
 pub(crate) const BENCHMARKS: Step = step("benchmark lints", "build --locked --workspace --benches");
 
 /// The tests that start no nodes: unit, property, conformance and source tree tests.
 const UNIT_TESTS: Step = step("unit tests", "test --locked --workspace --tests --no-fail-fast");
 
+/// The unit and property tests that only `--full` runs. Each takes several seconds of CPU time, and together they take
+/// twice as long as all others.
+const LONG_TESTS: &[&str] = &[
+    "acknowledged_commits_survive_any_disk_failure",
+    "answers_scopes_and_explain_follow_the_model",
+    "changed_large_config_is_sent_as_delta",
+    "chunked_config_gives_same_state_and_export",
+    "comparison_agrees_with_answer_engine",
+    "concurrent_large_configs_are_serialized",
+    "deltas_match_full_transfer_and_voter",
+    "different_labels_split_no_site_in_any_format",
+    "drills_are_deterministic_timely_and_sealed",
+    "failback_state_is_current_after_any_three_changes",
+    "first_64_sets_get_own_tables",
+    "gaps_are_filled_from_complete_trail",
+    "incremental_compilation_matches_full_compilation",
+    "large_command_is_purged_after_snapshot",
+    "large_config_is_chunked_and_then_sent_as_delta",
+    "leader_with_skewed_clock_expires_nothing_and_steps_down",
+    "measured_rtts_find_fastest_region_within_a_day",
+    "oldest_revocation_is_evicted_past_the_limit",
+    "one_drain_empties_a_site_with_several_regions_in_every_format",
+    "partial_state_tracks_drains_and_skips_large_zones",
+    "per_query_ranking_matches_own_table",
+    "preview_and_commit_agree",
+    "ranking_maximum_regions_does_not_allocate",
+    "regions_are_the_sites_in_every_format",
+    "shared_failure_tries_an_idle_standby_once",
+    "small_change_overtakes_a_large_one_on_a_slow_link",
+    "snapshot_resumes_on_a_new_connection",
+    "staged_config_equals_direct_config",
+    "staging_limits_are_enforced",
+    "stalled_snapshot_delays_neither_heartbeats_nor_log",
+    "static_address_of_the_other_family_is_kept_in_every_format",
+    "traffic_settles_within_limits_without_oscillating",
+    "undo_and_restore_give_previous_config",
+    "unreported_names_keep_their_answers",
+    "week_with_one_percent_of_failed_probes_moves_traffic_at_most_once",
+];
+
 /// The main end-to-end scenarios. They need no other software and no privileges.
 const MAIN_SCENARIOS: Step = step(
     "end-to-end tests",
     "test --locked --workspace --test e2e -- --exact \
-     released::released_clusters_reopen_with_all_data \
      cluster::backups::backup_is_saved_inspected_and_restored \
      cluster::members::removed_node_is_replaced_by_new_node \
      cluster::observers::observers_answer_like_members_and_survive_outages \
@@ -44,18 +85,23 @@ const MAIN_SCENARIOS: Step = step(
      steering::drills::drill_empties_region_and_survives_leader_change",
 );
 
-/// The lists of steps that a run without flags executes in parallel.
-///
-/// The scenarios do not run beside the unit tests. Those keep many threads busy, which starves the low-priority threads
-/// on which nodes build their answers.
-pub(crate) const DEFAULT: [&[Step]; 2] = [
-    &[MAIN_SCENARIOS, UNIT_TESTS],
+/// The lists of steps that a run without flags executes in parallel. The stored data takes longest, so it starts first.
+pub(crate) const SCENARIOS: [&[Step]; 3] = [
+    &[step("stored data", "test --locked --workspace --test e2e -- released::released_clusters")],
+    &[MAIN_SCENARIOS],
     &[step(
         "simulation",
         "test --locked --workspace --test simulation -- --exact \
-         seed_0 seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
+         seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
     )],
 ];
+
+/// The last step of a run without flags. It does not run beside the scenarios: its tests keep many threads busy, which
+/// starves the low-priority threads on which nodes build their answers.
+pub(crate) const SHORT_UNIT_TESTS: Step = Step {
+    omitted: LONG_TESTS,
+    ..step("unit tests", "test --locked --workspace --tests --no-fail-fast --")
+};
 
 /// Lists of steps that `--full` runs in parallel at normal priority. Most of these steps have deadlines and spend much of their
 /// time waiting.
@@ -134,6 +180,16 @@ pub(crate) const FIXES: [Step; 3] = [
 mod tests {
     use super::*;
     use gslb_tools::tree;
+
+    #[test]
+    fn each_long_test_exists() {
+        let files = ["gslb-consensus", "gslb-node", "tests"].map(|it| tree::files(it, ".rs"));
+        let read = |path| std::fs::read_to_string(path).unwrap();
+        let source: String = files.iter().flatten().map(read).collect();
+        for test in LONG_TESTS {
+            assert!(source.contains(&format!("fn {test}(")), "{test}");
+        }
+    }
 
     #[test]
     fn each_main_scenario_exists() {
