@@ -21,7 +21,7 @@ pub(crate) const FORMAT: Step = step("format", "fmt --all --check");
 
 /// Builds the binaries and all tests. A benchmark is built and linted only by `--full` and `--quick`.
 pub(crate) const BUILD: Step =
-    step("build and lints", "test --locked --workspace --no-run --tests --test *");
+    step("build and lints", "test --locked --workspace --no-run --lib --bins --test *");
 
 pub(crate) const BENCHMARKS: Step = step("benchmark lints", "build --locked --workspace --benches");
 
