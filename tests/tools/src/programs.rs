@@ -59,7 +59,7 @@ pub fn platform() -> String {
 pub fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     cargo.current_dir(crate::tree::root());
-    // Let the allocator of rustc use huge pages, which saves about a tenth of the build time.
+    // Let the allocator of rustc use huge pages, which saves up to a tenth of the build time.
     cargo.env("MALLOC_CONF", "thp:always,metadata_thp:always");
     // Remove the variables that the outer cargo has set, because they would make the inner cargo rebuild everything.
     for (name, _) in std::env::vars_os() {
