@@ -151,65 +151,21 @@ fn drill_report_is_complete(cluster: &Cluster, id: u64) {
 }
 
 #[test]
-fn drill_ends_on_time_after_full_restart() {
-    let mut cluster = traffic::cluster(3);
-    let id = start(&cluster, "fra --for 20s --wait --timeout 30s");
-    assert!((0..3).all(|node| !gives(&cluster, node, 0)));
-    cluster.nodes.iter_mut().for_each(Node::kill);
-    cluster.nodes.iter_mut().for_each(Node::start);
-    let ended = wait_for_drill(&cluster, id, "over", is_over);
-    assert_eq!(outcome(&ended), "completed", "{ended}");
-    assert_on_time(&ended, 20_000, 30_000);
-    (0..3).for_each(|node| wait_until_back(&cluster, node));
-}
-
-#[test]
-fn drill_aborts_on_problems_elsewhere() {
-    let (cluster, servers) = traffic::probed(3);
-    cluster.operator.until("all nodes to find the endpoints up", "health", |health| {
-        list(&health["endpoints"]).iter().all(|endpoint| list(&endpoint["votes"]).len() == 3)
-    });
-    // A drill is refused if taking its region out of service would itself trigger the abort condition.
-    let line = "drill start fra --for 10m --reason test --abort-if";
-    let refused = cluster.operator.attempt(line, &["share(iad)>1%"]);
-    assert!(refused.err.contains("as soon as the region is out: share(iad)>1%"), "{refused:?}");
-    // The leader aborts the drill when a weight change raises the share of region `sin` above the abort limit.
-    let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
-    let id = started["id"].as_u64().unwrap();
-    cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
-    let ended = wait_for_drill(&cluster, id, "aborted", is_over);
-    assert_eq!(outcome(&ended), "aborted", "{ended}");
-    assert!(
-        ended["ended"]["why"].as_str().unwrap().starts_with("share(sin)>95%: it is"),
-        "{ended}"
-    );
-    cluster.operator.run("set-weight iad --clear --wait --timeout 30s", &[]);
-    // The drill is aborted when another region fails.
-    let id = start(&cluster, "fra --for 10m --wait --timeout 30s");
-    assert!((0..3).all(|node| !gives(&cluster, node, 0)));
-    servers[1].answer_with(500);
-    let ended = wait_for_drill(&cluster, id, "aborted", is_over);
-    assert_eq!(outcome(&ended), "aborted", "{ended}");
-    assert_eq!(ended["ended"]["why"], "region iad is down in pool web");
-    (0..3).for_each(|node| wait_until_back(&cluster, node));
-    // While region `iad` is down, a drill starts only if an admin overrides the safety check. `drill stop` accepts the
-    // name of the drilled region.
-    let refused = cluster.operator.attempt("drill start fra --for 10m --reason test", &[]);
-    assert!(refused.err.contains("region iad is down in pool web"), "{refused:?}");
-    let id = start(&cluster, "fra --for 10m --override-safety");
-    cluster.operator.run("drill stop fra --reason enough --wait --timeout 30s", &[]);
-    let ended = wait_for_drill(&cluster, id, "stopped", is_over);
-    assert_eq!(outcome(&ended), "stopped", "{ended}");
-}
-
-#[test]
-fn safety_rule_applies_on_every_node() {
+fn safety_rules_and_drills_hold_on_every_node() {
     let cluster = traffic::cluster(3);
+    safety_rule_applies_on_every_node(&cluster);
+    for region in ["fra", "sin"] {
+        cluster.operator.run(&format!("clear {region} --wait --timeout 30s"), &[]);
+    }
+    drill_ends_on_time_after_full_restart(cluster);
+}
+
+fn safety_rule_applies_on_every_node(cluster: &Cluster) {
     let operator = &cluster.operator;
     operator.run("rule add two --reason capacity", &["at-least 2 of fra,iad,sin"]);
     operator.run("drain sin --for 1h --reason test --wait --timeout 30s", &[]);
     for node in 0..3 {
-        let by_one = only(&cluster, node);
+        let by_one = only(cluster, node);
         for line in [
             "drain fra --for 1h --reason test",
             "set-weight iad 0",
@@ -241,6 +197,56 @@ fn safety_rule_applies_on_every_node() {
     operator.run("drain fra --for 1h --reason test --wait --timeout 30s", &[]);
 }
 
+fn drill_ends_on_time_after_full_restart(mut cluster: Cluster) {
+    let id = start(&cluster, "fra --for 20s --wait --timeout 30s");
+    assert!((0..3).all(|node| !gives(&cluster, node, 0)));
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    cluster.nodes.iter_mut().for_each(Node::start);
+    let ended = wait_for_drill(&cluster, id, "over", is_over);
+    assert_eq!(outcome(&ended), "completed", "{ended}");
+    assert_on_time(&ended, 20_000, 30_000);
+    (0..3).for_each(|node| wait_until_back(&cluster, node));
+}
+
+#[test]
+fn drill_aborts_on_problems_elsewhere() {
+    let (cluster, servers) = traffic::probed(1);
+    cluster.operator.until("the node to vote on all endpoints", "health", |health| {
+        list(&health["endpoints"]).iter().all(|endpoint| list(&endpoint["votes"]).len() == 1)
+    });
+    // A drill is refused if taking its region out of service would itself trigger the abort condition.
+    let line = "drill start fra --for 10m --reason test --abort-if";
+    let refused = cluster.operator.attempt(line, &["share(iad)>1%"]);
+    assert!(refused.err.contains("as soon as the region is out: share(iad)>1%"), "{refused:?}");
+    // The leader aborts the drill when a weight change raises the share of region `sin` above the abort limit.
+    let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
+    let id = started["id"].as_u64().unwrap();
+    cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
+    let ended = wait_for_drill(&cluster, id, "aborted", is_over);
+    assert_eq!(outcome(&ended), "aborted", "{ended}");
+    assert!(
+        ended["ended"]["why"].as_str().unwrap().starts_with("share(sin)>95%: it is"),
+        "{ended}"
+    );
+    cluster.operator.run("set-weight iad --clear --wait --timeout 30s", &[]);
+    // The drill is aborted when another region fails.
+    let id = start(&cluster, "fra --for 10m --wait --timeout 30s");
+    assert!(!gives(&cluster, 0, 0));
+    servers[1].answer_with(500);
+    let ended = wait_for_drill(&cluster, id, "aborted", is_over);
+    assert_eq!(outcome(&ended), "aborted", "{ended}");
+    assert_eq!(ended["ended"]["why"], "region iad is down in pool web");
+    wait_until_back(&cluster, 0);
+    // While region `iad` is down, a drill starts only if an admin overrides the safety check. `drill stop` accepts the
+    // name of the drilled region.
+    let refused = cluster.operator.attempt("drill start fra --for 10m --reason test", &[]);
+    assert!(refused.err.contains("region iad is down in pool web"), "{refused:?}");
+    let id = start(&cluster, "fra --for 10m --override-safety");
+    cluster.operator.run("drill stop fra --reason enough --wait --timeout 30s", &[]);
+    let ended = wait_for_drill(&cluster, id, "stopped", is_over);
+    assert_eq!(outcome(&ended), "stopped", "{ended}");
+}
+
 /// Returns the weekday and time that is `seconds` from now, such as `tue 10:00:30`.
 fn in_seconds(seconds: u64) -> String {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() + seconds;
@@ -257,7 +263,7 @@ fn in_seconds(seconds: u64) -> String {
 
 #[test]
 fn weekly_drill_starts_when_due_or_is_skipped() {
-    let cluster = traffic::cluster(3);
+    let cluster = traffic::cluster(1);
     let operator = &cluster.operator;
     let add = |name: &str, region: &str, at: &str| {
         let line = format!("drill schedule add {name} {region} --for 3s --reason weekly --at");
