@@ -1,7 +1,7 @@
 //! Tests that the nodes probe new endpoints before a configuration takes effect.
 
 use crate::traffic;
-use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::cluster::Cluster;
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::{loopback, wait};
@@ -53,22 +53,23 @@ fn dead_endpoints_are_refused_or_never_served() {
 }
 
 #[test]
-fn first_apply_is_committed_with_its_results() {
-    let (cluster, servers) =
-        (Cluster::form(&Setup { nodes: 1, ..Setup::default() }), traffic::servers());
-    cluster.apply(&traffic::file(&servers));
+fn applies_wait_only_for_their_own_probes() {
+    let (cluster, servers) = traffic::probed(1);
+    first_apply_is_committed_with_its_results(&cluster);
+    slow_probes_delay_no_other_change(&cluster, &servers);
+}
+
+fn first_apply_is_committed_with_its_results(cluster: &Cluster) {
     let status = cluster.operator.json("status");
     assert!(list(&status["regions"]).iter().all(|region| region["state"] == "up"), "{status}");
 }
 
-#[test]
-fn slow_probes_delay_no_other_change() {
-    let (cluster, servers) = traffic::probed(1);
+fn slow_probes_delay_no_other_change(cluster: &Cluster, servers: &[Endpoint]) {
     let operator = &cluster.operator;
     // The listener accepts connections but never responds.
     let silent = TcpListener::bind((loopback::fresh(), 0)).unwrap();
     let address = silent.local_addr().unwrap().to_string();
-    let good = traffic::file(&servers);
+    let good = traffic::file(servers);
     let slow = good.replace(&servers[2].address().to_string(), &address);
     let file = cluster.write("slow.toml", slow);
     std::thread::scope(|scope| {

@@ -151,39 +151,16 @@ fn knsupdate_works_with_imported_knot_key() {
 }
 
 #[test]
-fn updates_and_keys_can_be_undone() {
+fn records_zones_and_keys_are_changed_independently() {
     let cluster = traffic::cluster(1);
-    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
-    let undo = |change: &str| {
-        let history = operator.json("history");
-        let revision = find(&history["changes"], "change", change)["revision"].as_str().unwrap();
-        operator.attempt("undo --yes --wait", &[revision])
-    };
-    let key = Key::add(&cluster, "vendor", "--zone shop.example");
-    let set = |text: &str| {
-        let edits = ["v 0 ANY TXT", &format!("v 60 IN TXT {text}")];
-        Message::update("shop.example", &[], &edits).sign(&key).over_tcp(node).code
-    };
-    assert_eq!([set("one"), set("two")], ["NOERROR"; 2]);
-    assert_eq!(undo("set v.shop.example. TXT").code, 0);
-    assert_eq!(Query::new("v.shop.example.", "TXT").ask(node).data(), ["one"]);
-
-    Key::add(&cluster, "vendor", "--zone shop.example --type A");
-    assert_eq!((set("replaced"), undo("key vendor.").code, set("back")), ("NOTAUTH", 0, "NOERROR"));
-    operator.run("key remove vendor", &[]);
-    assert_eq!((set("gone"), undo("remove key vendor.").code, set("x")), ("NOTAUTH", 0, "NOERROR"));
-
-    operator.run("key remove vendor", &[]);
-    operator.run("cluster rotate-key --reason INC-9", &[]);
-    let new = operator.context().with_file_name("cluster.key");
-    std::fs::copy(new, cluster.nodes[0].directory.join("cluster.key")).unwrap();
-    let refused = undo("remove key vendor.");
-    assert!(refused.code == 1 && refused.err.contains("earlier cluster.key"), "{refused:?}");
+    // This step counts all dynamic records, so it comes first.
+    dynamic_records_are_set_undone_and_yield_to_file(&cluster);
+    team_applies_only_its_own_zone(&cluster);
+    // This step replaces the cluster key, so it comes last.
+    updates_and_keys_can_be_undone(&cluster);
 }
 
-#[test]
-fn dynamic_records_are_set_undone_and_yield_to_file() {
-    let cluster = traffic::cluster(1);
+fn dynamic_records_are_set_undone_and_yield_to_file(cluster: &Cluster) {
     let text = Query::new("shop.example.", "TXT");
     cluster.operator.run("record set @ TXT --wait", &["v=spf1 -all"]);
     cluster.wait_for_answer(&[0], &text, |answer| answer.data() == ["v=spf1 -all"]);
@@ -214,6 +191,60 @@ fn dynamic_records_are_set_undone_and_yield_to_file() {
         export.contains("-all\" ; not served: the TXT records of shop.example. are"),
         "{export}"
     );
+}
+
+fn team_applies_only_its_own_zone(cluster: &Cluster) {
+    let mut own = TrafficFile::default();
+    own.zone("team.example")
+        .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+    let zone = own.finish();
+    cluster.apply(&(traffic::file(&[]) + &zone));
+    let dir = cluster.directory().join("team");
+    let out = dir.to_str().unwrap();
+    cluster.operator.run("token add team --role operator --zone team.example --out", &[out]);
+    let team = Operator::new(&dir.join("ctl.toml"));
+    let mut own = TrafficFile::extending(zone);
+    own.name("www.team.example", "web");
+    let file = cluster.write("team.toml", own.finish());
+    team.run("apply --yes --wait --zone team.example -f", &[&file]);
+    cluster.wait_for_answer(&[0], &Query::new("www.team.example.", "A"), |r| r.data().len() == 1);
+    cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(0));
+    let refused = team.attempt("apply --yes --zone shop.example -f", &[&file]);
+    assert!(
+        refused.code == 2 && refused.err.contains("this file is for the zone shop"),
+        "{refused:?}"
+    );
+    let refused = team.attempt("apply --yes -f", &[&file]);
+    assert_ne!(refused.code, 0, "{refused:?}");
+}
+
+fn updates_and_keys_can_be_undone(cluster: &Cluster) {
+    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
+    let undo = |change: &str| {
+        let history = operator.json("history");
+        let revision = find(&history["changes"], "change", change)["revision"].as_str().unwrap();
+        operator.attempt("undo --yes --wait", &[revision])
+    };
+    let key = Key::add(cluster, "vendor", "--zone shop.example");
+    let set = |text: &str| {
+        let edits = ["v 0 ANY TXT", &format!("v 60 IN TXT {text}")];
+        Message::update("shop.example", &[], &edits).sign(&key).over_tcp(node).code
+    };
+    assert_eq!([set("one"), set("two")], ["NOERROR"; 2]);
+    assert_eq!(undo("set v.shop.example. TXT").code, 0);
+    assert_eq!(Query::new("v.shop.example.", "TXT").ask(node).data(), ["one"]);
+
+    Key::add(cluster, "vendor", "--zone shop.example --type A");
+    assert_eq!((set("replaced"), undo("key vendor.").code, set("back")), ("NOTAUTH", 0, "NOERROR"));
+    operator.run("key remove vendor", &[]);
+    assert_eq!((set("gone"), undo("remove key vendor.").code, set("x")), ("NOTAUTH", 0, "NOERROR"));
+
+    operator.run("key remove vendor", &[]);
+    operator.run("cluster rotate-key --reason INC-9", &[]);
+    let new = operator.context().with_file_name("cluster.key");
+    std::fs::copy(new, cluster.nodes[0].directory.join("cluster.key")).unwrap();
+    let refused = undo("remove key vendor.");
+    assert!(refused.code == 1 && refused.err.contains("earlier cluster.key"), "{refused:?}");
 }
 
 #[test]
@@ -251,31 +282,4 @@ fn tsig_key_transfers_large_zone_and_signs_queries() {
     let answer = dig(&changes, "shop.example TXT");
     let is_signed = answer.contains("TSIG PSEUDOSECTION") && !answer.contains("rror verifying");
     assert!(is_signed && answer.contains("\"single\""), "{answer}");
-}
-
-#[test]
-fn team_applies_only_its_own_zone() {
-    let cluster = traffic::cluster(1);
-    let mut own = TrafficFile::default();
-    own.zone("team.example")
-        .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
-    let zone = own.finish();
-    cluster.apply(&(traffic::file(&[]) + &zone));
-    let dir = cluster.directory().join("team");
-    let out = dir.to_str().unwrap();
-    cluster.operator.run("token add team --role operator --zone team.example --out", &[out]);
-    let team = Operator::new(&dir.join("ctl.toml"));
-    let mut own = TrafficFile::extending(zone);
-    own.name("www.team.example", "web");
-    let file = cluster.write("team.toml", own.finish());
-    team.run("apply --yes --wait --zone team.example -f", &[&file]);
-    cluster.wait_for_answer(&[0], &Query::new("www.team.example.", "A"), |r| r.data().len() == 1);
-    cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(0));
-    let refused = team.attempt("apply --yes --zone shop.example -f", &[&file]);
-    assert!(
-        refused.code == 2 && refused.err.contains("this file is for the zone shop"),
-        "{refused:?}"
-    );
-    let refused = team.attempt("apply --yes -f", &[&file]);
-    assert_ne!(refused.code, 0, "{refused:?}");
 }
