@@ -197,11 +197,12 @@ fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
 #[test]
 fn released_clusters_reopen_with_all_data() {
     // Test the releases sequentially, because they use the same addresses.
-    RELEASES.iter().for_each(check_release);
-    generation_15::check_outage(&unpack(&RELEASES[3]).path().join("outage"));
+    let directories = RELEASES.each_ref().map(check_release);
+    generation_15::check_outage(&directories[3].path().join("outage"));
 }
 
-fn check_release(release: &Release) {
+/// Unpacks, starts, checks and stops the stored cluster of a release. Returns the unpacked files.
+fn check_release(release: &Release) -> TempDir {
     let dir = unpack(release);
     let snapshot = assert_state_round_trips(dir.path(), release.snapshot);
     if UdpSocket::bind("127.0.0.11:53").is_err() {
@@ -258,6 +259,7 @@ fn check_release(release: &Release) {
     for mut node in nodes {
         assert_eq!(node.stop(), Some(0), "{}", node.log());
     }
+    dir
 }
 
 fn start(dir: &Path, nodes: [(&str, [u8; 4]); 4]) -> ([Node; 4], Operator) {
