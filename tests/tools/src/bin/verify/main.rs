@@ -28,7 +28,9 @@ use steps::{
 
 /// Checks the project, and prints the duration of each step. It does not modify the source tree.
 ///
-/// Without flags, it needs only Rust and a C compiler, and installs nothing.
+/// Without flags, it runs formatting, lints, all but the longest unit and property tests, the stored data of each
+/// release, the main end-to-end scenarios and a few simulation seeds. It then needs only Rust and a C compiler, and
+/// installs nothing.
 #[derive(Parser)]
 #[command(name = "cargo verify")]
 struct Arguments {
@@ -38,7 +40,7 @@ struct Arguments {
     /// Run only the checks that every change needs: formatting, lints and unit tests.
     #[arg(long, conflicts_with = "fix")]
     quick: bool,
-    /// Run every test, as CI does, and fail if one is skipped. This needs root, and installs other software.
+    /// Run the tests of CI, and fail if one is skipped. This needs root, and installs other software.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     full: bool,
     /// Do not install anything.
