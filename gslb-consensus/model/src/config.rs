@@ -40,6 +40,11 @@ impl Config {
         self.pools.values().flat_map(|pool| pool.endpoints.iter().map(move |e| (pool, e)))
     }
 
+    /// Returns the endpoints whose target or probe address is a host name, in the order of [`Self::endpoints`].
+    pub fn endpoints_with_host_names(&self) -> impl Iterator<Item = (&Arc<Pool>, &Endpoint)> {
+        self.pools.index().with_host_names()
+    }
+
     /// Returns the per-region records of all steered names, with their record types.
     pub fn region_records(&self) -> impl Iterator<Item = (&Arc<SteeredName>, u16, &RecordData)> {
         let names = self.names.values().filter(|name| !name.records.is_empty());

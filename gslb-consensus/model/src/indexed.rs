@@ -90,6 +90,8 @@ pub struct EndpointIndex {
     /// Positions, hashed by the ID of their endpoint. A map with the IDs as keys would be three times as large.
     positions: HashTable<Position>,
     hasher: RandomState,
+    /// The endpoints with a host name. Each change looks for them many times, and most configurations have few.
+    with_host_names: Vec<Position>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -114,6 +116,10 @@ impl EndpointIndex {
         let has_id = |position: &Position| position.id(&self.pools) == Some(id);
         self.positions.find(self.hasher.hash_one(id), has_id)?.resolve(&self.pools)
     }
+
+    pub(crate) fn with_host_names(&self) -> impl Iterator<Item = (&Arc<Pool>, &Endpoint)> {
+        self.with_host_names.iter().filter_map(|position| position.resolve(&self.pools))
+    }
 }
 
 impl Index<PoolId, Pool> for EndpointIndex {
@@ -122,15 +128,17 @@ impl Index<PoolId, Pool> for EndpointIndex {
         let count = pools.iter().map(|pool| pool.endpoints.len()).sum();
         let (mut positions, hasher) = (HashTable::with_capacity(count), RandomState::new());
         let hash = |position: &Position| position.id(&pools).map_or(0, |id| hasher.hash_one(id));
+        let mut with_host_names = Vec::new();
         for (pool, declared) in (0..).zip(&pools) {
-            for (endpoint, Endpoint { id, .. }) in (0..).zip(&declared.endpoints) {
+            for (endpoint, settings @ Endpoint { id, .. }) in (0..).zip(&declared.endpoints) {
                 // Before validation, an ID may occur twice. The last endpoint with the ID wins.
                 let has_id = |position: &Position| position.id(&pools) == Some(id);
                 let position = Position { pool, endpoint };
                 positions.entry(hash(&position), has_id, hash).insert(position);
+                with_host_names.extend(settings.has_host_name().then_some(position));
             }
         }
-        Self { pools, positions, hasher }
+        Self { pools, positions, hasher, with_host_names }
     }
 }
 

@@ -99,11 +99,7 @@ struct NewNames {
 
 impl NewNames {
     fn find(before: &State, next: &Arc<Config>) -> Self {
-        let is_alias = |endpoint: &Endpoint| {
-            matches!(endpoint.target, Target::Alias(_))
-                || matches!(endpoint.probe_target(), Target::Alias(_))
-        };
-        if !next.endpoints().any(|(_, endpoint)| is_alias(endpoint)) {
+        if next.endpoints_with_host_names().next().is_none() {
             return Self::default();
         }
         let after = before.with_hosts_of(next);

@@ -13,7 +13,7 @@ const SEPARATORS: &[u8] = b" \t\r\n,;:/@\"";
 /// Reports aliases that are not host names, point back to their own pool, or would bypass a fence.
 pub(super) fn check_aliases(config: &Config, errors: &mut Faults) {
     let resolved = config.pools_answered_with_addresses();
-    for (pool, endpoint) in config.endpoints() {
+    for (pool, endpoint) in config.endpoints_with_host_names() {
         let Target::Alias(alias) = &endpoint.target else { continue };
         let is_self_alias = || config.names.get(alias).is_some_and(|name| name.uses_pool(&pool.id));
         let message = if alias.depth() == 0 || has_separator(alias) {

@@ -11,8 +11,7 @@ pub(super) fn warnings(config: &Config) -> Vec<Fault> {
     for pool in config.pools.values() {
         let mut seen = BTreeMap::new();
         for endpoint in &pool.endpoints {
-            let (target, probe) = (endpoint.target.to_string(), &endpoint.probe);
-            let key = (&endpoint.region, target, probe.as_ref().map(ToString::to_string));
+            let key = (&endpoint.region, &endpoint.target, &endpoint.probe);
             if let Some(first) = seen.get(&key) {
                 let message = format!(
                     "{} has the same address as {first}, which clients get only once: is it a copy?",

@@ -85,9 +85,15 @@ impl Endpoint {
             None => self.target.clone(),
         }
     }
+
+    /// Returns whether the target or the probe address is a host name.
+    pub fn has_host_name(&self) -> bool {
+        matches!(self.target, Target::Alias(_))
+            || matches!(self.probe, Some(ProbeAddress { address: ProbeHost::Name(_), .. }))
+    }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProbeAddress {
     pub address: ProbeHost,
@@ -96,7 +102,7 @@ pub struct ProbeAddress {
 }
 
 /// The host to probe. Older versions store an `IpAddr` here, so an address is serialized exactly like an `IpAddr`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ProbeHost {
     Address(IpAddr),
     Name(DnsName),

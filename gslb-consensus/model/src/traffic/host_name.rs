@@ -59,15 +59,19 @@ impl Config {
     }
 
     /// Returns the steered names whose aliases are resolved to addresses.
-    pub fn resolved_names(&self) -> Vec<&SteeredName> {
-        // Scan each pool once, because thousands of names may share one large pool.
-        let pools = self.pools.iter().map(|(id, pool)| (id, pool.families(None)));
-        let targets: BTreeMap<_, Families> = pools.collect();
-        if !targets.values().any(|all| all.alias) {
+    pub fn resolved_names<'c>(&'c self) -> Vec<&'c SteeredName> {
+        let with_hosts = BTreeSet::from_iter(self.endpoints_with_host_names().map(|it| &it.0.id));
+        if with_hosts.is_empty() {
             return Vec::new();
         }
-        let is_resolved = |name: &&SteeredName| {
-            self.flattens(name, name.pool_ids().filter_map(|id| targets.get(id).copied()).sum())
+        // Scan each pool once, because thousands of names may share one large pool.
+        let mut scanned = BTreeMap::new();
+        let mut targets = |id: &'c PoolId| {
+            *scanned.entry(id).or_insert_with(|| self.pools.get(id).map(|pool| pool.families(None)))
+        };
+        let is_resolved = |&name: &&'c SteeredName| {
+            name.pool_ids().any(|id| with_hosts.contains(id))
+                && self.flattens(name, name.pool_ids().filter_map(&mut targets).sum())
         };
         self.names.values().map(AsRef::as_ref).filter(is_resolved).collect()
     }
@@ -88,7 +92,7 @@ impl Config {
         let answered: BTreeSet<_> =
             self.resolved_names().into_iter().flat_map(SteeredName::pool_ids).collect();
         let mut found = Vec::new();
-        for (pool, endpoint) in self.endpoints() {
+        for (pool, endpoint) in self.endpoints_with_host_names() {
             if let Target::Alias(host) = &endpoint.target
                 && answered.contains(&pool.id)
             {

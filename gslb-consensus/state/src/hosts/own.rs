@@ -71,7 +71,8 @@ impl State {
             config.names.contains_key(host)
                 || config.zone_of(host).is_some_and(|zone| !zone.is_secondary())
         };
-        for (_, endpoint) in config.endpoints() {
+        let held = self.previous_targets.keys().filter_map(|id| config.endpoint(id));
+        for (_, endpoint) in config.endpoints_with_host_names().chain(held) {
             let endpoints = [endpoint, &self.followed(endpoint)];
             for target in endpoints.iter().flat_map(|it| [it.target.clone(), it.probe_target()]) {
                 if let Target::Alias(host) = target

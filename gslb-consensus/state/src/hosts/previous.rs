@@ -135,7 +135,7 @@ impl NewHosts {
         if self.forces_cnames || (self.missing.is_empty() && before.previous_targets.is_empty()) {
             return unresolved;
         }
-        for (_, endpoint) in config.endpoints() {
+        for (_, endpoint) in config.endpoints_with_host_names() {
             let Target::Alias(host) = &endpoint.target else { continue };
             let Some(name) = state.foreign_name(host) else { continue };
             let previous = before.previous_targets.get(&endpoint.id);

@@ -31,7 +31,7 @@ pub(super) struct Chains<'s> {
 impl<'s> Chains<'s> {
     pub(super) fn new(state: &'s State) -> Self {
         let (config, mut chains) = (&*state.config, Self::default());
-        for (pool, endpoint) in config.endpoints() {
+        for (pool, endpoint) in config.endpoints_with_host_names() {
             if let Target::Alias(target) = &endpoint.target
                 && let Some(inner) = steered_name_at(state, target)
             {
