@@ -118,7 +118,9 @@ impl StateMachine {
             _ => proposal.0.len(),
         };
         let prepared = match &envelope.proposal.command {
-            Command::PutStaged(_) | Command::Revert(_) => self.view.set_prepared(None),
+            Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => {
+                self.view.set_prepared(None)
+            }
             _ => None,
         };
         let began = tokio::time::Instant::now();

@@ -330,7 +330,17 @@ impl Core {
         let state = self.view.state();
         let command = &envelope.proposal.command;
         let is_large = needs_trial(command) || matches!(command, Command::PutTransfer(_));
-        let check = move || gate(&state, &envelope.proposal).map(|()| envelope);
+        let (is_direct, view) = (matches!(command, Command::PutConfig(_)), Arc::clone(&self.view));
+        let check = move || {
+            // Merge an owner's objects once. `apply` then gets the very configuration that the gate has compiled.
+            let Some(prepared) = is_direct.then(|| state.prepare(&envelope.proposal)).flatten()
+            else {
+                return gate(&state, &envelope.proposal).map(|()| envelope);
+            };
+            gate(&state, prepared.direct_change())?;
+            view.set_prepared(Some(prepared));
+            Ok(envelope)
+        };
         let checked = match is_large {
             true => in_low_priority(check).await,
             false => tokio::task::spawn_blocking(check).await.map_err(io::Error::other),

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::raft::test_cluster::{TestCluster, until, write};
+use crate::raft::test_cluster::{TestCluster, until, wait_for_index, wait_until_founded, write};
 use crate::raft::*;
 use gslb_state::command::{PassTime, PutConfig};
-use gslb_state::{Command, RefusalCode, Reply};
+use gslb_state::{Command, Proposal, RefusalCode, Reply};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn retry_of_applied_command_returns_original_reply() {
@@ -59,6 +59,30 @@ async fn commands_commit_during_config_trial() {
         panic!("{replies:?}")
     };
     assert!(first < second);
+    one.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_applies_the_app_configuration_that_its_gate_compiled() {
+    let lab = TestCluster::new();
+    let (seen, checked) = std::sync::mpsc::channel();
+    let gate: Gate = Arc::new(move |state, proposal| {
+        if proposal.details.app.is_some() {
+            seen.send(state.dry_run(proposal)?.config).unwrap();
+        }
+        Ok(())
+    });
+    let one = lab.start_with(1, Some(gate)).unwrap();
+    wait_until_founded(&one).await;
+    let text = r#"monitors = [{ id = "ping", kind = "tcp", port = 80 }]"#;
+    let own = gslb_model::document::read_new(text, None, &|_| Err(String::new())).unwrap().config;
+    let mut proposal = Proposal::from(Command::PutConfig(PutConfig::new(Arc::new(own))));
+    proposal.details.app = Some("shop".parse().unwrap());
+    let reply = one.propose(proposal, Origin::new("ann")).await.unwrap();
+    assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+    wait_for_index(&one, write(&one).await).await;
+    assert!(Arc::ptr_eq(&checked.try_recv().unwrap(), &one.state().config));
+    assert!(one.core.view.set_prepared(None).is_none(), "the preparation was not freed");
     one.shutdown().await;
 }
 

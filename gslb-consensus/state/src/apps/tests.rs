@@ -5,7 +5,8 @@ use crate::command::{PutConfig, StageChunk};
 use crate::drill::StartDrill;
 use crate::history::{ConfirmConfig, Revert, RevertTarget, Rollback};
 use crate::{
-    Command, Generation, Grant, Proof, Proposal, RefusalCode, Reply, Revision, Role, State,
+    Command, Envelope, Generation, Grant, Proof, Proposal, RefusalCode, Reply, Revision, Role,
+    State,
 };
 use gslb_model::apps::Owners;
 use gslb_model::document::{Base, Extent, read_into};
@@ -141,6 +142,36 @@ fn owners_change_their_objects_without_conflicts() {
     );
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     assert!(bench.state.lowered_to(Generation::FIFTEENTH).is_err());
+}
+
+/// Only the leader prepares an app's change, so any effect of the preparation would make the members diverge.
+#[test]
+fn prepared_change_has_the_same_result_after_any_other_command() {
+    let main = |host| Proposal::from(put(&[MAIN, &service("web", host)].concat()));
+    let commands = [
+        put_app("shop", &service("shop", 2)),
+        unconfirmed(put_app("pay", &service("pay", 1))),
+        unconfirmed(put_app("pay", &service("pay", 2))),
+        adopting(put_app("web", &service("web", 1))),
+        adopting(put_app("new", &service("pay", 1))),
+        unconfirmed(main(1)),
+        main(2),
+        drain(region("fra")).into(),
+    ];
+    let mut used = 0;
+    for (proposal, earlier) in commands.iter().flat_map(|a| commands.iter().map(move |b| (a, b))) {
+        let mut bench = cluster();
+        let prepared = bench.state.prepare(proposal);
+        bench.send(earlier.clone());
+        let (index, mut leader) = (bench.state.index + 1, bench.state.clone());
+        let (actor, stamp_ms, proposal) = ("ann".to_owned(), leader.time_ms, proposal.clone());
+        let envelope = Envelope { client: 8, seq: 1, actor, caller: None, stamp_ms, proposal };
+        used += prepared.iter().filter_map(|it| it.resolved(&leader, &envelope.proposal)).count();
+        let reply = leader.apply_prepared(index, &envelope, prepared.as_ref());
+        assert_eq!(reply, bench.state.apply(index, &envelope), "after {earlier:?}");
+        assert_eq!(leader, bench.state, "after {earlier:?}");
+    }
+    assert!(used > 0, "no preparation stayed valid");
 }
 
 #[test]

@@ -6,8 +6,9 @@
 
 use super::changed_objects::{ChangedObject, changed_objects};
 use super::serials::zones_with_other_names;
-use crate::history::{AppliedConfigs, ReverseDelta};
-use crate::{Command, Proposal, Revision, State};
+use crate::apps::Apps;
+use crate::history::{AppliedConfigs, PendingRollback, ReverseDelta};
+use crate::{Command, Proposal, Reply, Revision, State};
 use gslb_model::{Config, DnsName, Fault, check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +25,7 @@ pub struct Replacement {
     pub(crate) reverse: Option<ReverseDelta>,
     /// The zones that gain or lose steered names.
     pub(super) zones_with_other_names: BTreeSet<DnsName>,
-    /// The changed objects. Only [`State::prepare`] computes them in advance.
+    /// The changed objects. Only [`State::resolved_and_checked`] computes them in advance.
     pub(super) objects: Option<Vec<ChangedObject>>,
 }
 
@@ -51,17 +52,24 @@ impl Replacement {
     }
 }
 
-/// A staged configuration or a rollback that is ready to be applied.
+/// A staged configuration, a rollback or one owner's objects, ready to be applied.
 #[derive(Debug)]
 pub struct PreparedConfig {
     proposal: Proposal,
     /// The revision of the configuration that it replaces.
     base: Revision,
     applied: Arc<AppliedConfigs>,
+    apps: Arc<Apps>,
+    pending_rollback: Option<Arc<PendingRollback>>,
     resolved: Proposal,
 }
 
 impl PreparedConfig {
+    /// Returns the equivalent direct change in the state for which it was prepared.
+    pub fn direct_change(&self) -> &Proposal {
+        &self.resolved
+    }
+
     /// Returns the result of [`State::resolved`] if it was prepared for this proposal and is still valid.
     pub(crate) fn resolved(&self, state: &State, proposal: &Proposal) -> Option<Proposal> {
         let has_chunks = match &proposal.command {
@@ -71,6 +79,8 @@ impl PreparedConfig {
         let is_valid = self.proposal == *proposal
             && self.base == state.config_revision()
             && Arc::ptr_eq(&self.applied, &state.applied)
+            && Arc::ptr_eq(&self.apps, &state.apps)
+            && self.pending_rollback == state.pending_rollback
             && has_chunks;
         is_valid.then(|| self.resolved.clone())
     }
@@ -79,17 +89,31 @@ impl PreparedConfig {
 impl State {
     /// Prepares a proposal for [`State::apply_prepared`]. Returns `None` unless it resolves to a configuration.
     pub fn prepare(&self, proposal: &Proposal) -> Option<PreparedConfig> {
-        let mut resolved = self.resolved(proposal).ok()??;
-        let Command::PutConfig(put) = &mut resolved.command else { return None };
-        let mut replacement = Replacement::new(&self.config, &put.config);
-        replacement.objects = Some(changed_objects(&self.config, &replacement.next));
-        // The indexes are built lazily, so build them now instead of during `apply`.
-        replacement.next.pools.index();
-        replacement.next.names.index();
-        put.config = Arc::clone(&replacement.next);
-        put.prepared = Some(Arc::new(replacement));
-        let (base, applied) = (self.config_revision(), Arc::clone(&self.applied));
-        Some(PreparedConfig { proposal: proposal.clone(), base, applied, resolved })
+        let resolved = self.resolved_and_checked(proposal).ok()??;
+        matches!(resolved.command, Command::PutConfig(_)).then(|| PreparedConfig {
+            proposal: proposal.clone(),
+            base: self.config_revision(),
+            applied: Arc::clone(&self.applied),
+            apps: Arc::clone(&self.apps),
+            pending_rollback: self.pending_rollback.clone(),
+            resolved,
+        })
+    }
+
+    /// Returns the same change as [`State::resolved`]. A configuration comes with its [`Replacement`], so that all uses
+    /// of the change share one copy of the configuration and its indexes.
+    pub fn resolved_and_checked(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
+        let mut resolved = self.resolved(proposal)?;
+        if let Some(Proposal { command: Command::PutConfig(put), .. }) = &mut resolved {
+            let mut replacement = Replacement::new(&self.config, &put.config);
+            replacement.objects = Some(changed_objects(&self.config, &replacement.next));
+            // The indexes are built lazily, so build them now instead of during `apply`.
+            replacement.next.pools.index();
+            replacement.next.names.index();
+            put.config = Arc::clone(&replacement.next);
+            put.prepared = Some(Arc::new(replacement));
+        }
+        Ok(resolved)
     }
 
     /// Returns the log index of the last configuration change, with the current history number. The index alone does

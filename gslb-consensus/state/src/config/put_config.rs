@@ -29,7 +29,7 @@ pub struct PutConfig {
     /// [`crate::Revert`] instead of this command.
     #[serde(skip)]
     pub past: Option<RevertTarget>,
-    /// The result of [`State::prepare`], if this node has computed it in advance.
+    /// The result of [`State::resolved_and_checked`], if this node has computed it in advance.
     #[serde(skip)]
     pub prepared: Option<Arc<Replacement>>,
     /// Set once `config` has been merged with the objects of other owners. The log holds only one owner's objects.

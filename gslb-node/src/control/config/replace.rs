@@ -151,8 +151,9 @@ async fn open_case(
     (case.params, case.report.notes) = (params.clone(), notes);
     // Rolling back to an old revision is slow, so use the blocking pool.
     let (state, proposal) = (Arc::clone(&before), case.proposal.clone());
-    if let Some(resolved) =
-        spawn_blocking(move || state.resolved(&proposal)).await.map_err(ApiError::internal)??
+    if let Some(resolved) = spawn_blocking(move || state.resolved_and_checked(&proposal))
+        .await
+        .map_err(ApiError::internal)??
     {
         case.command = resolved.command;
     }
