@@ -106,7 +106,8 @@ generations! {
         Apps: "Teams can own monitors, pools, policies and names as apps, with their own rights and history.",
         SeveralPools: "A name can have several pools, and `gslbctl shift` moves traffic between them.",
         FamilyFailover: "While a name has a healthy IPv4 answer, AAAA queries get NODATA instead of a failed address. \
-            Under manual failback, AAAA queries stay in the tier of A queries.",
+            Under manual failback, AAAA queries stay in the tier of A queries, and a region that loses only IPv4 \
+            awaits failback.",
         StackedOverrides: "A drain or `force down` no longer replaces that of another author. The target stays out \
             until the last one ends.",
         Webhooks: "Webhooks can announce incidents.",

@@ -7,6 +7,7 @@ use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_model::Pool;
 use gslb_state::{Feature, State, Subject};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Delay before an expiry counts, so that observers whose clocks are slightly behind agree.
@@ -104,16 +105,50 @@ impl Isolation {
             }
         }
         let served = self.served(&verdicts);
+        let mut switching = BTreeSet::new();
         for pool in state.config.pools.values().filter(|pool| self.leaves_to_majority(pool)) {
-            let [before, after] = [state, &served].map(|state| state.regions_in(pool));
-            for endpoint in &pool.endpoints {
-                let [was_up, is_up] =
-                    [&before, &after].map(|all| all.get(&endpoint.region).map(|it| it.is_up()));
-                if was_up != is_up {
-                    verdicts.remove(&Subject::from(&endpoint.id));
-                }
-            }
+            let mut regions = pool.regions();
+            regions.retain(|id| state.can_be_active(pool, id) != served.can_be_active(pool, id));
+            let here = pool.endpoints.iter().filter(|it| regions.contains(&it.region));
+            switching.extend(here.map(|it| &it.id));
         }
+        verdicts.retain(|subject, _| !switching.contains(&subject.endpoint));
         verdicts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::probe::parse_config;
+    use gslb_state::Generation;
+    use gslb_test_traffic::TrafficFile;
+
+    #[test]
+    fn own_ipv4_verdict_does_not_switch_a_site_against_the_majority() {
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "push");
+        file.pool("web").monitor("m");
+        file.endpoint("f4", "fra").address("192.0.2.1");
+        file.endpoint("f6", "fra").address("2001:db8::1");
+        file.endpoint("i4", "iad").address("192.0.2.2");
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad"]).string("resume", "manual");
+        file.name("www.a.example", "web").policy("order");
+        let config = parse_config(&file.finish());
+        let state = Arc::new(State { config, generation: Generation::NEWEST, ..State::default() });
+        for (failed, survives_site_loss, applies) in
+            [("f4", true, false), ("f6", true, true), ("f4", false, true)]
+        {
+            let subject = |id: &str| Subject { endpoint: id.parse().unwrap(), address: None };
+            let own = ["f4", "f6", "i4"].map(|id| (subject(id), id != failed)).into();
+            let state = Arc::clone(&state);
+            let node = Isolation { state, now_ms: 0, survives_site_loss, hears_leader: false };
+            let permitted = node.permitted(own, false);
+            assert_eq!(permitted.contains_key(&subject(failed)), applies, "{failed}");
+        }
     }
 }

@@ -53,12 +53,12 @@ impl State {
 
     /// Drops the health of addresses that are no longer probed, and adds the new addresses of known host names.
     pub(crate) fn reconcile_addresses(&mut self) {
-        let probed = self.probed_addresses();
+        let (probed, mut changed) = (self.probed_addresses(), BTreeSet::new());
         for (id, known) in Arc::clone(&self.address_health).iter() {
             let is_same_target = self.probed_target(id).as_ref() == Some(&known.target);
             let Some(addresses) = probed.get(id).filter(|_| is_same_target) else {
                 Arc::make_mut(&mut self.address_health).remove(id);
-                self.update_exclusions(id);
+                changed.insert(id.clone());
                 continue;
             };
             let addresses: BTreeSet<&IpAddr> = addresses.iter().collect();
@@ -77,7 +77,9 @@ impl State {
                     host.addresses.entry(*address).or_insert_with(|| new.clone());
                 }
             }
-            self.update_exclusions(id);
+            changed.insert(id.clone());
         }
+        changed.iter().for_each(|id| self.update_exclusions(id));
+        self.update_failback_by_addresses(&changed);
     }
 }

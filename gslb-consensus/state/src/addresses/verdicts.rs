@@ -93,6 +93,26 @@ impl State {
         self.recompute_addresses(&touched);
     }
 
+    /// Gives addresses that were served in `before` the verdict `Up`, until their own probes decide. Returns those of
+    /// `addresses` that are probed individually.
+    pub(crate) fn presume_up(
+        &mut self,
+        before: &Self,
+        mut addresses: Vec<(EndpointId, IpAddr)>,
+    ) -> Vec<(EndpointId, IpAddr)> {
+        let (endpoints, mut tracked) =
+            (addresses.iter().map(|(id, _)| id.clone()).collect(), before.clone());
+        tracked.track_addresses(&endpoints);
+        self.address_health = tracked.address_health;
+        addresses.retain(|(id, address)| {
+            let host = Arc::make_mut(&mut self.address_health).get_mut(id);
+            let health = host.and_then(|host| host.addresses.get_mut(address));
+            health.map(|health| health.verdict = AddressVerdict::Up).is_some()
+        });
+        endpoints.iter().for_each(|id| self.update_exclusions(id));
+        addresses
+    }
+
     /// Creates the health of the endpoints whose addresses get their first vote.
     fn track_addresses(&mut self, endpoints: &BTreeSet<EndpointId>) {
         let new = {
@@ -127,6 +147,7 @@ impl State {
                 self.update_exclusions(id);
             }
         }
+        self.update_failback_by_addresses(touched);
     }
 
     fn recomputed(

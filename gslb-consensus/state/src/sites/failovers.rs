@@ -100,15 +100,14 @@ impl State {
     /// region counts too, because a failure that coincides with the loss of the quorum is not planned.
     pub fn awaiting_with(&self, own: &BTreeMap<Subject, bool>) -> Arc<AwaitingFailback> {
         let mut after = self.clone();
+        let judged = BTreeSet::from_iter(own.keys().map(|subject| &subject.endpoint));
         for pool in self.config.pools.values().filter(|pool| self.has_manual_failback(&pool.id)) {
             let verdicts = pool
                 .endpoints
                 .iter()
                 .filter_map(|it| Some((&it.region, *own.get(&Subject::from(&it.id))?)));
-            let dead = verdicts
-                .clone()
-                .filter(|(region, up)| !up && !self.region_in(pool, region).is_up());
-            if verdicts.count() > 0 {
+            let dead = verdicts.filter(|(region, up)| !up && !self.can_be_active(pool, region));
+            if pool.endpoints.iter().any(|it| judged.contains(&it.id)) {
                 after.update_failback_with(pool, &dead.map(|(region, _)| region).collect());
             }
         }

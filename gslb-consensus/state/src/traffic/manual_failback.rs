@@ -11,7 +11,7 @@
 //! or a drill takes out all other regions. It waits again once one of them returns.
 
 use crate::{EndpointState, Feature, State};
-use gslb_model::{Config, Endpoint, Failover, Pool, PoolId, RegionId};
+use gslb_model::{Config, Endpoint, EndpointId, Failover, Pool, PoolId, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -23,6 +23,50 @@ impl State {
     pub fn awaits_failback(&self, pool: &PoolId, region: &RegionId) -> bool {
         !self.awaiting_failback.is_empty()
             && self.awaiting_failback.contains_key(&(pool.clone(), region.clone()))
+    }
+
+    /// Returns whether a region can be the active one of a name with manual failback. The clients of both address
+    /// families leave a region whose IPv4 addresses are all out, if another region has a healthy one.
+    pub fn can_be_active(&self, pool: &Pool, region: &RegionId) -> bool {
+        let is_up = |region: &RegionId| self.region_in(pool, region).is_up();
+        let has_lost_ipv4 = || {
+            let here = pool.endpoints.iter().filter(|it| it.region == *region);
+            let best = here.filter_map(|it| self.ipv4_state(pool, it)).min();
+            best.is_some_and(|best| best != EndpointState::Up)
+                && pool.endpoints.iter().any(|it| {
+                    self.ipv4_state(pool, it) == Some(EndpointState::Up) && is_up(&it.region)
+                })
+        };
+        is_up(region) && !(self.has(Feature::FamilyFailover) && has_lost_ipv4())
+    }
+
+    /// Returns the best state of an endpoint's IPv4 addresses. Returns `None` if the endpoint has none, or if they are
+    /// behind a host name and are not probed individually.
+    fn ipv4_state(&self, pool: &Pool, endpoint: &Endpoint) -> Option<EndpointState> {
+        let state = self.endpoint_state(pool, endpoint).0;
+        if let Target::Address(address) = endpoint.target {
+            return address.is_ipv4().then_some(state);
+        }
+        let excluded = self.excluded_addresses.get(&endpoint.id);
+        let excluded = excluded.filter(|_| !self.is_forced_up(pool, endpoint));
+        let state_of = |address| match excluded.is_some_and(|all| all.contains_key(address)) {
+            true => state.max(EndpointState::Sick),
+            false => state,
+        };
+        let addresses = self.address_health.get(&endpoint.id)?.addresses.keys();
+        addresses.filter(|address| address.is_ipv4()).map(state_of).min()
+    }
+
+    /// Updates the failback state of the pools of `endpoints`, after the health of their addresses has changed.
+    pub(crate) fn update_failback_by_addresses(&mut self, endpoints: &BTreeSet<EndpointId>) {
+        if !self.has(Feature::FamilyFailover) {
+            return;
+        }
+        let config = Arc::clone(&self.config);
+        let pools = endpoints.iter().filter_map(|id| config.endpoint(id));
+        for pool in BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool))).values() {
+            self.update_failback_by_policies(pool);
+        }
     }
 
     /// Updates a pool's failback state after a health change. A region that is down is marked as awaiting failback if
@@ -101,8 +145,7 @@ impl State {
         let Some(at) = serving.or_else(|| self.first_up(pool, &tiers, |_| true)) else { return };
         let mut changes: Vec<(&RegionId, bool)> = Vec::new();
         if serving.is_none() && self.are_others_lost(pool) {
-            let up =
-                tiers.get(at).into_iter().flatten().filter(|id| self.region_in(pool, id).is_up());
+            let up = tiers.get(at).into_iter().flatten().filter(|id| self.can_be_active(pool, id));
             changes.extend(up.map(|region| (*region, false)));
         }
         let before = tiers.iter().take(at + 1).flatten().filter(|id| named.contains(*id));
@@ -134,7 +177,7 @@ impl State {
             let takes = |region: &&RegionId| {
                 is_eligible(region)
                     && self.share(pool, region) >= min_weight
-                    && self.region_in(pool, region).is_up()
+                    && self.can_be_active(pool, region)
             };
             tiers.iter().position(|tier| tier.iter().any(takes))
         };
@@ -156,13 +199,17 @@ impl State {
     fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         let is_sick = |endpoint: &Endpoint| {
-            (self.endpoint_state(pool, endpoint).0 == EndpointState::Sick
-                && !self.failed_while_out.contains(&endpoint.id))
+            let state = match self.has(Feature::FamilyFailover) {
+                true => self.ipv4_state(pool, endpoint),
+                false => None,
+            };
+            let state = state.unwrap_or_else(|| self.endpoint_state(pool, endpoint).0);
+            (state == EndpointState::Sick && !self.failed_while_out.contains(&endpoint.id))
                 || (self.has(Feature::RememberedFailovers)
                     && !self.health.is_up(&endpoint.id)
                     && self.has_lost_site_of(region))
         };
-        !self.region_in(pool, region).is_up() && here.any(is_sick)
+        !self.can_be_active(pool, region) && here.any(is_sick)
     }
 
     /// Cancels the failovers of a pool since `since_ms`, after the mass-failure brake has identified them as a false

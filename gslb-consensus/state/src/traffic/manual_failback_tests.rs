@@ -1,8 +1,14 @@
 //! Tests for which regions await a manual failback after each kind of change.
 
-use crate::bench::{Bench, clear, golden, put, record, region, set_override, weigh};
+use crate::addresses::{AddressReport, Exclusion, Subject};
+use crate::bench::{
+    Bench, clear, drain, endpoint, golden, put, record, region, set_override, weigh,
+};
+use crate::command::ReportProbes;
+use crate::hosts::PutHosts;
 use crate::{Command, Generation, OverrideKind, RefusalCode, Reply, Report, Resume};
 use gslb_test_traffic::TrafficFile;
+use std::sync::Arc;
 
 fn traffic_file() -> String {
     let mut file = TrafficFile::default();
@@ -333,4 +339,75 @@ fn the_bytes_of_the_command_are_golden() {
     let command = Command::Resume(resume);
     assert_eq!(command.generation(), Generation::SECOND);
     golden(command, 90, b"\x03fra\x01\x03web\x01x");
+}
+
+/// Returns a file whose pool `dual` has an IPv4 and an IPv6 address in `fra`, and an IPv4 address in `iad`.
+fn dual_stack(is_alias: bool) -> String {
+    let mut file = TrafficFile::extending(traffic_file());
+    file.pool("dual").monitor("m").string("brake", "off");
+    if is_alias {
+        file.endpoint("fa", "fra").alias("lb.example.net");
+    } else {
+        file.endpoint("f4", "fra").address("192.0.2.4");
+        file.endpoint("f6", "fra").address("2001:db8::4");
+    }
+    file.endpoint("i4", "iad").address("192.0.2.5");
+    file.name("dual.g.example", "dual").policy("order");
+    file.finish()
+}
+
+#[test]
+fn loss_of_ipv4_alone_awaits_failback() {
+    for (generation, failed, waits) in [
+        (Generation::NEWEST, &["f4"][..], true),
+        (Generation::NEWEST, &["f6"], false),
+        (Generation::NEWEST, &["i4", "f4"], false),
+        (Generation::FIFTEENTH, &["f4"], false),
+    ] {
+        let mut bench = Bench::new(generation, 1, &dual_stack(false));
+        bench.votes(&[("f4", true), ("f6", true), ("i4", true)]);
+        failed.iter().for_each(|id| bench.votes(&[(id, false)]));
+        if waits {
+            bench.refused_because(resume("fra", None), RefusalCode::Conflict, "still down");
+        }
+        failed.iter().rev().for_each(|id| bench.votes(&[(id, true)]));
+        assert_eq!(bench.waiting() == ["fra"], waits, "{generation} {failed:?}");
+        assert!(bench.state.is_up_to_date());
+    }
+}
+
+#[test]
+fn drain_of_the_ipv4_endpoint_needs_no_failback() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, &dual_stack(false));
+    bench.votes(&[("f4", true), ("f6", true), ("i4", true)]);
+    bench.done(drain(endpoint("f4")));
+    bench.votes(&[("f4", false)]);
+    bench.done(clear(endpoint("f4")));
+    bench.votes(&[("f4", true)]);
+    assert!(bench.waiting().is_empty());
+}
+
+#[test]
+fn loss_of_the_ipv4_address_of_an_alias_awaits_failback() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, &dual_stack(true));
+    let [v4, v6] = ["192.0.2.4", "2001:db8::4"].map(|text| text.parse().unwrap());
+    let hosts = [("lb.example.net".parse().unwrap(), Some(vec![v4, v6]))].into();
+    bench.done(Command::PutHosts(PutHosts { hosts }));
+    bench.votes(&[("fa", true), ("i4", true)]);
+    for (address, up, waiting) in [(v6, true, 0), (v4, true, 0), (v4, false, 1), (v4, true, 1)] {
+        let report =
+            Report { node: 1, incarnation: 1, seq: bench.state.index + 1, changes: vec![] };
+        let vote =
+            AddressReport { endpoint: "fa".parse().unwrap(), address, up, reason: "x".into() };
+        let probes = ReportProbes::new(&bench.state, report, [].into(), vec![vote]);
+        bench.done(Command::ReportProbes(probes));
+        assert_eq!(bench.waiting().len(), waiting, "{address} {up}");
+    }
+    bench.done(resume("fra", None));
+
+    // Without a quorum, a node's own verdict on the address has the same effect.
+    let (id, mut served) = ("fa".parse().unwrap(), bench.state);
+    let own = [(Subject::at(&id, v4), false)].into();
+    served.excluded_addresses = Arc::new([(id, [(v4, Exclusion::Down)].into())].into());
+    assert_eq!(served.awaiting_with(&own).len(), 1);
 }

@@ -101,7 +101,7 @@ pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
 
 pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
-        let is_up = state.region_in(state.config.pools.get(pool)?, region).is_up();
+        let is_up = state.can_be_active(state.config.pools.get(pool)?, region);
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let prefix = format!("region {region} of pool {pool} failed over {since} ago");
         Some(match is_up {
