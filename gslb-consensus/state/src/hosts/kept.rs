@@ -23,18 +23,43 @@ impl State {
     /// Keeps the healthy addresses that the aliases had in `before`. `release_kept_addresses` then drops those that are
     /// not needed.
     pub(super) fn keep_deleted_addresses(&mut self, before: &Self) {
-        let expires_ms = self.time_ms.saturating_add(DELETED_ADDRESS_KEPT_MS);
-        for (pool, endpoint) in before.config.endpoints().filter(|(pool, it)| can_keep(pool, it)) {
+        let (mut healthy, mut unproven) = (Vec::new(), Vec::new());
+        let endpoints = before.config.endpoints_with_host_names();
+        for (pool, endpoint) in endpoints.filter(|(pool, it)| can_keep(pool, it)) {
             let Some(host) = before.alias_of(endpoint) else { continue };
             if before.own_hosts.get(host) == self.own_hosts.get(host) || before.is_fenced(host) {
                 continue;
             }
+            let (id, remaining) = (&endpoint.id, self.addresses_of(host).unwrap_or_default());
+            let is_served = |address| {
+                before.health.is_up(id)
+                    && before.excluded_addresses.get(id).is_none_or(|it| !it.contains_key(&address))
+            };
             for address in before.addresses_of(host).unwrap_or_default() {
-                if before.verdict_on(pool, endpoint, address) == Some(true) {
-                    let kept = Arc::make_mut(&mut self.kept_addresses);
-                    kept.entry(endpoint.id.clone()).or_default().insert(address, expires_ms);
+                match before.verdict_on(pool, endpoint, address) {
+                    Some(true) => healthy.push((id.clone(), address)),
+                    // An endpoint can be up before its addresses have their own verdicts.
+                    None if is_served(address) && !remaining.contains(&address) => {
+                        unproven.push((id.clone(), address));
+                    }
+                    _ => {}
                 }
             }
+        }
+        let has_unproven = !unproven.is_empty();
+        if has_unproven {
+            healthy.extend(self.presume_up(before, unproven));
+        }
+        let expires_ms = self.time_ms.saturating_add(DELETED_ADDRESS_KEPT_MS);
+        for (id, address) in healthy {
+            Arc::make_mut(&mut self.kept_addresses)
+                .entry(id)
+                .or_default()
+                .insert(address, expires_ms);
+        }
+        if has_unproven {
+            self.release_kept_addresses();
+            self.reconcile_addresses();
         }
     }
 

@@ -353,3 +353,25 @@ fn dynamic_cname_cannot_bypass_a_fence() {
     bench.done(update(vec![add("dynamic.a.example.", "CNAME", "eu.a.example.")]));
     assert!(served(&bench.state).is_empty());
 }
+
+#[test]
+fn served_address_without_a_verdict_stays_until_its_replacement_passes() {
+    for has_tracked_addresses in [false, true] {
+        let mut file = base("web 60 TXT x");
+        steered(&mut file, "web", "monitor = \"m\"\nflatten = true", &["fra", "iad"]);
+        let mut bench = Bench::new(Generation::NEWEST, 1, &file.finish());
+        if has_tracked_addresses {
+            set(&mut bench, "fra", &[IAD]);
+            vote(&mut bench, "web-0", IAD, false);
+        }
+        bench.vote(1, false, &["web-0"]);
+        set(&mut bench, "fra", &[FRA]);
+        bench.vote(1, true, &["web-0"]);
+        set(&mut bench, "fra", &[NEW]);
+        assert_eq!(served(&bench.state), [FRA]);
+        vote(&mut bench, "web-0", NEW, false);
+        assert_eq!(served(&bench.state), [FRA]);
+        vote(&mut bench, "web-0", NEW, true);
+        assert_eq!(served(&bench.state), [NEW]);
+    }
+}
