@@ -29,32 +29,46 @@ impl State {
     /// families leave a region whose IPv4 addresses are all out, if another region has a healthy one.
     pub fn can_be_active(&self, pool: &Pool, region: &RegionId) -> bool {
         let is_up = |region: &RegionId| self.region_in(pool, region).is_up();
-        let has_lost_ipv4 = || {
-            let here = pool.endpoints.iter().filter(|it| it.region == *region);
-            let best = here.filter_map(|it| self.ipv4_state(pool, it)).min();
-            best.is_some_and(|best| best != EndpointState::Up)
-                && pool.endpoints.iter().any(|it| {
-                    self.ipv4_state(pool, it) == Some(EndpointState::Up) && is_up(&it.region)
-                })
+        let serves_ipv4 = |endpoint: &Endpoint| {
+            self.ipv4_state(pool, endpoint) == Some(EndpointState::Up) && is_up(&endpoint.region)
         };
-        is_up(region) && !(self.has(Feature::FamilyFailover) && has_lost_ipv4())
+        is_up(region) && !(self.is_ipv4_out(pool, region) && pool.endpoints.iter().any(serves_ipv4))
     }
 
-    /// Returns the best state of an endpoint's IPv4 addresses. Returns `None` if the endpoint has none, or if they are
-    /// behind a host name and are not probed individually.
+    /// Returns whether an operator may fail back to a region. Its IPv4 addresses must not all be failing, even if no
+    /// other region has a healthy one.
+    pub fn has_recovered(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.can_be_active(pool, region)
+            && self.best_ipv4_state(pool, region) != Some(EndpointState::Sick)
+    }
+
+    fn is_ipv4_out(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.best_ipv4_state(pool, region).is_some_and(|best| best != EndpointState::Up)
+    }
+
+    /// Returns the best state of a region's IPv4 addresses. Returns `None` before format generation 16, when only
+    /// whole regions failed over.
+    fn best_ipv4_state(&self, pool: &Pool, region: &RegionId) -> Option<EndpointState> {
+        let here = pool.endpoints.iter().filter(|it| it.region == *region);
+        let states = here.filter_map(|it| self.ipv4_state(pool, it));
+        self.has(Feature::FamilyFailover).then(|| states.min()).flatten()
+    }
+
+    /// Returns the best state of an endpoint's IPv4 addresses. Returns `None` if the endpoint has none. A host name
+    /// whose addresses are not probed individually is assumed to have one.
     fn ipv4_state(&self, pool: &Pool, endpoint: &Endpoint) -> Option<EndpointState> {
         let state = self.endpoint_state(pool, endpoint).0;
         if let Target::Address(address) = endpoint.target {
             return address.is_ipv4().then_some(state);
         }
+        let Some(host) = self.address_health.get(&endpoint.id) else { return Some(state) };
         let excluded = self.excluded_addresses.get(&endpoint.id);
         let excluded = excluded.filter(|_| !self.is_forced_up(pool, endpoint));
         let state_of = |address| match excluded.is_some_and(|all| all.contains_key(address)) {
             true => state.max(EndpointState::Sick),
             false => state,
         };
-        let addresses = self.address_health.get(&endpoint.id)?.addresses.keys();
-        addresses.filter(|address| address.is_ipv4()).map(state_of).min()
+        host.addresses.keys().filter(|address| address.is_ipv4()).map(state_of).min()
     }
 
     /// Updates the failback state of the pools of `endpoints`, after the health of their addresses has changed.
@@ -198,13 +212,14 @@ impl State {
     /// drain ends before the endpoint recovers. If the nodes of its site have failed too, the failure was not planned.
     fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+        // Once IPv4 is out, the clients have left, and IPv6 failures move nobody.
+        let is_ipv4_out = self.is_ipv4_out(pool, region);
         let is_sick = |endpoint: &Endpoint| {
-            let state = match self.has(Feature::FamilyFailover) {
+            let state = match is_ipv4_out {
                 true => self.ipv4_state(pool, endpoint),
-                false => None,
+                false => Some(self.endpoint_state(pool, endpoint).0),
             };
-            let state = state.unwrap_or_else(|| self.endpoint_state(pool, endpoint).0);
-            (state == EndpointState::Sick && !self.failed_while_out.contains(&endpoint.id))
+            (state == Some(EndpointState::Sick) && !self.failed_while_out.contains(&endpoint.id))
                 || (self.has(Feature::RememberedFailovers)
                     && !self.health.is_up(&endpoint.id)
                     && self.has_lost_site_of(region))

@@ -341,7 +341,7 @@ fn the_bytes_of_the_command_are_golden() {
     golden(command, 90, b"\x03fra\x01\x03web\x01x");
 }
 
-/// Returns a file whose pool `dual` has an IPv4 and an IPv6 address in `fra`, and an IPv4 address in `iad`.
+/// Returns a file whose pool `dual` has an IPv4 and an IPv6 address in `fra` and in `iad`.
 fn dual_stack(is_alias: bool) -> String {
     let mut file = TrafficFile::extending(traffic_file());
     file.pool("dual").monitor("m").string("brake", "off");
@@ -352,6 +352,7 @@ fn dual_stack(is_alias: bool) -> String {
         file.endpoint("f6", "fra").address("2001:db8::4");
     }
     file.endpoint("i4", "iad").address("192.0.2.5");
+    file.endpoint("i6", "iad").address("2001:db8::5");
     file.name("dual.g.example", "dual").policy("order");
     file.finish()
 }
@@ -381,10 +382,29 @@ fn drain_of_the_ipv4_endpoint_needs_no_failback() {
     let mut bench = Bench::new(Generation::NEWEST, 1, &dual_stack(false));
     bench.votes(&[("f4", true), ("f6", true), ("i4", true)]);
     bench.done(drain(endpoint("f4")));
-    bench.votes(&[("f4", false)]);
+    bench.votes(&[("f4", false), ("f6", false)]);
     bench.done(clear(endpoint("f4")));
-    bench.votes(&[("f4", true)]);
+    bench.votes(&[("f4", true), ("f6", true)]);
     assert!(bench.waiting().is_empty());
+}
+
+#[test]
+fn alias_without_address_verdicts_keeps_its_region_active() {
+    let text = dual_stack(false).replace("address = \"2001:db8::4\"", "alias = \"lb.example.net\"");
+    let mut bench = Bench::new(Generation::NEWEST, 1, &text);
+    let hosts = [("lb.example.net".parse().unwrap(), Some(vec![[192, 0, 2, 9].into()]))].into();
+    bench.done(Command::PutHosts(PutHosts { hosts }));
+    bench.votes(&[("f4", false), ("f6", true), ("i4", true)]);
+    assert!(bench.waiting().is_empty());
+}
+
+#[test]
+fn failback_needs_ipv4_even_if_the_standby_has_lost_it_too() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, &dual_stack(false));
+    bench.votes(&[("f4", false), ("f6", true), ("i4", true)]);
+    bench.votes(&[("i4", false)]);
+    assert_eq!(bench.waiting(), ["fra"]);
+    bench.refused_because(resume("fra", None), RefusalCode::Conflict, "still down");
 }
 
 #[test]

@@ -71,7 +71,7 @@ impl Change for Resume {
         }
         for (id, _) in &selected {
             let pool = state.config.pools.get(id);
-            if pool.is_some_and(|pool| !state.can_be_active(pool, region)) {
+            if pool.is_some_and(|pool| !state.has_recovered(pool, region)) {
                 refuse!(
                     Conflict,
                     state.generation,

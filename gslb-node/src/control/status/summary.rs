@@ -431,7 +431,14 @@ impl SummaryInputs<'_> {
                 }
             }
             _ if state.awaiting_failback.keys().any(|(_, awaiting)| awaiting == region) => {
-                format!("{region} has recovered and awaits failback (gslbctl failback)")
+                let awaiting = state.awaiting_failback.keys().filter(|(_, it)| it == region);
+                let mut pools = awaiting.filter_map(|(pool, _)| state.config.pools.get(pool));
+                match pools.all(|pool| state.has_recovered(pool, region)) {
+                    true => {
+                        format!("{region} has recovered and awaits failback (gslbctl failback)")
+                    }
+                    false => format!("{region} has no IPv4 endpoint that is up"),
+                }
             }
             _ if let Some(cause) = degraded::cause_in(state, region) => {
                 format!("{region} is degraded ({cause})")

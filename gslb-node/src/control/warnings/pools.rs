@@ -31,6 +31,10 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
             || state.excluded_addresses.contains_key(&endpoint.id)
     };
     let view = PoolView::with_resolution(state, pool, pool.endpoints.iter().any(has_addresses));
+    let mut policies = state.config.names.index().for_pool(&pool.id);
+    let follows_ipv4 = view.denies_failed_ipv6
+        && policies
+            .any(|id| state.config.policies.get(id).is_some_and(|it| it.keeps_families_together()));
     let mut warnings = Vec::new();
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
         let Some(Serving { healthy, up, .. }) = view.serving(kind) else { continue };
@@ -39,6 +43,9 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
                 "are empty (NODATA), so clients use IPv4"
             }
             true => "still contain these endpoints, because no other region has one that is up",
+            false if follows_ipv4 && kind == Kind::V6 => {
+                "are empty (NODATA) where they stay in the failover tier of A answers"
+            }
             false if has_fence => "use other regions, unless a fence excludes those",
             false => "use other regions",
         };
@@ -101,7 +108,7 @@ pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
 
 pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
-        let is_up = state.can_be_active(state.config.pools.get(pool)?, region);
+        let is_up = state.has_recovered(state.config.pools.get(pool)?, region);
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let prefix = format!("region {region} of pool {pool} failed over {since} ago");
         Some(match is_up {
