@@ -38,6 +38,7 @@ pub fn with_structure_of(latest: &State, active: &State) -> Combined {
     // A structure is compiled for the steering rules of one generation.
     (state.config_index, state.generation) = (active.config_index, active.steering_generation());
     keep_excluded_addresses(&mut state, active, latest);
+    keep_failed_hosts(&mut state, active, latest);
     if Arc::ptr_eq(&latest.config, &active.config) {
         return Combined { state, defers_override: false };
     }
@@ -83,6 +84,22 @@ fn keep_excluded_addresses(state: &mut State, active: &State, latest: &State) {
         for (address, exclusion) in excluded.filter(|(address, _)| !current.contains(address)) {
             let all = Arc::make_mut(&mut state.excluded_addresses);
             all.entry(id.clone()).or_default().insert(*address, *exclusion);
+        }
+    }
+}
+
+/// Keeps an endpoint down if it has recovered only because its host name has other addresses than `active` serves.
+fn keep_failed_hosts(state: &mut State, active: &State, latest: &State) {
+    if active.has_same_hosts(latest) {
+        return;
+    }
+    for (_, endpoint @ Endpoint { id, .. }) in active.config.endpoints_with_host_names() {
+        let has_moved = || {
+            let both = active.answer_addresses(endpoint).zip(latest.answer_addresses(endpoint));
+            both.is_some_and(|(old, new)| !old.iter().any(|address| new.contains(address)))
+        };
+        if !active.health.is_up(id) && latest.health.is_up(id) && has_moved() {
+            copy_entry(&mut Arc::make_mut(&mut state.health).agreed, &active.health.agreed, id);
         }
     }
 }
@@ -226,6 +243,25 @@ mod tests {
             let latest = with_override(&latest, "f2", OverrideKind::Drain);
             let combined = with_structure_of(&latest, &active).state;
             assert_eq!(endpoint_state(&combined, "f2"), EndpointState::Drained);
+        }
+    }
+
+    #[test]
+    fn failed_host_recovers_only_with_an_address_that_is_served() {
+        let text = two_regions().replace("address = \"192.0.2.2\"", "alias = \"lb.example.net\"");
+        let resolved = |address: &str, up| {
+            let mut state = state(&text);
+            let host = ("lb.example.net".parse().unwrap(), vec![address.parse().unwrap()]);
+            state.hosts = Arc::new([host].into());
+            set_health(&mut state, &["f2"], up);
+            state
+        };
+        let active = resolved("192.0.2.8", false);
+        for (address, expected) in
+            [("192.0.2.8", EndpointState::Up), ("192.0.2.9", EndpointState::Sick)]
+        {
+            let combined = with_structure_of(&resolved(address, true), &active).state;
+            assert_eq!(endpoint_state(&combined, "f2"), expected);
         }
     }
 
