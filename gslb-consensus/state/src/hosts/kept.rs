@@ -19,6 +19,11 @@ use std::sync::Arc;
 /// The deleted addresses of one endpoint, each with the time at which it expires, in ms of cluster time.
 pub type KeptAddresses = BTreeMap<IpAddr, u64>;
 
+/// Selects the addresses of one family, or of both.
+type Family = fn(&IpAddr) -> bool;
+
+const ANY: Family = |_| true;
+
 impl State {
     /// Keeps the healthy addresses that the aliases had in `before`. `release_kept_addresses` then drops those that are
     /// not needed.
@@ -82,10 +87,18 @@ impl State {
         }
         let needed = |(id, kept): (&EndpointId, &KeptAddresses)| {
             let (pool, endpoint) = self.config.endpoint(id)?;
-            let mut kept = self.needs_kept_addresses(pool, endpoint).then(|| kept.clone())?;
+            let (mut kept, needs_all) = (kept.clone(), self.needs_kept_addresses(pool, endpoint));
+            let [needs_v4, needs_v6] = [IpAddr::is_ipv4, IpAddr::is_ipv6]
+                .map(|family| self.needs_kept_family(pool, endpoint, family));
+            // Nodes without a route to one family would never verify the replacement.
+            let has_votes = |address| {
+                self.health_of_address(id, address).is_some_and(|health| !health.votes.is_empty())
+            };
             let current = self.current_addresses(endpoint).unwrap_or_default();
             kept.retain(|address, expires_ms| {
-                *expires_ms > self.time_ms
+                let needs_family = if address.is_ipv4() { needs_v4 } else { needs_v6 };
+                (needs_all || (needs_family && has_votes(*address)))
+                    && *expires_ms > self.time_ms
                     && !current.contains(address)
                     && self.verdict_on(pool, endpoint, *address) != Some(false)
             });
@@ -108,18 +121,30 @@ impl State {
     /// the kept addresses without a moment in which the failed replacements are served.
     pub fn depends_on_kept_addresses(&self, id: &EndpointId) -> bool {
         self.kept_addresses.contains_key(id)
-            && self.config.endpoint(id).is_some_and(|(pool, it)| !self.has_substitute(pool, it))
+            && self
+                .config
+                .endpoint(id)
+                .is_some_and(|(pool, it)| !self.has_substitute(pool, it, ANY))
     }
 
     fn needs_kept_addresses(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         let has_replacement = self.current_addresses(endpoint).is_none_or(|all| !all.is_empty());
-        !self.has_healthy_address(pool, endpoint)
-            && (has_replacement || !self.has_substitute(pool, endpoint))
+        !self.has_healthy_address(pool, endpoint, ANY)
+            && (has_replacement || !self.has_substitute(pool, endpoint, ANY))
+    }
+
+    /// Returns whether the addresses of one family were replaced, and its clients cannot use the replacements yet. A
+    /// healthy address of the other family does not help these clients.
+    fn needs_kept_family(&self, pool: &Pool, endpoint: &Endpoint, family: Family) -> bool {
+        let current = self.current_addresses(endpoint).into_iter().flatten().filter(family);
+        let verdicts = Vec::from_iter(current.map(|it| self.verdict_on(pool, endpoint, it)));
+        !(verdicts.is_empty() || verdicts.contains(&Some(true)))
+            && (verdicts.contains(&None) || !self.has_substitute(pool, endpoint, family))
     }
 
     /// Returns whether the pool has a healthy address for the clients of an endpoint. Under a fence, these clients may
     /// be unable to use any other region.
-    fn has_substitute(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+    fn has_substitute(&self, pool: &Pool, endpoint: &Endpoint, family: Family) -> bool {
         let mut policies = self
             .config
             .names
@@ -129,11 +154,11 @@ impl State {
         let is_fenced = policies.any(|policy| policy.has_fence());
         let usable = pool.endpoints.iter().filter(|it| !is_fenced || it.region == endpoint.region);
         let is_up = |it: &&Endpoint| self.endpoint_state(pool, it).0 == EndpointState::Up;
-        usable.filter(is_up).any(|it| self.has_healthy_address(pool, it))
+        usable.filter(is_up).any(|it| self.has_healthy_address(pool, it, family))
     }
 
-    fn has_healthy_address(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        let mut current = self.current_addresses(endpoint).into_iter().flatten();
+    fn has_healthy_address(&self, pool: &Pool, endpoint: &Endpoint, family: Family) -> bool {
+        let mut current = self.current_addresses(endpoint).into_iter().flatten().filter(family);
         current.any(|address| self.verdict_on(pool, endpoint, address) == Some(true))
     }
 

@@ -375,3 +375,38 @@ fn served_address_without_a_verdict_stays_until_its_replacement_passes() {
         assert_eq!(served(&bench.state), [NEW]);
     }
 }
+
+#[test]
+fn healthy_ipv6_address_does_not_release_a_replaced_ipv4_address() {
+    const V6: &str = "2001:db8::1";
+    let replace = |bench: &mut Bench, v4: &str, v6: Option<&str>| {
+        let (remove, owner) =
+            (Edit::Remove { name: name("fra"), rtype: None, data: None }, name("fra"));
+        let v6 = v6.map(|address| add(&owner.to_string(), "AAAA", address));
+        bench.done(update(
+            [remove, add(&owner.to_string(), "A", v4)].into_iter().chain(v6).collect(),
+        ));
+    };
+    let fra =
+        |bench: &Bench| Vec::from_iter(served(&bench.state).into_iter().filter(|it| it != IAD));
+    for (has_standby, after_failure) in [(true, &[V6][..]), (false, &[FRA, V6])] {
+        let mut bench = flattened_pool();
+        bench.vote(1, has_standby, &["web-1"]);
+        replace(&mut bench, FRA, Some(V6));
+        vote(&mut bench, "web-0", V6, true);
+        replace(&mut bench, NEW, Some(V6));
+        assert_eq!(fra(&bench), [FRA, V6]);
+        vote(&mut bench, "web-0", NEW, false);
+        assert_eq!(fra(&bench), after_failure);
+        vote(&mut bench, "web-0", NEW, true);
+        assert_eq!(fra(&bench), [NEW, V6]);
+        replace(&mut bench, NEW, None);
+        assert_eq!(fra(&bench), [NEW], "a family without a replacement is removed at once");
+    }
+
+    // The nodes have no IPv6 route, so these addresses never get a verdict.
+    let mut bench = flattened_pool();
+    replace(&mut bench, FRA, Some(V6));
+    replace(&mut bench, FRA, Some("2001:db8::2"));
+    assert_eq!(fra(&bench), [FRA, "2001:db8::2"]);
+}
