@@ -222,11 +222,14 @@ fn build_large_change(cluster: &mut Cluster, recording: &mut Recording) {
     let generate = "$GENERATE 1-30000 host$ 300 A 192.0.2.80\nwww-static";
     cluster.apply(&traffic::file(&[]).replace("www-static", generate));
     let mut commands = ["dnssec enable", "dnssec disable --force"].into_iter().cycle();
+    let mut toggle = || {
+        cluster.operator.attempt(commands.next().unwrap(), &["shop.example", "--reason", "test"]);
+    };
+    // On a busy machine, the first command alone can take as long as the whole wait.
+    toggle();
     recording.record("change not served", &["GslbChangeNotServed"], &cluster.nodes, |scrape| {
         if !scrape.is_behind() {
-            cluster
-                .operator
-                .attempt(commands.next().unwrap(), &["shop.example", "--reason", "test"]);
+            toggle();
         }
         scrape.is_behind()
     });
