@@ -125,8 +125,13 @@ fn sines<const N: usize>(angles: [i64; N], circle: i64) -> [f64; N] {
 }
 
 #[inline(always)]
-fn series(square: f64, terms: &[f64]) -> f64 {
-    terms.iter().rev().copied().reduce(|sum, term| sum * square + term).unwrap_or(0.0)
+fn series<const N: usize>(square: f64, terms: &[f64; N]) -> f64 {
+    // Unlike `reduce`, this loop is always inlined and unrolled.
+    let Some((&(mut sum), others)) = terms.split_last() else { return 0.0 };
+    for term in others.iter().rev() {
+        sum = sum * square + term;
+    }
+    sum
 }
 
 /// Returns the arcsine of each value in 0..=1. Halves the angle three times, so that the series is evaluated at pi/16
