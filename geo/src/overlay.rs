@@ -1,5 +1,6 @@
 //! Overlays: operator-defined locations for prefixes, which override the GeoIP data.
 
+use crate::address::packed::PackedRuns;
 use crate::address::prefix::Prefix;
 use crate::address::runs::{Key, Runs, last_of_block};
 use crate::address::special::EMBEDDING_RANGES;
@@ -165,16 +166,28 @@ impl PlaceTable {
         // The numbers of the patched locations follow those of the table.
         let (mut added, first_added) = (Interner::new(), self.places().len() as u32);
         let mut joined: HashMap<(u32, u32), u32> = HashMap::new();
-        let mut join = |number: u32, chain: u32| match chain {
-            0 => number,
-            _ => *joined.entry((number, chain)).or_insert_with(|| {
+        for (number, chain) in covered(self.v4(), &v4).chain(covered(self.v6(), &v6)) {
+            joined.entry((number, chain)).or_insert_with(|| {
                 let below = self.places().get(number as usize).cloned().unwrap_or_default();
                 first_added + added.intern(country::complete(&chains.apply(chain, &below)))
-            }),
+            });
+        }
+        let join = |number: u32, chain: u32| match chain {
+            0 => number,
+            _ => joined.get(&(number, chain)).copied().unwrap_or(number),
         };
-        let (v4, v6) = (self.v4().zip(&v4, &mut join), self.v6().zip(&v6, &mut join));
-        Ok(self.with_ranges(edition_with_overlay(self.edition(), overlay), &added, &v4, &v6))
+        Ok(self.joined(edition_with_overlay(self.edition(), overlay), &added, &v4, &v6, join))
     }
+}
+
+/// Iterates over the location number and the chain of each range that the overlay covers.
+fn covered<K: Key>(
+    locations: &PackedRuns<K>,
+    chains: &Runs<K, u32>,
+) -> impl Iterator<Item = (u32, u32)> {
+    chains.iter().filter(|(.., chain)| *chain != 0).flat_map(|(first, last, chain)| {
+        locations.values_between(first, last).map(move |number| (number, chain))
+    })
 }
 
 /// Returns the edition of the GeoIP data with an overlay applied. The order of the overlay entries is irrelevant.

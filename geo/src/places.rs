@@ -10,7 +10,7 @@ use crate::database::merge::Interner;
 use crate::location::country;
 use crate::location::place::{Country, Place};
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// An immutable table that maps every IP address to a location. IPv6 addresses are distinguished by their top 64 bits.
@@ -47,25 +47,24 @@ impl Places {
     /// table.
     pub(crate) fn assemble(interner: &Interner, v4: &Runs<u32, u32>, v6: &Runs<u64, u32>) -> Self {
         let mut complete = Interner::new();
-        let (v4, v6) = renumber(v4, v6, |raw| {
+        let mut number = once_per_number(|raw| {
             complete.intern(interner.get(raw).map(country::complete).unwrap_or_default())
         });
+        let (v4, v6) = (PackedRuns::mapped(v4, &mut number), PackedRuns::mapped(v6, number));
         Self { places: complete.into_places(), v4, v6 }
     }
 }
 
-/// Packs the ranges with new location numbers. Calls `assign` once per old number, in the order of first use.
-fn renumber(
-    v4: &Runs<u32, u32>,
-    v6: &Runs<u64, u32>,
-    mut assign: impl FnMut(u32) -> u32,
-) -> (PackedRuns<u32>, PackedRuns<u64>) {
+/// Wraps a function that gives locations new numbers, so that it is called only at the first use of each old number.
+fn once_per_number(mut assign: impl FnMut(u32) -> u32) -> impl FnMut(u32) -> u32 {
     let mut numbers: Vec<Option<u32>> = Vec::new();
-    let mut number = |raw: u32| {
+    move |raw| {
+        if let Some(Some(number)) = numbers.get(raw as usize) {
+            return *number;
+        }
         numbers.resize(numbers.len().max(raw as usize + 1), None);
-        numbers.get_mut(raw as usize).map_or(0, |slot| *slot.get_or_insert_with(|| assign(raw)))
-    };
-    (PackedRuns::new(&v4.map(&mut number)), PackedRuns::new(&v6.map(&mut number)))
+        numbers.get_mut(raw as usize).map_or(0, |slot| *slot.insert(assign(raw)))
+    }
 }
 
 impl PlaceTable {
@@ -97,31 +96,38 @@ impl PlaceTable {
         }
     }
 
-    /// Returns a table with other ranges. A value below the number of this table's locations refers to one of them,
-    /// and a higher value to a location in `added`. All locations must be complete, which makes this faster than
-    /// `assemble`.
-    pub(crate) fn with_ranges(
+    /// Returns a table that combines these ranges with `v4` and `v6`. `join` receives the values of both. A result below
+    /// the number of this table's locations refers to one of them, and a higher one to a location in `added`. All
+    /// locations must be complete, which makes this faster than `assemble`.
+    pub(crate) fn joined(
         &self,
         edition: Edition,
         added: &Interner,
         v4: &Runs<u32, u32>,
         v6: &Runs<u64, u32>,
+        join: impl Fn(u32, u32) -> u32,
     ) -> Self {
         let own = self.places();
         // Only a location in `added` can have two values. The unknown location is one of them, and keeps number 0.
         let (mut places, mut of_added) = (vec![Place::default()], HashMap::from([(0, 0)]));
-        let (v4, v6) = renumber(v4, v6, |raw| {
+        places.reserve(own.len() + added.places().len());
+        // Comparing the coordinates first saves hashing most locations.
+        let points = BTreeSet::from_iter(added.places().iter().map(|place| place.location));
+        let mut number = once_per_number(|raw| {
             let place = own.get(raw as usize).or_else(|| added.get(raw - own.len() as u32));
             let place = place.unwrap_or(&UNKNOWN);
             let mut push = || {
                 places.push(place.clone());
                 places.len() as u32 - 1
             };
-            match added.find(place) {
+            match points.get(&place.location).and_then(|_| added.find(place)) {
                 Some(number) => *of_added.entry(number).or_insert_with(push),
                 None => push(),
             }
         });
+        let v4 = PackedRuns::joined(self.v4().entries(), v4, |own, other| number(join(own, other)));
+        let v6 =
+            PackedRuns::joined(self.v6().entries(), v6, move |own, other| number(join(own, other)));
         places.shrink_to_fit();
         Self { edition, base: self.base, storage: Storage::Own(Places { places, v4, v6 }) }
     }

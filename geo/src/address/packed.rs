@@ -50,9 +50,8 @@ impl Block {
             value_bytes: bytes_for(values.iter().max().map_or(0, |value| u64::from(*value))),
         };
         for (distance, value) in distances.zip(values) {
-            bytes
-                .extend((distance >> shift).to_le_bytes().iter().take(block.distance_bytes.into()));
-            bytes.extend(value.to_le_bytes().iter().take(block.value_bytes.into()));
+            write_number(bytes, distance >> shift, block.distance_bytes);
+            write_number(bytes, u64::from(*value), block.value_bytes);
         }
         block
     }
@@ -73,20 +72,70 @@ fn bytes_for(number: u64) -> u8 {
 }
 
 #[inline]
+fn write_number(bytes: &mut Vec<u8>, number: u64, length: u8) {
+    // Copying a fixed number of bytes is faster.
+    let end = bytes.len() + usize::from(length);
+    bytes.extend_from_slice(&number.to_le_bytes());
+    bytes.truncate(end);
+}
+
+#[inline]
 fn read_number(bytes: &[u8], at: usize, length: u8) -> u64 {
     let word = bytes.get(at..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
     u64::from_le_bytes(word) & (u64::MAX >> (64 - 8 * length))
 }
 
+/// Builds a [`PackedRuns`] range by range, so that the unpacked ranges need not be in memory.
+struct Packer<K> {
+    firsts: Vec<K>,
+    blocks: Vec<Block>,
+    bytes: Vec<u8>,
+    /// The ranges of the last block, which is not written yet.
+    starts: Vec<K>,
+    values: Vec<u32>,
+}
+
+impl<K: Key> Packer<K> {
+    #[inline]
+    fn push(&mut self, start: K, value: u32) {
+        if self.values.last() == Some(&value) {
+            return;
+        }
+        if self.starts.len() == BLOCK_RUNS {
+            self.write_block();
+        }
+        self.starts.push(start);
+        self.values.push(value);
+    }
+
+    fn write_block(&mut self) {
+        self.firsts.extend(self.starts.first());
+        self.blocks.push(Block::write(&self.starts, &self.values, &mut self.bytes));
+        self.starts.clear();
+        self.values.clear();
+    }
+}
+
 impl<K: Key> PackedRuns<K> {
-    pub(crate) fn new(runs: &Runs<K, u32>) -> Self {
-        let mut bytes = Vec::new();
-        let chunks = runs.starts().chunks(BLOCK_RUNS).zip(runs.values().chunks(BLOCK_RUNS));
-        let blocks = chunks.map(|(starts, values)| Block::write(starts, values, &mut bytes));
-        let blocks = blocks.collect();
+    /// Packs the combination of two tables. The arguments are those of [`Runs::joined`].
+    pub(crate) fn joined<A: Copy, B: Copy + PartialEq>(
+        left: impl Iterator<Item = (K, A)>,
+        right: &Runs<K, B>,
+        mut join: impl FnMut(A, B) -> u32,
+    ) -> Self {
+        let (firsts, blocks, bytes, starts, values) = Default::default();
+        let mut packer = Packer { firsts, blocks, bytes, starts, values };
+        right.for_each_overlap(left, |start, a, b| packer.push(start, join(a, b)));
+        let len = packer.blocks.len() * BLOCK_RUNS + packer.starts.len();
+        packer.write_block();
+        let Packer { firsts, blocks, mut bytes, .. } = packer;
         bytes.extend([0; size_of::<u64>()]);
-        let firsts = runs.starts().iter().copied().step_by(BLOCK_RUNS).collect();
-        Self { firsts, blocks, bytes: bytes.into(), len: runs.len() }
+        Self { firsts: firsts.into(), blocks: blocks.into(), bytes: bytes.into(), len }
+    }
+
+    /// Packs the ranges of a table, with the values that `change` returns.
+    pub(crate) fn mapped(runs: &Runs<K, u32>, mut change: impl FnMut(u32) -> u32) -> Self {
+        Self::joined(runs.entries(), &Runs::whole(()), |value, ()| change(value))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -95,7 +144,7 @@ impl<K: Key> PackedRuns<K> {
 
     /// Returns the value of `key`, and the length of the widest prefix that contains the key and has only that value.
     pub(crate) fn lookup(&self, key: K) -> (u32, u8) {
-        let index = self.firsts.partition_point(|first| *first <= key).saturating_sub(1);
+        let index = self.block_of(key);
         let (Some(first), Some(block)) = (self.firsts.get(index), self.blocks.get(index)) else {
             return (0, 0);
         };
@@ -112,11 +161,27 @@ impl<K: Key> PackedRuns<K> {
         (value, length_between(start.before(), key, next))
     }
 
+    fn block_of(&self, key: K) -> usize {
+        self.firsts.partition_point(|first| *first <= key).saturating_sub(1)
+    }
+
     /// Iterates over the start and the value of each range.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (K, u32)> {
-        self.firsts.iter().zip(&self.blocks).flat_map(|(first, block)| {
+        self.entries_from(0)
+    }
+
+    fn entries_from(&self, block: usize) -> impl Iterator<Item = (K, u32)> {
+        self.firsts.iter().zip(&self.blocks).skip(block).flat_map(|(first, block)| {
             (0..block.runs).map(|run| block.read(&self.bytes, *first, run))
         })
+    }
+
+    /// Iterates over the values of the ranges that have a key from `first` to `last`.
+    pub(crate) fn values_between(&self, first: K, last: K) -> impl Iterator<Item = u32> {
+        let later = self.entries_from(self.block_of(first));
+        let later = later.skip_while(move |(start, _)| *start <= first);
+        let later = later.take_while(move |(start, _)| *start <= last).map(|(_, value)| value);
+        std::iter::once(self.lookup(first).0).chain(later)
     }
 
     /// Combines this table with another one, like [`Runs::zip`].
@@ -163,12 +228,19 @@ mod tests {
     }
 
     fn assert_equivalent<K: Key>(runs: &Runs<K, u32>) {
-        let packed = PackedRuns::new(runs);
+        let packed = PackedRuns::mapped(runs, |value| value);
         assert_eq!(packed.zip(&Runs::whole(()), |value, ()| value), *runs);
         for (index, (first, last, value)) in runs.iter().enumerate() {
             for key in [first, K::from_number(first.number().midpoint(last.number())), last] {
                 assert_eq!(packed.lookup(key), (value, runs.block_length(index, key)), "{key:?}");
             }
+        }
+        let (low, high) = (runs.len() / 3, runs.len() * 2 / 3);
+        let middle = Vec::from_iter(runs.iter().take(high + 1).skip(low));
+        let values = Vec::from_iter(middle.iter().map(|(.., value)| *value));
+        let ((first, first_end, _), (last_start, last, _)) = (middle[0], middle[high - low]);
+        for (first, last) in [(first, last), (first_end, last_start.max(first_end))] {
+            assert_eq!(Vec::from_iter(packed.values_between(first, last)), values);
         }
         let odd = runs.iter().filter(|(.., value)| value % 2 == 1);
         let widest = odd.max_by_key(|(first, last, _)| last.number() - first.number());
@@ -200,6 +272,6 @@ mod tests {
     fn adjacent_networks_take_under_three_bytes_each() {
         let mut runs = Runs::whole(0);
         (0..10_000).for_each(|n| runs.push(0x2001_0db8_0000_0000_u64 + (n << 16), n as u32 % 250));
-        assert!(PackedRuns::new(&runs).memory_bytes() < 3 * runs.len());
+        assert!(PackedRuns::mapped(&runs, |value| value).memory_bytes() < 3 * runs.len());
     }
 }

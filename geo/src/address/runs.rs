@@ -124,10 +124,6 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         &self.starts
     }
 
-    pub(super) fn values(&self) -> &[V] {
-        &self.values
-    }
-
     pub(crate) fn value(&self, index: usize) -> Option<V> {
         self.values.get(index).copied()
     }
@@ -154,15 +150,6 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         length_between(below, key, self.starts.get(index + 1).copied())
     }
 
-    /// Maps the value of each range, and merges adjacent ranges whose values become equal.
-    pub(crate) fn map<W: Copy + PartialEq>(&self, mut change: impl FnMut(V) -> W) -> Runs<K, W> {
-        let mut out = Runs { starts: Vec::new(), values: Vec::new() };
-        for (start, value) in self.starts.iter().zip(&self.values) {
-            out.push(*start, change(*value));
-        }
-        out
-    }
-
     /// Combines two tables key by key, calling `join` on each pair of overlapping values.
     pub(crate) fn zip<B: Copy + PartialEq, W: Copy + PartialEq>(
         &self,
@@ -179,28 +166,35 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
 
     /// Like `zip`, but takes the first table as the start and the value of each range.
     pub(crate) fn joined<A: Copy, B: Copy + PartialEq>(
-        mut left: impl Iterator<Item = (K, A)>,
+        left: impl Iterator<Item = (K, A)>,
         right: &Runs<K, B>,
         mut join: impl FnMut(A, B) -> V,
     ) -> Self {
         let mut out = Self { starts: Vec::new(), values: Vec::new() };
-        let mut right = right.entries().peekable();
-        let (Some((zero, mut a)), Some((_, mut b))) = (left.next(), right.next()) else {
-            return out;
-        };
-        out.push(zero, join(a, b));
+        right.for_each_overlap(left, |start, a, b| out.push(start, join(a, b)));
+        out
+    }
+
+    /// Calls `visit` in ascending order for each start of a range in `left` or in this table, with the values of both.
+    pub(crate) fn for_each_overlap<A: Copy>(
+        &self,
+        mut left: impl Iterator<Item = (K, A)>,
+        mut visit: impl FnMut(K, A, V),
+    ) {
+        let mut right = self.entries().peekable();
+        let (Some((zero, mut a)), Some((_, mut b))) = (left.next(), right.next()) else { return };
+        visit(zero, a, b);
         left.for_each(|(start, next_a)| {
             while let Some((right_start, next_b)) = right.next_if(|(next, _)| *next <= start) {
                 b = next_b;
                 if right_start < start {
-                    out.push(right_start, join(a, b));
+                    visit(right_start, a, b);
                 }
             }
             a = next_a;
-            out.push(start, join(a, b));
+            visit(start, a, b);
         });
-        right.for_each(|(start, b)| out.push(start, join(a, b)));
-        out
+        right.for_each(|(start, b)| visit(start, a, b));
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

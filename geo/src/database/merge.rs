@@ -32,6 +32,10 @@ impl Interner {
         self.places.get(number as usize)
     }
 
+    pub(crate) fn places(&self) -> &[Place] {
+        &self.places
+    }
+
     pub(crate) fn into_places(self) -> Vec<Place> {
         self.places
     }
