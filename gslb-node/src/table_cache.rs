@@ -1,13 +1,12 @@
 //! Stores the tables that are derived from a large GeoIP database, so that a restart need not build them again.
 //!
 //! The files are disposable. Each starts with a checksum and a key, which covers the binary and all other inputs of the
-//! table.  A file with a wrong checksum or key is ignored, so files need not be synced.
+//! table. A file with a wrong checksum or key is ignored, so files need not be synced.
 
 use geo::load::MAX_FILE_BYTES;
 use geo::{EditionId, LoadError, PlaceTable};
-use gslb_data_path::compile::Map;
+use gslb_data_path::compile::{Map, cached};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -52,7 +51,8 @@ impl TableCache {
         slot: Slot,
         files: &[PathBuf],
     ) -> Result<PlaceTable, LoadError> {
-        if let Some(table) = self.read(slot, || Some(with_names(content_id(files)?, files))) {
+        let inputs = || Some(with_names(content_id(files)?, files));
+        if let Some(table) = self.read(slot, inputs, cached::geoip) {
             return Ok(table);
         }
         PlaceTable::load(files).inspect(|table| self.store_geoip(slot, files, table))
@@ -64,7 +64,7 @@ impl TableCache {
 
     /// Returns the stored class tables, if they were built from `geoip`. Each has the key of its region set.
     pub(crate) fn load_maps(&self, geoip: &PlaceTable) -> Vec<Map> {
-        self.read(Slot::Classes, || Some(geoip.edition().id)).unwrap_or_default()
+        self.read(Slot::Classes, || Some(geoip.edition().id), cached::maps).unwrap_or_default()
     }
 
     pub(crate) fn store_maps(&self, geoip: &PlaceTable, maps: &[Map]) {
@@ -81,10 +81,11 @@ impl TableCache {
         self.place.as_ref().map(|(directory, binary)| (directory.join(name), *binary))
     }
 
-    fn read<T: DeserializeOwned>(
+    fn read<T>(
         &self,
         slot: Slot,
         inputs: impl FnOnce() -> Option<EditionId>,
+        decode: fn(&[u8]) -> Option<T>,
     ) -> Option<T> {
         let (path, binary) = self.file(slot).filter(|(path, _)| path.is_file())?;
         let wanted = (binary, inputs()?);
@@ -95,7 +96,7 @@ impl TableCache {
             return None;
         }
         tracing::info!(file = %path.display(), "using cached tables");
-        postcard::from_bytes(value).ok()
+        decode(value)
     }
 
     fn write(&self, slot: Slot, inputs: EditionId, geoip: &PlaceTable, value: &impl Serialize) {
@@ -126,8 +127,9 @@ impl TableCache {
 /// Returns the edition that loading the files would give, or `None` unless all are readable regular files.
 fn content_id(files: &[PathBuf]) -> Option<EditionId> {
     files.iter().try_fold(EditionId::default(), |id, file| {
-        fs::metadata(file).ok().filter(|it| it.is_file() && it.len() <= MAX_FILE_BYTES)?;
-        Some(id.with(&fs::read(file).ok()?))
+        let found = fs::metadata(file).ok().filter(|it| it.is_file() && it.len() <= MAX_FILE_BYTES);
+        let length = found?.len();
+        id.with_reader(fs::File::open(file).ok()?, length).ok()
     })
 }
 

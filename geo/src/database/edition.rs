@@ -3,6 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::io::{self, Read};
+
+/// Number of bytes that are read at once. It is a multiple of the word size.
+const PIECE_BYTES: u64 = 128 << 10;
 
 /// A content hash for comparing GeoIP editions. It detects accidental differences and is not cryptographically secure.
 #[derive(
@@ -18,15 +22,42 @@ impl EditionId {
     /// length that differ in one word never collide.
     #[must_use]
     pub fn with(self, bytes: &[u8]) -> Self {
-        const PRIME: u128 = (1 << 88) + 0x13B;
+        self.begin(bytes.len() as u64).extend(bytes).end()
+    }
+
+    /// Like [`Self::with`], for the `length` bytes of a reader. It holds only a small part of them in memory.
+    ///
+    /// # Errors
+    ///
+    /// Fails if reading fails.
+    pub fn with_reader(self, mut reader: impl Read, length: u64) -> io::Result<Self> {
+        let (mut state, mut piece) = (self.begin(length), Vec::new());
+        while (&mut reader).take(PIECE_BYTES).read_to_end(&mut piece)? > 0 {
+            state = state.extend(&piece);
+            piece.clear();
+        }
+        Ok(state.end())
+    }
+
+    fn begin(self, length: u64) -> Self {
         const OFFSET: u128 = 0x6C62_272E_07BB_0142_62B8_2175_6295_C58D;
-        let mix =
-            |state: u128, word: u64| (state ^ u128::from(word)).wrapping_mul(PRIME).rotate_left(41);
+        Self(self.0 ^ OFFSET).mix(length)
+    }
+
+    /// Hashes a part of an input. Each part but the last must consist of whole words.
+    fn extend(self, bytes: &[u8]) -> Self {
         let (words, rest) = bytes.as_chunks::<8>();
-        let state = mix(self.0 ^ OFFSET, bytes.len() as u64);
-        let state = words.iter().fold(state, |state, word| mix(state, u64::from_le_bytes(*word)));
-        let state = rest.iter().fold(state, |state, byte| mix(state, u64::from(*byte)));
-        Self((0..4).fold(state, mix))
+        let state = words.iter().fold(self, |state, word| state.mix(u64::from_le_bytes(*word)));
+        rest.iter().fold(state, |state, byte| state.mix(u64::from(*byte)))
+    }
+
+    fn end(self) -> Self {
+        (0..4).fold(self, Self::mix)
+    }
+
+    fn mix(self, word: u64) -> Self {
+        const PRIME: u128 = (1 << 88) + 0x13B;
+        Self((self.0 ^ u128::from(word)).wrapping_mul(PRIME).rotate_left(41))
     }
 }
 
@@ -81,6 +112,17 @@ mod tests {
             assert!(seen.insert(id(&[&bytes, b"abc"])));
         }
         assert!(!seen.contains(&base));
+    }
+
+    #[test]
+    fn reader_gives_the_same_id_as_bytes() {
+        let (id, piece) = (EditionId::default().with(b"first"), PIECE_BYTES as usize);
+        for length in [0, 7, piece - 1, piece, piece + 1, 2 * piece + 13] {
+            let bytes = Vec::from_iter((0..length).map(|n| (n % 251) as u8));
+            // The first read ends within a word.
+            let (head, tail) = bytes.split_at(length.min(3));
+            assert_eq!(id.with_reader(head.chain(tail), length as u64).unwrap(), id.with(&bytes));
+        }
     }
 
     #[test]

@@ -25,6 +25,7 @@
 //! This module reads no clock, file or random source.
 
 pub mod bodies;
+pub mod cached;
 mod compiler;
 mod cost;
 mod decision;
