@@ -6,6 +6,7 @@ use gslb_consensus::raft::Cluster;
 use gslb_identity::Identity;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 
@@ -47,10 +48,13 @@ use crate::{backups, certificates, control, dns, dnssec, geoip, health, hosts, l
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 use gslb_listener::Queues;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// Maximum age of the last contact with a quorum for the state to count as fresh, in ms.
 const FRESH_QUORUM_AGE_MS: u64 = 1_000;
+
+/// Maximum time that a deferred task waits for the DNS listeners to open.
+const DEFERRAL_MAX: Duration = Duration::from_secs(5);
 
 pub struct RunningNode {
     config: Arc<NodeConfig>,
@@ -67,12 +71,26 @@ pub struct RunningNode {
     removed: watch::Sender<bool>,
 }
 
-struct Tasks(JoinSet<()>);
+#[derive(Default)]
+struct Tasks {
+    running: JoinSet<()>,
+    /// Whether the node has begun to answer queries.
+    has_answered: watch::Sender<bool>,
+}
 
 impl Tasks {
     /// Starts a task. The box gives all tasks one type, so that the runtime's code for a task is compiled only once.
     fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.0.spawn(futures::FutureExt::boxed(task));
+        self.running.spawn(futures::FutureExt::boxed(task));
+    }
+
+    /// Starts a task that begins with heavy work, which would delay the node's first answers.
+    fn spawn_deferred(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        let mut has_answered = self.has_answered.subscribe();
+        self.spawn(async move {
+            let _ = timeout(DEFERRAL_MAX, has_answered.wait_for(|it| *it)).await;
+            task.await;
+        });
     }
 }
 
@@ -153,7 +171,7 @@ impl RunningNode {
             control: Control::new(Arc::clone(&features)),
             features,
             stop: watch::Sender::new(false),
-            tasks: Tasks(JoinSet::new()),
+            tasks: Tasks::default(),
             listeners: JoinSet::new(),
             ready: JoinSet::new(),
             removed: watch::Sender::new(false),
@@ -224,7 +242,8 @@ impl RunningNode {
             served: self.features.context.served.clone(),
             queries: Arc::new(move || dns.total(|counters| counters.anycast.get())),
         };
-        let _ = self.features.anycast.announcer.set(Announcer::start(parts, &mut self.tasks.0));
+        let _ =
+            self.features.anycast.announcer.set(Announcer::start(parts, &mut self.tasks.running));
     }
 
     fn start_demand(&mut self, sampler: Sampler) {
@@ -266,6 +285,7 @@ impl RunningNode {
             }
             let addresses = self.features.dns.open().map_err(StartError::Dns)?;
             tracing::info!(?addresses, "answering DNS");
+            self.tasks.has_answered.send_replace(true);
             self.cluster().serving_reporter().set_closed(false);
             let _ = removed.wait_for(|removed| *removed).await;
             self.cluster().serving_reporter().set_closed(true);
@@ -289,8 +309,8 @@ impl RunningNode {
         }
         self.features.dns.logs.close().await;
         self.stop.send_replace(true);
-        self.tasks.0.abort_all();
-        while self.tasks.0.join_next().await.is_some() {}
+        self.tasks.running.abort_all();
+        while self.tasks.running.join_next().await.is_some() {}
         while self.listeners.join_next().await.is_some() {}
         self.cluster().shutdown().await;
         tracing::info!("ended");
@@ -410,7 +430,7 @@ impl RunningNode {
     /// Starts offering GeoIP files to downstream observers. On an observer, also starts reporting to the upstream node
     /// and, if configured, downloading its GeoIP files.
     fn start_feeding(&mut self, store: Arc<PlaceFileStore>, fetched: watch::Sender<Vec<PathBuf>>) {
-        self.tasks.spawn(geoip::feed::offer(store, self.features.geoip.report.clone()));
+        self.tasks.spawn_deferred(geoip::feed::offer(store, self.features.geoip.report.clone()));
         if !self.identity().observer {
             return;
         }
@@ -452,7 +472,7 @@ impl RunningNode {
             self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
             let Features { incidents, probes, serving, .. } = &*self.features;
             let serving = Arc::clone(serving);
-            self.tasks.spawn(
+            self.tasks.spawn_deferred(
                 Arc::clone(incidents)
                     .watch(move || serving.subtracted(), Arc::clone(&probes.measures)),
             );
