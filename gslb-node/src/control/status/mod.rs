@@ -25,5 +25,6 @@ pub(crate) mod own_report;
 pub(crate) mod ready;
 pub(crate) mod regions;
 pub(crate) mod summary;
+mod summary_moves;
 mod traffic_metrics;
 pub(crate) mod wait;
