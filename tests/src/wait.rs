@@ -36,7 +36,8 @@ pub fn until_within<T, E: Debug>(
         let poll_start = Instant::now();
         match probe() {
             Ok(value) => return value,
-            Err(reason) if start.elapsed() > timeout => {
+            // A slow poll may have begun long before the deadline, so only a poll that began after it is the last.
+            Err(reason) if poll_start - start > timeout => {
                 panic!("waited {timeout:?} for {label}; the last poll returned: {reason:?}")
             }
             Err(_) => std::thread::park_timeout(interval(start.elapsed(), poll_start.elapsed())),
