@@ -1,4 +1,4 @@
-//! Tests slow start on real nodes, after a region's endpoints have recovered.
+//! Tests how clients return to a region whose endpoints have recovered.
 
 use crate::traffic::{self, REGIONS};
 use gslb_test_traffic::TrafficFile;
@@ -63,4 +63,51 @@ fn recovered_region_starts_slowly_with_short_ttl() {
     });
     let status = cluster.operator.run("status", &[]).out;
     assert!(!status.contains(" at "), "{status}");
+}
+
+#[test]
+fn region_that_lost_only_ipv4_awaits_manual_failback() {
+    let [fra_v4, fra_v6, others] = traffic::servers();
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
+    file.monitor("http", "http").interval("400ms").rise(1).fall(2).cooldown("0ms");
+    file.pool("web").monitor("http").string("brake", "off");
+    for (region, [v4, v6]) in REGIONS.iter().zip([[&fra_v4, &fra_v6], [&others, &others]]) {
+        let id = region.id;
+        file.endpoint(format!("{id}-4"), id).address(region.v4()).probe(v4.address());
+        file.endpoint(format!("{id}-6"), id).address(region.v6()).probe(v6.address());
+    }
+    file.policy("manual");
+    file.filter("failover").strings("order", ["fra", "iad"]).string("resume", "manual");
+    file.name("www.shop.example.", "web").policy("manual");
+    cluster.apply(&file.finish());
+    let operator = &cluster.operator;
+    let wait_for_region = |region: usize| {
+        for (kind, address) in [("A", REGIONS[region].v4()), ("AAAA", REGIONS[region].v6())] {
+            let query = Query::new("www.shop.example.", kind);
+            cluster.wait_for_answer(&[0], &query, |answer| answer.data() == [&*address]);
+        }
+    };
+    wait_for_region(0);
+
+    fra_v6.answer_with(500);
+    operator.wait_for("status", "are empty (NODATA) where they stay in the failover tier");
+    fra_v6.answer_with(200);
+    wait_for_region(0);
+
+    fra_v4.answer_with(500);
+    wait_for_region(1);
+    operator.wait_for("status", "iad instead of fra: fra has no IPv4 endpoint that is up");
+    let refused = operator.attempt("failback fra --reason test", &[]);
+    assert!(refused.code == 1 && refused.err.contains("is still down"), "{refused:?}");
+
+    fra_v4.answer_with(200);
+    operator.wait_for("status", "fra has recovered and awaits failback");
+    for command in ["drain fra --for 5m --reason test --wait", "clear fra --wait"] {
+        let out = operator.run(command, &[]).out;
+        assert!(out.contains("no traffic moves: fra awaits failback"), "{out}");
+    }
+    wait_for_region(1);
+    operator.run("failback fra --reason test --wait", &[]);
+    wait_for_region(0);
 }

@@ -212,7 +212,7 @@ impl State {
     /// drain ends before the endpoint recovers. If the nodes of its site have failed too, the failure was not planned.
     fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-        // Once IPv4 is out, the clients have left, and IPv6 failures move nobody.
+        // If a region's IPv4 addresses are all out, its clients have already moved, so IPv6 failures do not count.
         let is_ipv4_out = self.is_ipv4_out(pool, region);
         let is_sick = |endpoint: &Endpoint| {
             let state = match is_ipv4_out {

@@ -71,6 +71,24 @@ fn aaaa_gets_a_healthy_address_in_the_right_tier_or_nodata() {
 }
 
 #[test]
+fn state_and_answers_agree_on_the_active_region() {
+    let (ids, manual) =
+        ("fra4 fra6 ams4 ams6 iad6", ORDER.replace(" }", r#", resume = "manual" }"#));
+    // One of the IPv4 endpoints stays up.
+    for bits in (0..32).filter(|bits| bits & 0b101 != 0b101) {
+        let failed = ids.split(' ').enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+        let failed = Vec::from_iter(failed.map(|(_, id)| id)).join(" ");
+        let mut zone = zone(ids, &manual, "");
+        zone.fail(&failed);
+        let pool = zone.state.config.pools.get("web").unwrap();
+        let is_active = |id: &&str| zone.state.can_be_active(pool, &id.parse().unwrap());
+        let host = 1 + ["fra", "ams"].iter().position(is_active).unwrap();
+        let answer = zone.answer(&ask("www.z.example", A).subnet(CLIENT));
+        assert_eq!(answer, format!("192.0.2.{host}"), "failed: {failed}");
+    }
+}
+
+#[test]
 fn aaaa_follows_the_share_that_leaves_the_tier() {
     let mut zone = zone("fra4 ams4 ams6", ORDER, TOGETHER);
     let (region, reason) = ("fra".parse().unwrap(), String::new());

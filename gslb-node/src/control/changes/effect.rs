@@ -389,6 +389,9 @@ fn no_effect_reason(
         Some(own) if own.after >= NEGLIGIBLE_SHARE => {
             format!("{region} keeps its {}", percent(own.after))
         }
+        _ if pools().any(|pool| after.awaits_failback(&pool.id, region)) => {
+            format!("{region} awaits failback (gslbctl failback)")
+        }
         _ => format!("every client prefers other regions to {region}"),
     }
 }
