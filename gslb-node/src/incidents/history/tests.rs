@@ -181,6 +181,21 @@ fn a_restart_or_a_returning_quorum_repeats_nothing() {
 }
 
 #[test]
+fn a_restart_does_not_list_an_open_incident_again() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    scene.fail([0], "fra");
+    node.look(&scene);
+    node.wait(&mut scene, 10);
+    let before = node.events(&scene, "a0.g.example");
+    drop(node);
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    assert_eq!(node.events(&scene, "a0.g.example"), before);
+}
+
+#[test]
 fn each_kind_of_record_expires_on_its_own() {
     let dir = tempfile::tempdir().unwrap();
     let (history, first) = (History::new(dir.path()), START_MS / DAY_MS);

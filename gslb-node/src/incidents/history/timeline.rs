@@ -9,7 +9,7 @@ use crate::incidents::tracking::Phase;
 use gslb_api::{EventsReply, PastEvent, PastEventKind};
 use gslb_model::moment::utc;
 use gslb_model::{AppId, DnsName};
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::io;
 
 /// A shorter period without data is not listed, in ms. The current moment is always in such a period.
@@ -49,12 +49,15 @@ pub(super) fn timeline(
     let gaps = history.recorded().gaps(period).into_iter();
     let mut gaps = gaps.filter(|gap| gap.1 - gap.0 >= LISTED_GAP_MS).peekable();
     // The selected names keep their last condition after a removal, which later records may still concern.
-    let mut selected = Conditions::new();
+    let (mut selected, mut listed) = (Conditions::new(), HashMap::new());
     history.replay(period, |record| {
         while let Some(gap) = gaps.next_if(|gap| gap.0 <= record.at_ms) {
             add(describe_gap(gap));
         }
-        if concerns(&record.fact, selection, &mut selected) && record.at_ms >= period.0 {
+        if concerns(&record.fact, selection, &mut selected)
+            && record.at_ms >= period.0
+            && !is_repeated(&record, &mut listed)
+        {
             describe(record).into_iter().for_each(&mut add);
         }
     })?;
@@ -93,6 +96,17 @@ fn concerns(fact: &Fact, selection: &Selection, selected: &mut Conditions) -> bo
             false
         }
     }
+}
+
+/// Returns whether a record only repeats the last text of its incident, as each node records the open incidents when it
+/// starts. Keeps the `listed` text of each open incident up to date.
+fn is_repeated(record: &Record, listed: &mut HashMap<String, String>) -> bool {
+    let Fact::Incident { id, phase, text, .. } = &record.fact else { return false };
+    let last = match phase {
+        Phase::Resolved => listed.remove(id),
+        _ => listed.insert(id.clone(), text.clone()),
+    };
+    *phase == Phase::Updated && record.flapping.is_none() && last.as_ref() == Some(text)
 }
 
 fn describe_gap(Span(at_ms, until_ms): Span) -> PastEvent {
