@@ -2,6 +2,7 @@
 
 use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeStatus};
+use gslb_model::Filter;
 use gslb_state::State;
 use gslb_state::geoip::names;
 use std::collections::BTreeSet;
@@ -24,9 +25,25 @@ pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     refused
         .map(|(r, reason)| {
             let (name, label) = (&r.name, &r.places.label);
+            if has_no_data(r) {
+                return format!("node {name} has no GeoIP data to locate clients: {reason}");
+            }
             format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}")
         })
         .collect()
+}
+
+/// Returns whether a node lacks the GeoIP data by which some name is steered.
+pub(crate) fn lacks_needed_data(state: &State, nodes: &[NodeStatus]) -> bool {
+    let config = &state.config;
+    let policies = config.names.values().filter_map(|it| config.policies.get(it.policy.as_ref()?));
+    reachable_reports(nodes).any(has_no_data)
+        && policies.flat_map(|policy| &policy.filters).any(Filter::depends_on_location)
+}
+
+/// Returns whether a node has rejected the GeoIP files with which it started.
+fn has_no_data(report: &NodeReport) -> bool {
+    report.places.refused.is_some() && report.places.built_s == 0
 }
 
 /// Returns a warning for each node that steers by data other than the active rollout.

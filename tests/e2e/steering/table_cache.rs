@@ -54,6 +54,13 @@ fn a_restart_uses_cached_tables_only_while_they_are_right() {
     assert_eq!(restart(node), (german.clone(), vec!["classes".to_owned()]));
 
     node.stop();
+    fs::write(&database, "truncated").unwrap();
+    assert_ne!(restart(node).0, german);
+    let status = cluster.operator.wait_for("status", "has no GeoIP data to locate clients");
+    assert!(status.starts_with("Some clients are affected"), "{status}");
+
+    let node = &mut cluster.nodes[0];
+    node.stop();
     fs::copy(&french, &database).unwrap();
     let (answer, used) = restart(node);
     assert!(answer != german && used.is_empty(), "{answer:?} {used:?}");

@@ -10,6 +10,7 @@ use crate::context::text::format_span;
 use crate::control::warnings::fences;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
+use crate::geoip::warnings::lacks_needed_data;
 use crate::zones::warnings::held_summary;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{
@@ -140,7 +141,8 @@ impl SummaryInputs<'_> {
     /// Returns the summary line for the case that no outage or failover affects clients.
     fn summary_without_outage(&self) -> String {
         let config = &self.answers.state.config;
-        let affects_clients = self.codes.iter().any(|code| CLIENT_AFFECTING.contains(code));
+        let affects_clients = self.codes.iter().any(|code| CLIENT_AFFECTING.contains(code))
+            || lacks_needed_data(&self.answers.state, self.nodes);
         let (nodes, weights) = (self.nodes.len(), self.weights());
         let silent = self.nodes.iter().filter(|node| !node.heard && !node.node.too_old).count();
         let impact = match silent {
