@@ -103,10 +103,16 @@ fn region_that_lost_only_ipv4_awaits_manual_failback() {
 
     fra_v4.answer_with(200);
     operator.wait_for("status", "fra has recovered and awaits failback");
-    for command in ["drain fra --for 5m --reason test --wait", "clear fra --wait"] {
-        let out = operator.run(command, &[]).out;
-        assert!(out.contains("no traffic moves: fra awaits failback"), "{out}");
-    }
+    let moves_nothing = |command: &str, reason: &str| {
+        let out = operator.run(command, &["--reason", "test", "--wait"]).out;
+        assert!(out.contains(&format!("no traffic moves: {reason}")), "{out}");
+    };
+    moves_nothing("drain fra --for 5m", "fra awaits failback");
+    operator.wait_for("status", "and is taken out; once that ends");
+    let refused = operator.attempt("failback fra --reason test", &[]);
+    assert!(refused.code == 1 && refused.err.contains("end its drain"), "{refused:?}");
+    moves_nothing("clear fra", "fra awaits failback");
+    moves_nothing("set-weight iad 0", "iad keeps its clients while fra awaits failback");
     wait_for_region(1);
     operator.run("failback fra --reason test --wait", &[]);
     wait_for_region(0);

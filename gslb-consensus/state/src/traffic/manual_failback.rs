@@ -42,6 +42,14 @@ impl State {
             && self.best_ipv4_state(pool, region) != Some(EndpointState::Sick)
     }
 
+    /// Returns whether only an operator or a drill keeps a region from recovering: none of its endpoints is failing
+    /// without being taken out.
+    pub fn is_only_taken_out(&self, pool: &Pool, region: &RegionId) -> bool {
+        let here = pool.endpoints.iter().filter(|it| it.region == *region);
+        let states = BTreeSet::from_iter(here.map(|it| self.endpoint_state(pool, it).0));
+        states.last() > Some(&EndpointState::Sick) && !states.contains(&EndpointState::Sick)
+    }
+
     fn is_ipv4_out(&self, pool: &Pool, region: &RegionId) -> bool {
         self.best_ipv4_state(pool, region).is_some_and(|best| best != EndpointState::Up)
     }

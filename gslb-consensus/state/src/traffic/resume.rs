@@ -2,7 +2,7 @@
 
 use super::manual_failback::{is_awaited_by_all, pools_without_policy};
 use crate::command::change::{Change, Scope, Sender, describe_both};
-use crate::{Generation, Reply, State};
+use crate::{Feature, Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -70,8 +70,16 @@ impl Change for Resume {
             );
         }
         for (id, _) in &selected {
-            let pool = state.config.pools.get(id);
-            if pool.is_some_and(|pool| !state.has_recovered(pool, region)) {
+            let pool = state.config.pools.get(id).filter(|pool| !state.has_recovered(pool, region));
+            if state.has(Feature::FamilyFailover)
+                && pool.is_some_and(|pool| state.is_only_taken_out(pool, region))
+            {
+                refuse!(
+                    Conflict,
+                    "region {region} is taken out of pool {id}: end its drain, override or drill first"
+                );
+            }
+            if pool.is_some() {
                 refuse!(
                     Conflict,
                     state.generation,

@@ -381,10 +381,16 @@ fn no_effect_reason(
     if !pools().any(|pool| is_up(before, pool) || is_up(after, pool)) {
         return outage_reason(if command.clears_overrides() { after } else { before }, region);
     }
+    let recovered = |pool: &Arc<Pool>| {
+        let mut waiting =
+            pool.regions().into_iter().filter(|id| after.awaits_failback(&pool.id, id));
+        waiting.find(|id| *id != region && after.has_recovered(pool, id)).cloned()
+    };
     match shares.get(region) {
-        Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => {
-            format!("{region} is the only region that is up for its clients")
-        }
+        Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => match pools().find_map(recovered) {
+            Some(other) => format!("{region} keeps its clients while {other} awaits failback"),
+            None => format!("{region} is the only region that is up for its clients"),
+        },
         _ if keeps_clients => format!("{region} keeps the clients that no other region can take"),
         Some(own) if own.after >= NEGLIGIBLE_SHARE => {
             format!("{region} keeps its {}", percent(own.after))

@@ -108,13 +108,16 @@ pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
 
 pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
-        let is_up = state.has_recovered(state.config.pools.get(pool)?, region);
+        let declared = state.config.pools.get(pool)?;
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let prefix = format!("region {region} of pool {pool} failed over {since} ago");
-        Some(match is_up {
+        Some(match state.has_recovered(declared, region) {
             true => format!(
                 "{prefix} and has recovered; to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""
             ),
+            false if state.is_only_taken_out(declared, region) => {
+                format!("{prefix} and is taken out; once that ends, fail back with gslbctl failback")
+            }
             false => format!("{prefix} and is still down; after it recovers, fail back with gslbctl failback"),
         })
     });
