@@ -20,7 +20,7 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
         let mut node =
             SingleNode::form(&(world::traffic(1_000, &[]) + &world::region_sets(POOLS, filter)));
         let start_s = node.restart();
-        let mib = settled_mib(node.server().process);
+        let [mib] = settled_mib([node.server().process]);
         let label = format!("{POOLS} region sets with the {filter} filter");
         figures.push(Figure::new(format!("{label}, MiB"), mib, Some(MEMORY_MIB_MAX)));
         figures.push(Figure::new(format!("{label}, start, s"), start_s, Some(START_S_MAX)));

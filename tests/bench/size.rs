@@ -40,8 +40,11 @@ const SIGNED_START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 2.0 };
 const CPU_RATIO_MAX: f64 = 1.5;
 
 const WARM_UP: Duration = Duration::from_millis(500);
-/// Memory usage counts as settled when it has not dropped by more than 1 MiB for this long.
-const SETTLE_TIME: Duration = Duration::from_secs(2);
+/// Memory usage counts as settled when it has stayed within 1 MiB for this long. A node does some of its startup work
+/// after its first answer, and returns freed memory to the system every 10 s.
+const SETTLE_TIME: Duration = Duration::from_secs(11);
+/// Time after which memory usage is reported although it still changes.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs all size measurements. Returns the table, the JSON, and whether every result is within its limit.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
@@ -64,7 +67,7 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let [few_s, steered_s, many_s] = [&mut few, &mut steered, &mut many].map(SingleNode::restart);
     log_progress("waiting until memory is settled");
     let [few_mib, steered_mib, many_mib] =
-        [&mut few, &mut steered, &mut many].map(|node| settled_mib(node.server().process));
+        settled_mib([&mut few, &mut steered, &mut many].map(|node| node.server().process));
     log_progress("querying the smallest and the largest node alternately");
     let (few, many) = (few.server(), many.server());
     let (over_few, all_correct) = std::thread::scope(|scope| {
@@ -185,14 +188,17 @@ impl SingleNode {
     }
 }
 
-/// Waits until the PSS of a process stops dropping, and returns it in MiB.
-pub(crate) fn settled_mib(process: u32) -> f64 {
-    let (mut lowest, mut since) = (pss_mib(process), Instant::now());
-    while since.elapsed() < SETTLE_TIME {
+/// Waits until the PSS of the processes has settled, and returns the lowest value of each since then, in MiB.
+pub(crate) fn settled_mib<const N: usize>(processes: [u32; N]) -> [f64; N] {
+    let (mut lowest, start) = (processes.map(pss_mib), Instant::now());
+    let mut since = start;
+    while since.elapsed() < SETTLE_TIME && start.elapsed() < SETTLE_TIMEOUT {
         std::thread::park_timeout(Duration::from_millis(100));
-        let now = pss_mib(process);
-        if now < lowest - 1.0 {
-            (lowest, since) = (now, Instant::now());
+        for (lowest, now) in lowest.iter_mut().zip(processes.map(pss_mib)) {
+            if (now - *lowest).abs() > 1.0 {
+                (*lowest, since) = (now, Instant::now());
+            }
+            *lowest = lowest.min(now);
         }
     }
     lowest
