@@ -81,14 +81,16 @@ pub(crate) async fn identify(
     }
     let peer = request.extensions().get::<Peer>().cloned();
     let refused = observer_refusal(&authenticator.context, &request, peer.as_ref());
-    let authenticated =
-        match (refused, bearer_token(request.headers()).filter(|token| is_sso_token(token))) {
-            (Some(error), _) => Err(error),
-            (None, Some(token)) => authenticator.sso.authenticate(token, from.clone()).await,
-            (None, None) => {
-                authenticate(&authenticator.context, peer, connection, request.headers())
-            }
-        };
+    // The API accepts the hash of any secret, so a stored token can look like an ID token.
+    let is_stored =
+        |text| token::find(&authenticator.context.cluster.state().access, text).is_some();
+    let sso_token =
+        bearer_token(request.headers()).filter(|text| is_sso_token(text) && !is_stored(text));
+    let authenticated = match (refused, sso_token) {
+        (Some(error), _) => Err(error),
+        (None, Some(token)) => authenticator.sso.authenticate(token, from.clone()).await,
+        (None, None) => authenticate(&authenticator.context, peer, connection, request.headers()),
+    };
     if let Err(error) = &authenticated {
         authenticator.metrics.refused(error.body.code.as_str());
         // Failed sign-ins have their own bucket, so that they cannot lock out an authenticated caller at the same

@@ -142,3 +142,16 @@ async fn token_guessing_is_rate_limited_per_address() {
     }
     assert!(replies.contains(&401), "{replies:?}");
 }
+
+#[tokio::test]
+async fn stored_token_may_look_like_an_id_token() {
+    let (node, secret) = (TestNode::start().await, "gslb_job_a.b.c");
+    let body = json!({ "name": "job", "sha256": hex(&token::sha256(secret)), "grant": { "role": "viewer" } });
+    node.request_ok("POST", "/v1/tokens", &body.to_string()).await;
+    for (text, expected) in [(secret, 200), ("gslb_job_a.b.d", 401)] {
+        let header = format!("Bearer {text}");
+        let (status, reply) =
+            node.request_as(None, &[("authorization", &header)], "GET", "/v1/whoami", "").await;
+        assert_eq!(status, expected, "{reply}");
+    }
+}
