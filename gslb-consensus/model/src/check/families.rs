@@ -5,12 +5,8 @@ use crate::error::Fault;
 use crate::traffic::pool::Families;
 use std::collections::BTreeSet;
 
-pub(super) fn warnings(config: &Config) -> Vec<Fault> {
-    [unequal_pools(config), standbys_with_ipv6(config)].concat()
-}
-
 /// Returns a warning for each group in which one pool lacks an address family that another pool has.
-fn unequal_pools(config: &Config) -> Vec<Fault> {
+pub(super) fn unequal_pools(config: &Config) -> Vec<Fault> {
     let (mut seen, mut warnings) = (BTreeSet::new(), Vec::new());
     for name in config.names.values().filter(|name| !name.pools.is_empty()) {
         for group in name.pools_by_group().into_iter().filter(|group| seen.insert(group.clone())) {
@@ -36,8 +32,8 @@ fn unequal_pools(config: &Config) -> Vec<Fault> {
     warnings
 }
 
-/// Returns a warning for each pool in which the first failover tier of a policy lacks IPv6, while a standby has it.
-fn standbys_with_ipv6(config: &Config) -> Vec<Fault> {
+/// Returns a note for each pool in which the first failover tier of a policy lacks IPv6, while a standby has it.
+pub(super) fn standbys_with_ipv6(config: &Config) -> Vec<Fault> {
     let mut warnings = Vec::new();
     for (id, policies) in config.names.index().iter() {
         let Some(pool) = config.pools.get(id).filter(|pool| pool.families(None).v6) else {

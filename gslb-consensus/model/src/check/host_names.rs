@@ -3,16 +3,18 @@
 
 use crate::config::Config;
 use crate::dns::name::DnsName;
-use crate::error::Faults;
+use crate::error::{Fault, Faults};
+use crate::id::PoolId;
 use crate::traffic::endpoint::Target;
 use crate::traffic::host_name::HostName;
+use std::collections::BTreeSet;
 
 /// Characters that indicate a URL or a list rather than a single host name.
 const SEPARATORS: &[u8] = b" \t\r\n,;:/@\"";
 
 /// Reports aliases that are not host names, point back to their own pool, or would bypass a fence.
 pub(super) fn check_aliases(config: &Config, errors: &mut Faults) {
-    let resolved = config.pools_answered_with_addresses();
+    let resolved = flattened_pools(config);
     for (pool, endpoint) in config.endpoints_with_host_names() {
         let Target::Alias(alias) = &endpoint.target else { continue };
         let is_self_alias = || config.names.get(alias).is_some_and(|name| name.uses_pool(&pool.id));
@@ -31,6 +33,25 @@ pub(super) fn check_aliases(config: &Config, errors: &mut Faults) {
         };
         errors.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), message);
     }
+}
+
+/// Returns a note for each alias that cannot be flattened, in a pool that only a fallback flattens.
+pub(super) fn fenced_fallbacks(config: &Config) -> Vec<Fault> {
+    let fallbacks = &config.pools_answered_with_addresses() - &flattened_pools(config);
+    let endpoints =
+        config.endpoints_with_host_names().filter(|(pool, _)| fallbacks.contains(&pool.id));
+    let notes = endpoints.filter_map(|(pool, endpoint)| match &endpoint.target {
+        Target::Alias(alias) if has_fence(config, alias) => Some(Fault::new(
+            format!("pools[{}].endpoints[{}]", pool.id, endpoint.id),
+            format!("{alias} has a fence, so a flattened fallback gets no address from it"),
+        )),
+        _ => None,
+    });
+    notes.collect()
+}
+
+fn flattened_pools(config: &Config) -> BTreeSet<&PoolId> {
+    config.resolved_names().into_iter().flat_map(|name| name.pool_ids()).collect()
 }
 
 fn has_fence(config: &Config, host: &DnsName) -> bool {

@@ -20,4 +20,4 @@ mod whole;
 
 pub use risks::risks;
 pub use since::{required_generation, unsupported_by};
-pub use whole::{check, check_new, check_next, warnings};
+pub use whole::{check, check_new, check_next, notes, warnings};

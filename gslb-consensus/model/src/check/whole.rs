@@ -104,6 +104,8 @@ pub fn check_new(config: &Config) -> Faults {
 }
 
 /// Returns warnings about records that are never served and other likely mistakes.
+///
+/// A warning fails `validate --strict`, so new advice about settings of a released version belongs in [`notes`].
 pub fn warnings(config: &Config) -> Vec<Fault> {
     let zone_warnings = config.zones.values().flat_map(|zone| zone::check::warnings(zone, config));
     let pool_warnings =
@@ -113,8 +115,13 @@ pub fn warnings(config: &Config) -> Vec<Fault> {
     zone_warnings
         .chain(pool_warnings)
         .chain(other_warnings)
-        .chain(families::warnings(config))
+        .chain(families::unequal_pools(config))
         .collect()
+}
+
+/// Returns advice that does not fail `validate --strict`.
+pub fn notes(config: &Config) -> Vec<Fault> {
+    [families::standbys_with_ipv6(config), host_names::fenced_fallbacks(config)].concat()
 }
 
 fn check_counts(config: &Config, errors: &mut Faults) {

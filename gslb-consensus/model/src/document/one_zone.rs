@@ -52,8 +52,10 @@ pub(super) fn refuse_aliases(aliases: &[(DnsName, AliasLine)]) -> Vec<Fault> {
 }
 
 /// Removes the diagnostics that the committed configuration already has.
-pub(super) fn remove_existing(committed: &Config, found: [&mut Vec<Fault>; 2]) {
-    let known = [check::check_new(committed).0, check::warnings(committed)].concat();
+pub(super) fn remove_existing(committed: &Config, found: [&mut Vec<Fault>; 3]) {
+    let known =
+        [check::check_new(committed).0, check::warnings(committed), check::notes(committed)]
+            .concat();
     let known: HashSet<(String, String)> =
         known.into_iter().map(|error| (error.path, error.message)).collect();
     for errors in found {

@@ -35,6 +35,8 @@ pub struct Document {
     pub strict_errors: Vec<Fault>,
     /// Warnings about records that were dropped from zones, and about likely mistakes.
     pub warnings: Vec<Fault>,
+    /// Advice that does not fail `validate --strict`.
+    pub notes: Vec<Fault>,
 }
 
 /// Parses and validates a configuration. Errors under the stricter rules for new files are ignored, because the
@@ -94,11 +96,15 @@ pub fn read_into(
         Extent::OneZone(_) => {
             one_zone::remove_existing(
                 base.config,
-                [&mut document.strict_errors, &mut document.warnings],
+                [&mut document.strict_errors, &mut document.warnings, &mut document.notes],
             );
         }
         // Only the objects of the document have a line.
-        Extent::App(_) => document.warnings.retain(|warning| warning.line.is_some()),
+        Extent::App(_) => {
+            for found in [&mut document.warnings, &mut document.notes] {
+                found.retain(|it| it.line.is_some());
+            }
+        }
         Extent::MainFile | Extent::Parts(_) => {}
     }
     Ok(document)
@@ -182,20 +188,23 @@ fn read_with_base(
     let (own, merged, mut config_errors) = merge_and_check(config, base);
     let config = merged.as_ref().unwrap_or(&own);
     config_errors.0.extend(clashes);
-    let found = [config_errors.0, check::check_new(config).0, check::warnings(config)];
+    let mut found = [
+        config_errors.0,
+        check::check_new(config).0,
+        check::warnings(config),
+        check::notes(config),
+    ];
     if found.iter().any(|found| !found.is_empty()) {
         let locator = ErrorLocator::new(config, text, file, &table, &errors.0);
-        let [config_errors, new_file_errors, config_warnings] = found.map(|found| {
-            let mut found = locator.locate(found);
-            zone_lines::locate(&mut found, &zones, sources);
-            found
-        });
-        errors.0.extend(config_errors);
-        strict_errors.extend(new_file_errors);
-        warnings.extend(config_warnings);
+        found = found.map(|found| locator.locate(found));
+        found.iter_mut().for_each(|found| zone_lines::locate(found, &zones, sources));
     }
+    let [config_errors, new_file_errors, config_warnings, notes] = found;
+    errors.0.extend(config_errors);
+    strict_errors.extend(new_file_errors);
+    warnings.extend(config_warnings);
     errors.0.truncate(limits::DIAGNOSTICS_MAX);
-    errors.or(Document { config: own, strict_errors, warnings })
+    errors.or(Document { config: own, strict_errors, warnings, notes })
 }
 
 /// The number and total size of the records in the zones read so far. File sizes would overestimate the size, because

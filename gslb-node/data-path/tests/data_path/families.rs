@@ -149,7 +149,7 @@ fn standby_with_ipv6_behind_an_ipv4_primary_gets_a_warning() {
         ("fra4 fra6 ams4", "", false),
     ] {
         let warnings =
-            format!("{:?}", check::warnings(&zone(endpoints, ORDER, settings).state.config));
+            format!("{:?}", check::notes(&zone(endpoints, ORDER, settings).state.config));
         assert_eq!(
             warnings.contains("IPv6 clients get a standby"),
             is_reported,

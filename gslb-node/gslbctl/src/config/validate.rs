@@ -46,7 +46,7 @@ pub struct Validate {
     /// Check the file as this app. The main file comes from --against; other apps are not compared.
     #[arg(long, requires = "against", conflicts_with = "zone")]
     app: Option<AppId>,
-    /// Treat warnings as errors.
+    /// Treat warnings as errors. Notes are never errors.
     #[arg(long)]
     strict: bool,
 }
@@ -56,6 +56,7 @@ pub struct Validate {
 struct Diagnostics {
     errors: Vec<Fault>,
     warnings: Vec<Fault>,
+    notes: Vec<Fault>,
 }
 
 /// The output of `--json`.
@@ -81,25 +82,31 @@ impl Validate {
         let zone = self.zone.as_deref().map(parse_apex).transpose()?;
         let mut found = Diagnostics::default();
         for file in &self.files {
-            let Diagnostics { mut errors, mut warnings } =
+            let Diagnostics { errors, warnings, notes } =
                 check_file(file, &current, zone.as_ref(), self.app.as_ref());
-            errors.sort();
-            warnings.sort();
-            found.errors.extend(errors.into_iter().map(|error| with_path(error, file)));
-            found.warnings.extend(warnings.into_iter().map(|warning| with_path(warning, file)));
+            for (all, mut new) in [
+                (&mut found.errors, errors),
+                (&mut found.warnings, warnings),
+                (&mut found.notes, notes),
+            ] {
+                new.sort();
+                all.extend(new.into_iter().map(|diagnostic| with_path(diagnostic, file)));
+            }
         }
         let valid = found.errors.is_empty() && (!self.strict || found.warnings.is_empty());
         Ok(Report { valid, found })
     }
 
     fn print(&self, report: &Report, output: Output) {
-        let Diagnostics { errors, warnings } = &report.found;
-        let labelled = |warning: &Fault| match warning.path.as_str() {
-            "" => Fault { path: "warning".to_owned(), ..warning.clone() },
-            path => Fault { path: format!("warning: {path}"), ..warning.clone() },
-        };
-        let labelled: Vec<Fault> = warnings.iter().map(labelled).collect();
-        lines(errors).iter().chain(&lines(&labelled)).for_each(|line| output.diagnostic(line));
+        let Diagnostics { errors, warnings, notes } = &report.found;
+        lines(errors).iter().for_each(|line| output.diagnostic(line));
+        for (label, found) in [("warning", warnings), ("note", notes)] {
+            let labelled = found.iter().map(|it| match it.path.as_str() {
+                "" => Fault { path: label.to_owned(), ..it.clone() },
+                path => Fault { path: format!("{label}: {path}"), ..it.clone() },
+            });
+            lines(&Vec::from_iter(labelled)).iter().for_each(|line| output.diagnostic(line));
+        }
         let warnings = plural(warnings.len(), "warning");
         if !report.valid {
             return output.diagnostic(&format!("{}, {warnings}", plural(errors.len(), "error")));
@@ -108,7 +115,7 @@ impl Validate {
             [file] => format!("{} is", shown_name(file)),
             files => format!("{} are", plural(files.len(), "file")),
         };
-        output.line(&match labelled.is_empty() {
+        output.line(&match report.found.warnings.is_empty() {
             true => format!("{subject} valid"),
             false => format!("{subject} valid, with {warnings}"),
         });
@@ -123,13 +130,13 @@ fn check_file(
     zone: Option<&DnsName>,
     app: Option<&AppId>,
 ) -> Diagnostics {
-    let failed = |errors| Diagnostics { errors, warnings: Vec::new() };
+    let failed = |errors| Diagnostics { errors, ..Diagnostics::default() };
     let text = match read_text(file) {
         Ok(text) => text,
         Err(reason) => return failed(vec![Fault::new("", format!("cannot be read: {reason}"))]),
     };
     let extent = zone.map(Extent::OneZone).or(app.map(Extent::App));
-    let Document { mut config, strict_errors, mut warnings } =
+    let Document { mut config, strict_errors, mut warnings, notes } =
         match parse(file, &text, extent.map(|extent| (current, extent))) {
             Ok(document) => document,
             Err(errors) => return failed(errors.0),
@@ -169,7 +176,7 @@ fn check_file(
     found.retain(|warning| !reported.contains(&warning.path));
     found.extend(check::risks(current, &config));
     warnings.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, found));
-    Diagnostics { errors, warnings }
+    Diagnostics { errors, warnings, notes }
 }
 
 /// Gives a diagnostic a file name that an editor can open from the working directory. The parser names a zone file as
@@ -299,5 +306,17 @@ endpoints = [
         command.against = Some(dir.path().join("old.toml"));
         command.zone = Some("a.example".to_owned());
         assert!(command.report().unwrap().valid);
+    }
+
+    #[test]
+    fn advice_about_files_of_earlier_releases_is_a_note() {
+        let with_policy = TRAFFIC.replace("pool = \"web\"", "pool = \"web\", policy = \"p\"")
+            + "[[policies]]\nid = 'p'\n";
+        let ipv6_standby = with_policy.replace("192.0.2.2", "2001:db8::2")
+            + "filters = [{ kind = 'failover', order = ['fra', 'iad'] }]";
+        let (_dir, mut command) = command(&ipv6_standby, ZONE);
+        command.strict = true;
+        let report = command.report().unwrap();
+        assert!(report.valid && report.found.notes.len() == 1, "{report:?}");
     }
 }

@@ -73,7 +73,7 @@ pub(super) async fn read(
         };
         let base = Base { config: &current.config, owners: &current.apps.owners, extent };
         let parsed = document::read_into(&text, None, &no_files, base);
-        let Document { mut config, strict_errors: diagnostics, warnings } = parsed?;
+        let Document { mut config, strict_errors: diagnostics, warnings, notes: advice } = parsed?;
         document::reveal(&mut config, &current.config)?;
         if !current.keeps_letter_case() {
             config.lowercase_rdata();
@@ -83,7 +83,7 @@ pub(super) async fn read(
             let message = "the file declares nothing; to remove the app: gslbctl app remove";
             return Err(Faults(vec![Fault::new("", message)]));
         }
-        notes.extend(lines(&warnings));
+        notes.extend(lines(&[warnings, advice].concat()));
         notes.extend(unknown_location_notes(&config, &geoip_table));
         Ok((Arc::new(config), notes))
     };
