@@ -3,6 +3,9 @@
 //! The replicated state records the generation of the cluster. Nodes write only the formats of that generation and
 //! apply commands by its rules, so they can run any release that supports it. The generation never decreases.
 //!
+//! Only stored formats, results of `State::apply` and rules that move healthy traffic need a feature. Any other
+//! correction applies when a node restarts.
+//!
 //! Code checks for a [`Feature`], not for a number. No release wrote generations 3 to 12.
 
 use serde::{Deserialize, Serialize};
@@ -85,7 +88,7 @@ generations! {
     ]
     SIXTEENTH = 16 { release: "0.5", first_kind: 267, state: 14, feed: 7, backup: 4 } [
         ExtensibleFormats: "Nodes write their log, snapshots and scheduled backups in formats that 0.4 cannot read.",
-        GenerationInFeed: "Observers need version 0.5 to receive changes.",
+        GenerationInFeed,
         SiteVotes: "Under the default quorum, each site has one vote on health, and an unreachable node loses ties.",
         LocalRescue: "Without a quorum, a node whose answers all fail uses other endpoints that pass its probes.",
         RememberedFailovers: "Manual failback also applies after a failover without a quorum, and after a drained \
@@ -113,11 +116,15 @@ generations! {
         Webhooks: "Webhooks can announce incidents.",
         SingleSignOn: "People and pipelines can sign in with an OpenID Connect provider.",
     ]
+    SEVENTEENTH = 17 { release: "0.6", first_kind: 289, state: 14, feed: 8, backup: 4 } [
+        NamedReplacement: "A drain or `force down` with `--expect REV` replaces the override of that revision.",
+        KeptFailovers: "An undo or automatic rollback keeps a later failover of a name with manual failback.",
+    ]
 }
 
 impl Generation {
     /// The newest generation that this version supports.
-    pub const NEWEST: Self = Self::SIXTEENTH;
+    pub const NEWEST: Self = Self::SEVENTEENTH;
     /// The newest generation that an upgraded cluster reaches without `gslbctl cluster finish-upgrade`.
     pub const LAST_AUTOMATIC: Self = Self::FIFTEENTH;
 
@@ -175,13 +182,13 @@ mod tests {
 
     #[test]
     fn generations_keep_their_format_versions() {
-        let versions = [1, 2, 13, 14, 15, 16].map(|number| {
+        let versions = [1, 2, 13, 14, 15, 16, 17].map(|number| {
             let Formats { state, feed, backup, .. } = Generation(number).formats();
             (state, feed, backup)
         });
         assert_eq!(
             versions,
-            [(3, 1, 1), (4, 1, 1), (11, 4, 2), (12, 5, 2), (13, 6, 3), (14, 7, 4)]
+            [(3, 1, 1), (4, 1, 1), (11, 4, 2), (12, 5, 2), (13, 6, 3), (14, 7, 4), (14, 8, 4)]
         );
         assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);
         assert_eq!(Generation::newest_with(|_| true), Some(Generation::NEWEST));

@@ -11,7 +11,7 @@ use gslb_backup::{About, Archive, Backup, BackupError};
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
 use gslb_identity::Identity;
-use gslb_state::{Feature, Generation, RefusalCode, Reply, Role, State};
+use gslb_state::{Feature, Generation, Role, State};
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(crate) async fn save(
         let state = match params.format {
             BackupFormat::Current => State::clone(&state),
             BackupFormat::Compatible => {
-                for_old_client(&state, backups.context.cluster.upgraded_from())?
+                for_old_client(&state, backups.context.cluster.upgraded_from())
             }
         };
         build_archive(&identity, &state, &store).map_err(ApiError::internal)
@@ -57,20 +57,13 @@ pub(crate) const OLD_CLIENTS: &str = "`snapshot save` with an older gslbctl gets
     backups.";
 
 /// Returns the state for a client that may be older than 0.5. Such a client discards a backup that it cannot read.
-fn for_old_client(state: &State, upgraded_from: Option<Generation>) -> Result<State> {
+/// Settings that need a newer format get the current one, which a job that only stores the response can keep.
+fn for_old_client(state: &State, upgraded_from: Option<Generation>) -> State {
     let older = upgraded_from.filter(|from| *from < state.generation);
-    if let Some(Ok(lowered)) =
-        older.map(|from| state.clone().without_derived_data().lowered_to(from))
-    {
-        return Ok(lowered);
-    }
-    state.lowered_to(Generation::LAST_AUTOMATIC).map_err(|parts| {
-        let message = format!(
-            "a backup in the format of 0.4 would lose data ({parts}): upgrade gslbctl, or request \
-             /v1/snapshot?format=current"
-        );
-        Reply::refused(RefusalCode::Conflict, message).into()
-    })
+    older
+        .and_then(|from| state.clone().without_derived_data().lowered_to(from).ok())
+        .or_else(|| state.lowered_to(Generation::LAST_AUTOMATIC).ok())
+        .unwrap_or_else(|| state.clone())
 }
 
 /// Streams a backup as fast as the client reads it. An error aborts the response.
@@ -148,8 +141,7 @@ mod tests {
 
     #[test]
     fn old_client_gets_the_oldest_format_that_keeps_the_settings() {
-        let generation =
-            |state: &State, from| for_old_client(state, from).unwrap().generation.number();
+        let generation = |state: &State, from| for_old_client(state, from).generation.number();
         let mut state = State { generation: Generation::FIFTEENTH, ..State::default() };
         let endpoint = || "web-1".parse().unwrap();
         Arc::make_mut(&mut state.audit).add(AuditEntry::default());
@@ -162,5 +154,9 @@ mod tests {
         assert_eq!(generation(&state, Some(Generation::FOURTEENTH)), 15);
         state.generation = Generation::NEWEST;
         assert_eq!(generation(&state, None), 15);
+        let file = "regions = [{ id = 'fra', uplink = 'fra' }]";
+        state.config =
+            Arc::new(gslb_model::document::read(file, None, &|_| Err(String::new())).unwrap());
+        assert_eq!(for_old_client(&state, None), state);
     }
 }

@@ -64,6 +64,7 @@ impl Probes {
             rtt_us_p50: stats.rtt_us_p50,
             rtt_us_p99: stats.rtt_us_p99,
             errors_permille: stats.errors_permille,
+            lapses_permille: stats.lapses_permille,
             reason: stats.reason,
             warning: stats.warning,
             servers_up: stats.level,

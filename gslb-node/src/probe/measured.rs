@@ -29,6 +29,8 @@ pub struct Measured {
     pub rtt_us_p99: u32,
     /// Share of failures among the recent results, in thousandths.
     pub errors_permille: u16,
+    /// Share of the last 32 results that failed outside an outage, in thousandths.
+    pub lapses_permille: u16,
     pub probes: u64,
     pub phase: Phase,
     /// Number of times that the target has gone down since it was last stable.
@@ -48,6 +50,8 @@ struct Window {
     /// A ring buffer of response times, in µs. `u32::MAX` marks a failure.
     results: Vec<u32>,
     next: usize,
+    /// The failures outside an outage, as a bit set whose lowest bit is the newest result.
+    lapses: u32,
     /// Time at which the load was last reported.
     load_reported_at: Option<Instant>,
     /// The time of the first probe in the current series of failures, in ms since 1970.
@@ -77,6 +81,13 @@ impl Window {
         }
         self.next = (self.next + 1) % WINDOW_SIZE;
         known.probes += 1;
+        self.lapses = self.lapses << 1 | u32::from(!observation.ok);
+        if phase == Phase::Down {
+            // Clear the newest run of failures, which has turned out to be an outage.
+            self.lapses &= self.lapses.wrapping_add(1);
+        }
+        let judged = known.probes.min(u32::BITS.into()) as u32;
+        known.lapses_permille = (self.lapses.count_ones() * 1_000 / judged) as u16;
         (known.phase, known.flaps) = (phase, flaps);
         known.reason.clone_from(&observation.reason);
         known.warning.clone_from(&observation.warning);
@@ -186,5 +197,24 @@ mod tests {
         assert!(now.rtt_us_p99 <= 100, "a failure has no response time");
         measures.forget(&target());
         assert!(measures.all().is_empty());
+    }
+
+    #[test]
+    fn lapses_omit_the_failures_of_an_outage() {
+        let mut window = Window::default();
+        let (up, falling) = (Phase::Up, Phase::Falling(1));
+        for phase in [up, falling, up, falling, Phase::Falling(2), Phase::Down, Phase::Down, up] {
+            let failed = Observation::failed("refused".to_owned(), Duration::ZERO);
+            window.record(
+                &if phase == up {
+                    Observation::passed(Passed::with_reason("ok"), Duration::ZERO)
+                } else {
+                    failed
+                },
+                phase,
+                0,
+            );
+        }
+        assert_eq!(window.measured().lapses_permille, 125);
     }
 }

@@ -1,20 +1,21 @@
-//! Upgrades a cluster from the newest release, works with it, downgrades it, upgrades it again and finishes.
+//! Upgrades a cluster from a release, works with it, downgrades it, upgrades it again and finishes.
 
 use crate::failures::crashes::{Load, wait_for_sync};
 use crate::failures::takeover::{
     STUB_ATTEMPTS, assert_refused, is_signed_answer, lookup, validating_resolver,
 };
 use crate::traffic::{self, steers_to, www};
-use gslb_state::Generation;
+use gslb_state::{Feature, Generation};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::node::Node;
+use gslb_tests::old::RELEASED;
 use gslb_tests::operator::{Operator, find};
 use gslb_tests::programs::Programs;
 use gslb_tests::registers::only;
 use gslb_tests::{loopback, old, programs, wait};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::Command;
 
@@ -34,6 +35,8 @@ struct Lab {
     new_ctl: Operator,
     /// The number of acknowledged records.
     records: usize,
+    /// The generation of the cluster until the upgrade is finished.
+    generation: Generation,
 }
 
 fn restart(node: &mut Node, programs: &Programs) {
@@ -140,8 +143,12 @@ impl Lab {
             // The state in `serving` follows its format, a revision and five versions, which are eight varints.
             let structure = read("serving");
             let format = structure.split_inclusive(|byte| *byte < 0x80).nth(8).unwrap();
-            assert!(matches!(format, [12 | 13]), "{format:?}");
-            assert_eq!([structure[0], read("builds")[0], read("serving-traffic")[0]], [1, 1, 13]);
+            let state = self.generation.formats().state;
+            assert!((12..=state).contains(&format[0]), "{format:?}");
+            assert_eq!(
+                [structure[0], read("builds")[0], read("serving-traffic")[0]],
+                [1, 1, state]
+            );
         }
     }
 
@@ -158,13 +165,23 @@ impl Lab {
         self.edge.restart_with(|_| config);
     }
 
+    /// Writes a traffic file with a setting that 0.4 lacks, and returns its path.
+    fn file_with_uplink(&self) -> String {
+        let text = traffic::file(&self.servers).replacen(
+            "id = \"fra\"\n",
+            "id = \"fra\"\nuplink = \"fra\"\n",
+            1,
+        );
+        self.cluster.write("uplink.toml", &text)
+    }
+
     fn backup_formats(&self) -> [Value; 2] {
         let file = self.cluster.directory().join("lab.gslb").display().to_string();
         [&self.old_ctl, &self.new_ctl].map(|ctl| ctl.run("snapshot save --consistency linearizable --json", &[&file]).json()["format"].take())
     }
 
     /// Finishes the upgrade while the observer still runs the old release.
-    fn finish_without_observer(&self) {
+    fn finish_without_observer(&self, release: &str) {
         wait::until("the plan to list only the observer", || {
             let output = self.new_ctl.attempt(FINISH, &["--plan"]);
             let plan: Value = serde_json::from_str(&output.out).unwrap_or_default();
@@ -180,7 +197,7 @@ impl Lab {
         assert_eq!(self.new_ctl.retry(FINISH, &["--leave-behind"]).json()["done"], true);
         // The version without a patch number comes from a refused request for the feed.
         let status = self.new_ctl.until("the feed to refuse the observer", "status", |status| {
-            find(&status["nodes"], "name", "edge")["version"] == "0.4"
+            find(&status["nodes"], "name", "edge")["version"] == release
         });
         assert_eq!(find(&status["nodes"], "name", "edge")["too_old"], true);
         let warning = find(&status["findings"], "code", "observer")["text"].to_string();
@@ -191,12 +208,34 @@ impl Lab {
 
 #[test]
 fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
+    upgrade_and_downgrade([RELEASED[4]; 2], "0.5", Generation::SIXTEENTH);
+}
+
+/// Tests that only `cargo verify --released` runs.
+mod older_releases {
+    use super::*;
+
+    #[test]
+    fn upgrade_from_fourth_release_is_rolled_back_and_finished() {
+        upgrade_and_downgrade([RELEASED[3]; 2], "0.4", Generation::FIFTEENTH);
+    }
+
+    #[test]
+    fn unfinished_upgrade_to_fifth_release_is_continued() {
+        upgrade_and_downgrade([RELEASED[3], RELEASED[4]], "0.5", Generation::FIFTEENTH);
+    }
+}
+
+/// Runs the scenario on a cluster that the first of `commits` has created, and that runs the second, which is `release`.
+fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generation) {
     let Some(()) = programs::need(&["unbound"]) else { return };
-    let (new, old) = match old::release(old::RELEASED[3]) {
-        Ok(old) => (Programs::built(), old),
-        Err(reason) => return programs::skip(&programs::current_test_name(), &reason),
+    let (new, first, old) = match commits.map(old::release) {
+        [Ok(first), Ok(old)] => (Programs::built(), first, old),
+        [Err(reason), _] | [_, Err(reason)] => {
+            return programs::skip(&programs::current_test_name(), &reason);
+        }
     };
-    let setup = Setup { programs: old.clone(), ..Setup::default() };
+    let setup = Setup { programs: first.clone(), ..Setup::default() };
     let (mut cluster, servers) = (Cluster::form(&setup), traffic::servers());
     let members = Vec::from_iter(cluster.nodes.iter().map(Node::raft));
     let edge = cluster.add_observer("edge", &setup, &members, &setup.geoip_files);
@@ -207,9 +246,14 @@ fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
     let lookups = Load::with_queries(&[resolver], STUB_ATTEMPTS, lookup, is_signed_answer);
     let new_ctl = Operator::new(cluster.operator.context());
     let mut old_ctl = new_ctl.clone();
-    old_ctl.program = old.ctl();
-    let mut lab = Lab { cluster, edge, servers, old_ctl, new_ctl, records: 0 };
-    assert_eq!(lab.backup_formats(), [1, 1]);
+    old_ctl.program = first.ctl();
+    let mut lab = Lab { cluster, edge, servers, old_ctl, new_ctl, records: 0, generation };
+    let backup = if generation.has(Feature::ExtensibleFormats) { 4 } else { 1 };
+    assert_eq!(lab.backup_formats(), [backup; 2]);
+    if commits[0] != commits[1] {
+        lab.restart_members(&old);
+        restart(&mut lab.edge, &old);
+    }
 
     lab.restart_members(&new);
     restart(&mut lab.edge, &new);
@@ -220,37 +264,35 @@ fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
         find(&lab.new_ctl.json("status")["findings"], "code", "upgrade_unfinished")["severity"],
         "note"
     );
-    let with_uplink = traffic::file(&lab.servers).replacen(
-        "id = \"fra\"\n",
-        "id = \"fra\"\nuplink = \"fra\"\n",
-        1,
-    );
-    let refused =
-        lab.new_ctl.attempt("apply -f", &[&lab.cluster.write("uplink.toml", &with_uplink)]);
-    assert!(refused.code == 1 && refused.err.contains("cluster finish-upgrade"), "{refused:?}");
+    if !generation.has(Feature::Uplinks) {
+        let refused = lab.new_ctl.attempt("apply -f", &[&lab.file_with_uplink()]);
+        assert!(refused.code == 1 && refused.err.contains("cluster finish-upgrade"), "{refused:?}");
+    }
     lab.work_through_an_outage();
-    lab.assert_works(Generation::FIFTEENTH);
+    lab.assert_works(generation);
     lab.assert_files_have_released_formats();
-    assert_eq!(lab.backup_formats(), [1, 1]);
+    assert_eq!(lab.backup_formats(), [backup; 2]);
     let settings = lab.settings();
 
     lab.downgrade_observer(&old);
     lab.restart_members(&old);
-    lab.assert_works(Generation::FIFTEENTH);
+    lab.assert_works(generation);
     assert_eq!(lab.settings(), settings);
-    assert_refused(&lab.new_ctl.attempt(FINISH, &["--leave-behind"]), "upgrade_unfinished");
+    if release == "0.4" {
+        assert_refused(&lab.new_ctl.attempt(FINISH, &["--leave-behind"]), "upgrade_unfinished");
+    }
 
     lab.restart_members(&new);
-    lab.finish_without_observer();
+    lab.finish_without_observer(release);
     lab.add_record();
     restart(&mut lab.edge, &new);
     lab.assert_works(Generation::NEWEST);
     assert_eq!(lab.settings(), settings);
-    assert_eq!(lab.backup_formats(), [json!(1), json!(4)]);
+    assert_eq!(lab.backup_formats(), [backup, 4]);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);
-    lab.new_ctl.retry("apply --wait -f", &[&lab.cluster.write("uplink.toml", &with_uplink)]);
-    let refused = lab.old_ctl.attempt("snapshot save", &[&lab.cluster.write("old.gslb", "")]);
-    assert!(refused.code == 1 && refused.err.contains("upgrade gslbctl"), "{refused:?}");
+    lab.new_ctl.retry("apply --wait -f", &[&lab.file_with_uplink()]);
+    let saved = lab.old_ctl.attempt("snapshot save", &[&lab.cluster.write("old.gslb", "")]);
+    assert_eq!(saved.code == 0, generation.has(Feature::Uplinks), "{saved:?}");
     lookups.assert_all_answered(100);
 }

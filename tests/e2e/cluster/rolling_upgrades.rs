@@ -177,7 +177,7 @@ impl MixedCluster {
     /// Returns whether the leader will raise the format generation by itself. Only then does `status` warn about an
     /// unfinished upgrade.
     fn raises_generation(&self) -> bool {
-        self.generation != Generation::LAST_AUTOMATIC.number()
+        self.generation.as_u64() < Some(Generation::LAST_AUTOMATIC.number().into())
     }
 
     /// Returns whether the old version's format is too old for the change that `write_something_new` makes.
@@ -212,8 +212,8 @@ impl MixedCluster {
 }
 
 #[test]
-fn rolling_upgrade_from_fourth_release() {
-    upgrade_from(RELEASED[3], "0.4.0");
+fn rolling_upgrade_from_fifth_release() {
+    upgrade_from(RELEASED[4], "0.5.0");
 }
 
 #[test]
@@ -256,6 +256,11 @@ mod older_releases {
     #[test]
     fn rolling_upgrade_from_third_release() {
         upgrade_from(RELEASED[2], "0.3");
+    }
+
+    #[test]
+    fn rolling_upgrade_from_fourth_release() {
+        upgrade_from(RELEASED[3], "0.4.0");
     }
 
     #[test]
@@ -355,7 +360,8 @@ fn upgrade_from(commit: &str, release: &str) {
     edge.start();
     wait::until_within(Duration::from_secs(90), "the generation to rise", || {
         let status = mixed.status(leader);
-        if status["generation"] == Generation::LAST_AUTOMATIC.number() {
+        if !mixed.raises_generation() || status["generation"] == Generation::LAST_AUTOMATIC.number()
+        {
             Ok(())
         } else {
             Err(status["warnings"].to_string())

@@ -2,7 +2,7 @@
 
 use super::column;
 use crate::updates::message::Key;
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use gslb_tests::client::Query;
 use gslb_tests::node::Node;
 use gslb_tests::operator::{Operator, find};
@@ -55,7 +55,8 @@ pub(super) fn every_node_serves_the_stored_records(cluster: &Reopened<'_>) {
                 .until(node.dns(), |answer| answer.answers.iter().any(|rr| rr.contains(data)));
         }
     }
-    assert_eq!(column(&cluster.operator.json("record list"), "records", "name").len(), 6);
+    let count = if cluster.snapshot.has(Feature::OwnAliases) { 8 } else { 6 };
+    assert_eq!(column(&cluster.operator.json("record list"), "records", "name").len(), count);
 }
 
 fn zones_and_secondaries_are_listed(operator: &Operator) {

@@ -6,6 +6,7 @@ use gslb_backup::BackupFile;
 use gslb_state::Generation;
 use gslb_tests::client::Query;
 use gslb_tests::operator::{find, list};
+use gslb_tests::wait;
 use serde_json::json;
 use std::path::Path;
 
@@ -19,16 +20,51 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     assert_eq!((backup.format, backup.missing_geoip_files().count()), (3, 0));
     // This node replays the whole log, which starts at generation 1.
     assert!(!cluster.directory.join("n3/data/upgraded-from").exists());
+    finishing_protects_an_answer_in_use(cluster);
 }
 
+/// Hides a dynamic record behind a steered wildcard. A finished upgrade would give its name to the record.
+fn finishing_protects_an_answer_in_use(Reopened { operator, directory, nodes, .. }: &Reopened<'_>) {
+    let (name, file) = ("acme.clients.shop.example.", directory.join("clients.toml"));
+    operator.retry("record set", &[name, "TXT", "verified"]);
+    let wildcard = "\n[[names]]\nname = '*.clients.shop.example'\npool = 'plain'\n";
+    std::fs::write(&file, operator.export() + wildcard).unwrap();
+    operator.retry("apply --override-safety --reason test -f", &[&file.display().to_string()]);
+    let finish = |flags| operator.attempt("cluster finish-upgrade --leave-behind", flags);
+    wait::until("the plan to find the answer in use", || {
+        Query::new(name, "A").until(nodes[0].dns(), |answer| !answer.data().is_empty());
+        let plan = finish(&["--plan", "--json"]);
+        if plan.code == 1 && plan.out.contains("lost-answers") { Ok(()) } else { Err(plan) }
+    });
+    let refused = finish(&[]);
+    assert!(refused.code == 1 && refused.err.contains("--accept lost-answers"), "{refused:?}");
+    operator.retry("cluster finish-upgrade --leave-behind --plan --accept lost-answers", &[]);
+    operator.retry("record remove", &[name, "TXT"]);
+}
+
+/// The content of a cluster that was stopped without a quorum.
+pub(super) struct Outage {
+    pub(super) snapshot: &'static str,
+    pub(super) discarded: &'static str,
+    /// The names with an overdue rollback, and their previous addresses.
+    pub(super) rolled_back: &'static [(&'static str, &'static str)],
+}
+
+pub(super) const OUTAGE: Outage = Outage {
+    snapshot: "00000000000000001242-00000000000000000002-2.snp",
+    discarded: "discarded-0.1236.gslb",
+    rolled_back: &[("kept.shop.example.", "192.0.2.1")],
+};
+
 /// Starts the cluster that was stopped without a quorum, which must catch up on everything that was due.
-pub(super) fn check_outage(dir: &Path) {
-    assert_state_round_trips(dir, "00000000000000001242-00000000000000000002-2.snp");
-    BackupFile::open(&dir.join("n1/data/discarded/discarded-0.1236.gslb")).unwrap();
+pub(super) fn check_outage(dir: &Path, outage: &Outage) {
+    assert_state_round_trips(dir, outage.snapshot);
+    BackupFile::open(&dir.join("n1/data/discarded").join(outage.discarded)).unwrap();
     let (nodes, operator) = start(dir, [NODES[0], NODES[1], NODES[3], ("w1", [127, 0, 0, 31])]);
     for node in &nodes[..3] {
-        Query::new("kept.shop.example.", "A")
-            .until(node.dns(), |answer| answer.data() == ["192.0.2.1"]);
+        for (name, address) in outage.rolled_back {
+            Query::new(name, "A").until(node.dns(), |answer| answer.data() == [*address]);
+        }
     }
     operator.until("the emergency clear to be committed", "status", |status| {
         column(status, "emergency", "state") == ["dropped"; 2]

@@ -2,6 +2,7 @@
 
 mod generation_14;
 mod generation_15;
+mod generation_16;
 
 use generation_14::Reopened;
 use gslb_state::{Generation, State};
@@ -34,6 +35,7 @@ const NAMES: [&str; 3] = ["both.shop.example", "usual.shop.example", "weight.sho
 struct Release {
     commit: &'static str,
     snapshot: &'static str,
+    users: &'static [&'static str],
     /// Region, pool and value of each permanent runtime weight.
     weights: &'static [(&'static str, Option<&'static str>, u16)],
     rules: &'static [&'static str],
@@ -49,7 +51,7 @@ struct Release {
     check_new_content: Option<fn(&Reopened<'_>)>,
 }
 
-const RELEASES: [Release; 4] = [
+const RELEASES: [Release; 5] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -66,25 +68,34 @@ const RELEASES: [Release; 4] = [
         check_new_content: Some(generation_14::check),
         ..SECOND
     },
+    FOURTH,
     Release {
-        commit: "3329b84",
-        snapshot: "00000000000000000272-00000000000000000001-1.snp",
-        default_rules: &["probe-first", "protect-answers"],
-        overrides: &[
-            "api-iad-2",
-            "gru",
-            "hall",
-            "sin",
-            "sited-iad-1",
-            "sited-iad-2",
-            "syd",
-            "web-fra-2",
-        ],
-        retention: "keep at most 500000 records for 3650d",
-        check_new_content: Some(generation_15::check),
-        ..SECOND
+        commit: "0266496",
+        snapshot: "00000000000000000360-00000000000000000001-1.snp",
+        users: &["ann", "bo", "corp:gus", "cy", "di", "gone", "moved", "vi"],
+        check_new_content: Some(generation_16::check),
+        ..FOURTH
     },
 ];
+
+const FOURTH: Release = Release {
+    commit: "3329b84",
+    snapshot: "00000000000000000272-00000000000000000001-1.snp",
+    default_rules: &["probe-first", "protect-answers"],
+    overrides: &[
+        "api-iad-2",
+        "gru",
+        "hall",
+        "sin",
+        "sited-iad-1",
+        "sited-iad-2",
+        "syd",
+        "web-fra-2",
+    ],
+    retention: "keep at most 500000 records for 3650d",
+    check_new_content: Some(generation_15::check),
+    ..SECOND
+};
 
 const SECOND: Release = Release {
     commit: "f06c8e3",
@@ -109,6 +120,7 @@ const SECOND: Release = Release {
     ],
     overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
     default_rules: &[],
+    users: &["ann", "bo", "cy", "gone", "moved", "vi"],
     retention: "keep all records",
     old_weight: "",
     check_new_content: None,
@@ -189,8 +201,13 @@ fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
         tagged.len(),
         body.len()
     );
-    let backup = finished.lowered_to(Generation::LAST_AUTOMATIC).unwrap();
-    assert!(backup == State { generation: Generation::LAST_AUTOMATIC, ..finished }, "{snapshot}");
+    if state.generation <= Generation::LAST_AUTOMATIC {
+        let backup = finished.lowered_to(Generation::LAST_AUTOMATIC).unwrap();
+        assert!(
+            backup == State { generation: Generation::LAST_AUTOMATIC, ..finished },
+            "{snapshot}"
+        );
+    }
     state
 }
 
@@ -198,7 +215,8 @@ fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
 fn released_clusters_reopen_with_all_data() {
     // Test the releases sequentially, because they use the same addresses.
     let directories = RELEASES.each_ref().map(check_release);
-    generation_15::check_outage(&directories[3].path().join("outage"));
+    generation_15::check_outage(&directories[3].path().join("outage"), &generation_15::OUTAGE);
+    generation_15::check_outage(&directories[4].path().join("outage"), &generation_16::OUTAGE);
 }
 
 /// Unpacks, starts, checks and stops the stored cluster of a release. Returns the unpacked files.
@@ -223,7 +241,7 @@ fn check_release(release: &Release) -> TempDir {
     let mut rules = [release.rules, release.default_rules].concat();
     rules.sort_unstable();
     for (line, list, field, wanted) in [
-        ("user list", "users", "name", &["ann", "bo", "cy", "gone", "moved", "vi"][..]),
+        ("user list", "users", "name", release.users),
         ("rule list", "rules", "name", &rules),
         ("drill schedule list", "schedules", "name", &["weekly", "weekly-web"]),
     ] {
@@ -239,7 +257,7 @@ fn check_release(release: &Release) -> TempDir {
     let before = shares(&operator);
     wait::until_within(Duration::from_secs(90), "the generation to rise", || {
         let status = operator.json("status");
-        if status["generation"] == Generation::LAST_AUTOMATIC.number() {
+        if status["generation"] == snapshot.generation.max(Generation::LAST_AUTOMATIC).number() {
             Ok(())
         } else {
             Err(status["warnings"].to_string())

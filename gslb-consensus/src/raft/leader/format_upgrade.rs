@@ -89,12 +89,12 @@ pub(in crate::raft) fn record_origin(core: &Core) {
 }
 
 impl Cluster {
-    /// Returns the generation that the cluster had before its unfinished upgrade, or `None` if the upgrade is finished.
+    /// Returns the generation that the cluster had before its upgrade, or `None` once an operator has finished one.
     pub fn upgraded_from(&self) -> Option<Generation> {
         let current = self.state().generation;
         let recorded =
             || std::fs::read_to_string(self.core.data_dir.join(ORIGIN_FILE)).ok()?.parse().ok();
-        (current < Generation::NEWEST).then(|| recorded().unwrap_or(current))
+        (current <= Generation::LAST_AUTOMATIC).then(|| recorded().unwrap_or(current))
     }
 }
 

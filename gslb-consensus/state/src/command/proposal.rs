@@ -2,6 +2,7 @@
 
 use super::change::{Change, Sender};
 use super::{Command, PutConfig};
+use crate::history::{RevertTarget, Rollback};
 use crate::safety::Risk;
 use crate::{ApplyDetails, Feature, Generation, Reply, Revision, State};
 use gslb_model::AppId;
@@ -208,6 +209,12 @@ impl Proposal {
             state.keep_weights_under(&put.config);
         }
         put.apply(state, by)?;
+        if let (Some(Rollback::Now(undone)), _) | (_, Some(RevertTarget::Undo(undone))) =
+            (self.details.rollback, put.past)
+            && let Some(applied) = before.applied.at(undone)
+        {
+            state.keep_failovers_since(&before, applied.at_ms);
+        }
         state.update_rollback(&before, self, by.name)?;
         self.details.apply(&before, state, by)
     }
@@ -240,7 +247,7 @@ impl Proposal {
     }
 
     /// Refuses the change if its object has changed since the sender read it.
-    fn check_precondition(&self, state: &State) -> Result<(), Reply> {
+    pub(crate) fn check_precondition(&self, state: &State) -> Result<(), Reply> {
         let Some(seen) = self.expect else { return Ok(()) };
         if self.cleared_revision(state).is_some() {
             return Ok(());

@@ -211,6 +211,10 @@ impl State {
         now_ms: u64,
         own_verdicts: &BTreeMap<Subject, bool>,
     ) -> Result<(Self, Vec<Violation>), Reply> {
+        // An emergency change does not store `--expect`, so a drain cannot replace the override of another author.
+        proposal.check_precondition(self)?;
+        let expect = proposal.expect.filter(|_| proposal.command.clears_overrides());
+        let proposal = &Proposal { expect, ..proposal.clone() };
         let (mut seen, failing) = (self.clone(), self.clone().with_failures(own_verdicts));
         // A leader would have aborted these drills.
         for (id, drill) in &failing.drills.running {

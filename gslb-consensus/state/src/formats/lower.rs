@@ -4,6 +4,7 @@ use super::released;
 use crate::safety::SetRule;
 use crate::{Command, Feature, Generation, State};
 use gslb_model::check::required_generation;
+use gslb_model::host_name::HostName;
 use std::sync::Arc;
 
 /// The parts of a state that an older format generation cannot hold.
@@ -13,7 +14,7 @@ pub struct NewerContent(Vec<&'static str>);
 
 impl State {
     /// Returns the state for a backup of at most the format generation `to`. Changes whose undo needs a newer
-    /// generation can no longer be undone after a restore.
+    /// generation can no longer be undone after a restore. Before generation 16, a target keeps only its longest override.
     ///
     /// # Errors
     /// Fails if a restore of that backup would lose anything else.
@@ -76,12 +77,27 @@ impl State {
         }
     }
 
+    /// Returns whether an answer or a probe needs a host name that this state's generation resolves to no address.
+    fn needs_own_hosts(&self) -> bool {
+        let empty = HostName::Own(Vec::new());
+        self.config.hosts_to_resolve().iter().any(|(.., host)| {
+            self.host_name(host) != empty && self.host_name_in(&self.config, host) == empty
+        })
+    }
+
     /// Drops the records that this state's generation lacks, and that a restored cluster does not need.
     fn drop_bookkeeping(&mut self) {
         Arc::make_mut(&mut self.inverses).retain_known_in(self.generation);
         if !self.has(Feature::SiteVotes) {
             self.mark_votes(|_| Some(false));
             self.settled_failovers = Arc::default();
+        }
+        if !self.has(Feature::StackedOverrides) {
+            // The override in force outlasts the others on its target, so the answers stay the same.
+            Arc::make_mut(&mut self.overrides).values_mut().for_each(|top| top.stacked.clear());
+        }
+        if !self.has(Feature::OwnAliases) && !self.needs_own_hosts() {
+            self.own_hosts = Arc::default();
         }
         if !self.has(Feature::DegradedState) {
             self.forget_degradations();

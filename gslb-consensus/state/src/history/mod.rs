@@ -18,6 +18,7 @@
 
 mod applied;
 mod inverse;
+mod later_failovers;
 mod recent;
 mod reverse_delta;
 mod revert;

@@ -42,8 +42,7 @@ impl State {
             && self.best_ipv4_state(pool, region) != Some(EndpointState::Sick)
     }
 
-    /// Returns whether only an operator or a drill keeps a region from recovering: none of its endpoints is failing
-    /// without being taken out.
+    /// Returns whether an operator or a drill has taken out endpoints of a region, and its other endpoints are up.
     pub fn is_only_taken_out(&self, pool: &Pool, region: &RegionId) -> bool {
         let here = pool.endpoints.iter().filter(|it| it.region == *region);
         let states = BTreeSet::from_iter(here.map(|it| self.endpoint_state(pool, it).0));
@@ -154,13 +153,7 @@ impl State {
         failover: &Failover,
         dead: &BTreeSet<&RegionId>,
     ) {
-        let (here, named) = (pool.regions(), failover.regions().collect::<BTreeSet<_>>());
-        let in_pool =
-            |tier: &[RegionId]| here.iter().copied().filter(|r| tier.contains(r)).collect();
-        let mut tiers: Vec<Vec<&RegionId>> =
-            failover.tiers.iter().map(|tier| in_pool(&tier.regions)).collect();
-        // Regions that the policy does not list come last.
-        tiers.push(here.difference(&named).copied().collect());
+        let (tiers, named) = (tiers_in(pool, failover), BTreeSet::from_iter(failover.regions()));
 
         let serving = self.first_up(pool, &tiers, |region| !self.awaits_failback(&pool.id, region));
         // If all regions that are up await failback, the first of them in the failover order must take the traffic.
@@ -185,6 +178,17 @@ impl State {
                 waiting.remove(&key);
             }
         }
+    }
+
+    /// Returns the regions of the first tier that await no failback. Drains are ignored, because they end.
+    pub(crate) fn active_regions<'p>(
+        &self,
+        pool: &'p Pool,
+        failover: &Failover,
+    ) -> Vec<&'p RegionId> {
+        let mut tiers = tiers_in(pool, failover);
+        tiers.iter_mut().for_each(|tier| tier.retain(|id| !self.awaits_failback(&pool.id, id)));
+        tiers.into_iter().find(|tier| !tier.is_empty()).unwrap_or_default()
     }
 
     /// Returns the index of the first failover tier that has an eligible region that is up. Regions of weight 0 count
@@ -259,6 +263,15 @@ impl State {
             Arc::make_mut(&mut self.failed_while_out).retain(|id| config.endpoint(id).is_some());
         }
     }
+}
+
+/// Returns the regions of a pool by failover tier. Regions that the policy does not list come last.
+fn tiers_in<'p>(pool: &'p Pool, failover: &Failover) -> Vec<Vec<&'p RegionId>> {
+    let here = pool.regions();
+    let select =
+        |is_in: &dyn Fn(&RegionId) -> bool| here.iter().copied().filter(|id| is_in(id)).collect();
+    let listed = failover.tiers.iter().map(|tier| select(&|id| tier.regions.contains(id)));
+    listed.chain([select(&|id| failover.regions().all(|named| named != id))]).collect()
 }
 
 /// Returns the regions that require a manual failback under any policy used with the pool.

@@ -5,8 +5,9 @@ use crate::bench::{
     Bench, clear, drain, endpoint, golden, put, record, region, set_override, weigh,
 };
 use crate::command::ReportProbes;
+use crate::history::{Revert, RevertTarget, Rollback};
 use crate::hosts::PutHosts;
-use crate::{Command, Generation, OverrideKind, RefusalCode, Reply, Report, Resume};
+use crate::{Command, Generation, OverrideKind, Proposal, RefusalCode, Reply, Report, Resume};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
@@ -430,4 +431,36 @@ fn loss_of_the_ipv4_address_of_an_alias_awaits_failback() {
     let own = [(Subject::at(&id, v4), false)].into();
     served.excluded_addresses = Arc::new([(id, [(v4, Exclusion::Down)].into())].into());
     assert_eq!(served.awaiting_with(&own).len(), 1);
+}
+
+#[test]
+fn undo_and_rollback_keep_a_later_failover() {
+    let cases: [(_, _, _, &[&str]); 3] = [
+        ("\"web\"", "\"db\"", "f1", &["fra"]),
+        ("\"fra\"", "\"eu\"", "f1", &["fra"]),
+        ("\"fra\", \"iad\"", "\"iad\", \"sin\", \"fra\"", "i1", &["fra", "iad"]),
+    ];
+    for (from, to, failed, waiting) in cases {
+        for (generation, is_automatic) in
+            [(Generation::NEWEST, false), (Generation::NEWEST, true), (Generation::SIXTEENTH, true)]
+        {
+            let mut bench = all_up();
+            bench.state.generation = generation;
+            let mut apply = Proposal::from(put(&traffic_file().replace(from, to)));
+            apply.details.rollback = is_automatic.then_some(Rollback::After(60_000));
+            bench.done(apply);
+            let to = RevertTarget::Undo(bench.state.revision());
+            bench.votes(&[(failed, false)]);
+            bench.votes(&[(failed, true)]);
+            bench.pass(60_000);
+            let undo = Command::Revert(Revert {
+                to,
+                expect: None,
+                reason: String::new(),
+                overrules: false,
+            });
+            bench.done(bench.state.due_rollbacks().pop().unwrap_or(undo.into()));
+            assert_eq!(bench.waiting() == waiting, generation == Generation::NEWEST, "{from}");
+        }
+    }
 }

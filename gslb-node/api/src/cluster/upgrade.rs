@@ -1,6 +1,6 @@
 //! The end of an upgrade, and the backup formats of older clients.
 
-use crate::{AnswerChanges, Consistency, MemberKind, revision};
+use crate::{AnswerChanges, Consistency, MemberKind, SafetyFinding, revision};
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,15 @@ pub struct FinishUpgradeReply {
     pub left_behind: Vec<LeftBehind>,
     /// The reason for which a previewed change would be refused; null if it would be accepted.
     pub refused: Option<String>,
+    /// The findings of the safety checks for which a previewed change would be refused.
+    #[serde(default)]
+    pub findings: Vec<SafetyFinding>,
+    /// The findings that do not refuse the change.
+    #[serde(default)]
+    pub notes: Vec<String>,
+    /// The endpoints that are likely to become degraded, judging by their recent probes.
+    #[serde(default)]
+    pub degraded: Vec<String>,
 }
 
 /// A node that may be too old for the cluster once the upgrade is finished.
@@ -80,8 +89,8 @@ pub struct SnapshotParams {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BackupFormat {
-    /// The format from before an unfinished upgrade, and otherwise that of version 0.4. The request fails if the backup
-    /// would lose an operator's data.
+    /// The format from before an unfinished upgrade, and otherwise that of version 0.4. If that format cannot hold a
+    /// setting, the backup has the current format.
     #[default]
     Compatible,
     /// The format that the cluster writes.

@@ -62,6 +62,10 @@ pub struct ProbeLine {
     pub rtt_us_p99: u32,
     /// The share of failures among the last 64 results, per mille.
     pub errors_permille: u16,
+    /// The share of failures among the last 32 results, per mille, without the failures that made the endpoint count as
+    /// down.
+    #[serde(default)]
+    pub lapses_permille: u16,
     /// The result of the last probe.
     pub reason: String,
     /// A warning from a successful probe, for example about a certificate that expires soon; null if there is none.

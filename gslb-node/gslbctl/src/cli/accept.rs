@@ -20,6 +20,7 @@ pub(super) fn add_to(command: Command) -> Command {
         false if command.get_name() == "record" => {
             command.mut_subcommands(|it| if it.get_name() == "set" { it.arg(option()) } else { it })
         }
+        false if command.get_name() == "finish-upgrade" => command.arg(option()),
         false => command.mut_subcommands(add_to),
     }
 }

@@ -282,7 +282,11 @@ mod tests {
 
     #[test]
     fn released_command_lines_still_parse() {
-        let released = concat!(include_str!("released-0.3.txt"), include_str!("released-0.4.txt"));
+        let released = concat!(
+            include_str!("released-0.3.txt"),
+            include_str!("released-0.4.txt"),
+            include_str!("released-0.5.txt")
+        );
         let lines = released.lines().filter(|line| !line.starts_with('#'));
         let mut root = command();
         for line in lines {

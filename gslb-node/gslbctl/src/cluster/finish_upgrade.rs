@@ -12,7 +12,7 @@ use gslb_api::{FinishUpgradeReply, FinishUpgradeRequest};
 #[command(after_help = "\
 Until you run this command, any node can return to the previous version with all changes kept. Afterwards, the only \
 way back is to restore a backup. Every voter and learner must be running the new version. The command needs the role \
-admin, and does nothing if the upgrade is already finished.
+admin, and does nothing if the upgrade is already finished. It has the same safety checks as `apply`.
 
 Examples:
   gslbctl cluster finish-upgrade --plan
@@ -61,7 +61,7 @@ fn print(reply: &FinishUpgradeReply, o: Output) {
     });
     o.paragraph(
         Tone::Plain,
-        "- No node can return to an older version, except by restoring a backup.",
+        "- No node can return to an older version, except by restoring a backup. Older observers receive no changes.",
     );
     reply.changes.iter().for_each(|change| o.paragraph(Tone::Plain, &format!("- {change}")));
     match &reply.answers {
@@ -75,7 +75,12 @@ fn print(reply: &FinishUpgradeReply, o: Output) {
         let label = if reply.refused.is_some() { "not ready" } else { "left behind" };
         o.styled_line(Tone::Warn, &format!("{label}: {}", node.describe()));
     }
+    for note in &reply.notes {
+        o.paragraph(Tone::Warn, &format!("note: {note}"));
+    }
     if let Some(reason) = &reply.refused {
-        o.paragraph(Tone::Bad, &format!("! this would be refused: {reason}"));
+        format!("! this would be refused: {reason}")
+            .lines()
+            .for_each(|line| o.paragraph(Tone::Bad, line));
     }
 }

@@ -306,6 +306,7 @@ mod tests {
             rtt_us_p50: 900,
             rtt_us_p99: 900,
             errors_permille: 500,
+            lapses_permille: 0,
             reason: "HTTP 200".into(),
             warning: None,
             servers_up: None,

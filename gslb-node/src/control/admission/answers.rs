@@ -39,11 +39,12 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     if is_revert && (case.params.plan || (case.is_preview() && !is_config)) {
         case.report.answers = Some(compare(changes, case, compare_all_answers).await?.answers);
     }
+    let reports_all = case.is_preview() || case.finishes_upgrade();
     let is_waived = case.accepts(Risk::Removal) && case.accepts(Risk::LostAnswers);
     let how: Compare = match () {
-        () if !(is_config || case.adds_below_wildcard()) => return Ok(()),
+        () if !(case.affects_all_names() || case.adds_below_wildcard()) => return Ok(()),
         () if is_revert => compare_names,
-        () if case.is_preview() => compare_all_answers,
+        () if reports_all => compare_all_answers,
         () if is_waived || case.before.config.zones.is_empty() => |_, _| Comparison::default(),
         () => compare_answers,
     };
@@ -69,7 +70,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         let (summary, details) = (losses.summarize_losses(), losses.describe_losses());
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, summary, &details);
     }
-    if case.is_preview() {
+    if reports_all {
         case.report.answers = Some(answers);
     } else if is_config && case.before.has(Feature::ApplyDetails) {
         // A cluster without the safety rules commits the losses, so that `status` can raise an alarm.
@@ -156,9 +157,18 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
 
 /// Finds the drains and failovers that a configuration would end.
 pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
-    let Some([before, after]) = case.put().and_then(|_| case.settled()) else { return Ok(()) };
-    let LostSettings { returning, switching } =
+    let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
+        return Ok(());
+    };
+    let LostSettings { returning, mut switching } =
         case.compute(move || lost_settings(&before, &after)).await?;
+    if let Some(applied_ms) = undone_newest_apply(case) {
+        // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
+        let (state, names) = (&case.before, &case.before.config.names);
+        switching.retain(|name, _| {
+            names.get(name).is_some_and(|it| state.has_switched_since(it, applied_ms))
+        });
+    }
     let plain = |name: &DnsName| format_names(&[name]);
     if !returning.is_empty() {
         let targets = returning.iter().map(|(target, name)| format!("{target} of {}", plain(name)));
@@ -178,6 +188,14 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, &details);
     }
     Ok(())
+}
+
+/// Returns the time of the apply that a change undoes, or `None` unless that apply is the newest of its owner.
+fn undone_newest_apply(case: &Case) -> Option<u64> {
+    let put = case.put()?;
+    let history = case.before.applied.of(put.app());
+    let mut newest = history.newest_in_effect().into_iter().chain(history.iter().next_back());
+    newest.find(|it| put.past == Some(RevertTarget::Undo(it.revision))).map(|it| it.at_ms)
 }
 
 /// Describes the nodes that NS records no longer name. Returns `None` if there are none.

@@ -12,7 +12,7 @@ use gslb_state::{Command, RefusalCode};
 
 pub(super) async fn check_capacity(changes: &Changes, case: &mut Case) -> Result<()> {
     let applies =
-        (case.put().is_some() || moves_clients(&case.command)) && !case.accepts(Risk::Overload);
+        (case.affects_all_names() || moves_clients(&case.command)) && !case.accepts(Risk::Overload);
     let states = case.settled().filter(|[_, after]| applies && !capacities(after).is_empty());
     let Some([before, after]) = states else { return Ok(()) };
     let Demand { cells, tally, .. } = changes.features.capacity.demand_for_check().await;

@@ -136,6 +136,7 @@ impl Case {
 
     /// Runs all checks, and then commits the change. Returns its revision and the ID that it assigned, if any.
     pub(crate) async fn commit(&mut self, changes: &Changes) -> Result<(Revision, Option<u64>)> {
+        let earlier_notes = self.report.notes.len();
         self.admit(changes).await?;
         let cluster = &changes.context.cluster;
         // A node that lags may not have seen the change that makes this one possible.
@@ -146,6 +147,7 @@ impl Case {
             && now.revision() > self.before.revision()
         {
             (self.before, self.after, self.findings) = (now, None, Vec::new());
+            self.report.notes.truncate(earlier_notes);
             self.admit(changes).await?;
         }
         let mut proposal = self.proposal.clone();
@@ -185,6 +187,15 @@ impl Case {
 
     pub(crate) fn put(&self) -> Option<&PutConfig> {
         if let Command::PutConfig(put) = &self.command { Some(put) } else { None }
+    }
+
+    fn finishes_upgrade(&self) -> bool {
+        matches!(self.command, Command::FinishUpgrade(_))
+    }
+
+    /// Returns whether the change replaces the configuration, or the rules by which it is served.
+    fn affects_all_names(&self) -> bool {
+        self.put().is_some() || self.finishes_upgrade()
     }
 
     /// Returns whether the change is an undo, or a restore of an earlier revision.
@@ -252,7 +263,9 @@ impl Case {
 
     /// Applies the change to a copy of the state, and collects everything that `State::apply` would refuse.
     async fn check_rules(&mut self, changes: &Changes) -> Result<()> {
-        if !(self.is_preview() || self.command.moves_traffic() || self.adds_below_wildcard()) {
+        let changes_answers =
+            self.command.moves_traffic() || self.finishes_upgrade() || self.adds_below_wildcard();
+        if !(self.is_preview() || changes_answers) {
             return Ok(());
         }
         let (state, actor) = (Arc::clone(&self.before), self.operator.principal.name.clone());

@@ -4,29 +4,34 @@ use crate::backups::archive::OLD_CLIENTS;
 use crate::context::budget::run_low_priority;
 use crate::context::reports::{Reports, known_nodes, refresh_reports};
 use crate::context::{ApiError, Body, Operator, Result};
-use crate::control::admission::propose;
+use crate::control::admission::Case;
 use crate::control::changes::Changes;
+use crate::health::routes::all_measurements;
 use crate::members::upgrade::is_older;
 use axum::Json;
 use gslb_api::{
-    AnswerChanges, ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind,
+    ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind, ProbeLine,
+    ProbePhase,
 };
-use gslb_data_path::compare::compare_all_answers;
 use gslb_data_path::outlook::names_losing_aaaa;
 use gslb_model::text::abbreviated_list;
 use gslb_state::command::{FinishUpgrade, SetGeneration};
-use gslb_state::{Command, Generation, RefusalCode, Reply, State};
+use gslb_state::{Command, Feature, Generation, RefusalCode, Reply, State};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Maximum number of names that are listed as losing their AAAA records.
-const LISTED_NAMES_MAX: usize = 100;
+/// Maximum number of names or endpoints in one sentence of the reply.
+const LISTED_MAX: usize = 100;
+/// The share of failed probes at which an endpoint is listed, per mille. Random failures at this rate reach the default
+/// `degrade` of a fifth every few minutes.
+const LAPSES_LISTED: u16 = 100;
 
 /// `POST /v1/upgrade/finish`: switches the cluster to the formats and steering rules of the running version, or
 /// previews that change. The change requires the admin role.
 pub(crate) async fn finish_upgrade(
     changes: Arc<Changes>,
     reports: Arc<Reports>,
-    operator: Operator,
+    mut operator: Operator,
     Body(request): Body<FinishUpgradeRequest>,
 ) -> Result<Json<FinishUpgradeReply>> {
     let context = &changes.context;
@@ -55,21 +60,30 @@ pub(crate) async fn finish_upgrade(
     if reply.done {
         return Ok(Json(reply));
     }
-    reply.changes = from.pending_effects().chain([OLD_CLIENTS]).map(str::to_owned).collect();
     reply.left_behind = left_behind(&reports, &state).await;
-    reply.refused = refusal(&reply.left_behind, request.leave_behind);
-    let turn = context.queues.turn(operator.principal.key()).await;
-    let (answers, lost_aaaa) = changed_answers(&changes, state, command.clone()).await?;
-    reply.answers = answers;
-    reply.changes.extend(lost_aaaa);
-    drop(turn);
-    if !request.plan {
-        if let Some(reason) = reply.refused {
-            let message = format!("cannot finish the upgrade: {reason}");
-            return Err(Reply::refused(RefusalCode::UpgradeUnfinished, message).into());
-        }
-        (reply.revision, reply.done) = (propose(&changes, command, operator).await?.0, true);
+    let not_ready = refusal(&reply.left_behind, request.leave_behind);
+    if let Some(reason) = not_ready.as_ref().filter(|_| !request.plan) {
+        let message = format!("cannot finish the upgrade: {reason}");
+        return Err(Reply::refused(RefusalCode::UpgradeUnfinished, message).into());
     }
+    if !state.has(Feature::DegradedState) {
+        reply.degraded = likely_degraded(all_measurements(&changes.features.probes).await);
+    }
+    let _turn = context.queues.turn(operator.principal.key()).await;
+    reply.changes = describe_changes(Arc::clone(&state), command.clone(), &reply.degraded).await?;
+    // This request has none of the older flags, so a refusal must advise `--accept`.
+    operator.accepted.get_or_insert_default();
+    let mut case = Case::new(state, command.into(), operator);
+    case.params.plan = request.plan;
+    if request.plan {
+        case.admit(&changes).await?;
+        reply.refused = not_ready.into_iter().chain(case.refused()).reduce(|a, b| a + "\n" + &b);
+        reply.findings = case.findings();
+    } else {
+        (reply.revision, reply.done) = (case.commit(&changes).await?.0, true);
+    }
+    reply.answers = case.report.answers.filter(|answers| !answers.is_empty());
+    reply.notes = case.report.notes;
     Ok(Json(reply))
 }
 
@@ -101,20 +115,38 @@ fn refusal(behind: &[LeftBehind], may_leave_behind: bool) -> Option<String> {
     (!others.is_empty() && !may_leave_behind).then(|| format!("{}. {remedy}", list(&others)))
 }
 
-/// Returns the answers that the command changes, and a sentence about the names that lose their AAAA records.
-async fn changed_answers(
-    changes: &Changes,
+/// Returns the endpoints that keep failing some probes, or are in their cooldown.
+fn likely_degraded(probes: Vec<ProbeLine>) -> Vec<String> {
+    let is_likely =
+        |line: &ProbeLine| line.lapses_permille >= LAPSES_LISTED || line.phase == ProbePhase::Held;
+    BTreeSet::from_iter(probes.into_iter().filter(is_likely).map(|line| line.endpoint))
+        .into_iter()
+        .collect()
+}
+
+/// Describes the rules that change, and the names and endpoints that these rules affect now.
+async fn describe_changes(
     state: Arc<State>,
     command: Command,
-) -> Result<(Option<AnswerChanges>, Option<String>)> {
-    let tally = changes.features.capacity.collect_demand().await.tally;
+    degraded: &[String],
+) -> Result<Vec<String>> {
+    let old_clients = (!state.has(Feature::ExtensibleFormats)).then_some(OLD_CLIENTS);
+    let mut lines =
+        Vec::from_iter(state.generation.pending_effects().chain(old_clients).map(str::to_owned));
+    if !degraded.is_empty() {
+        lines.push(format!(
+"These endpoints fail some probes, so they are likely to become degraded and lose their clients: {}. \
+             Repair them first, or apply `degrade = \"off\"` right after this command.",
+abbreviated_list(degraded, LISTED_MAX)
+));
+    }
     let work = move || {
         let after = state.dry_run(command)?;
-        let answers = compare_all_answers(&state, &after).with_demand(&tally, &state);
-        let names = abbreviated_list(names_losing_aaaa(&state, &after), LISTED_NAMES_MAX);
-        let lost =
-            (!names.is_empty()).then(|| format!("AAAA queries for {names} will get NODATA."));
-        Ok(((!answers.is_empty()).then_some(answers), lost))
+        let names = abbreviated_list(names_losing_aaaa(&state, &after), LISTED_MAX);
+        lines.extend(
+            (!names.is_empty()).then(|| format!("AAAA queries for {names} will get NODATA.")),
+        );
+        Ok(lines)
     };
     run_low_priority("cannot compare the answers: see the node's log", work).await?
 }

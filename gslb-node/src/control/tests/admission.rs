@@ -95,10 +95,19 @@ async fn apply_does_not_switch_the_active_site_silently() {
     for (from, to) in [("\"web\"", "\"db\""), ("\"fra\"", "\"eu\""), ("2.11", "2.12")] {
         assert_eq!(check(from, to).await, "", "{to}");
     }
+    let undo = async || verdict(node.accepting("", "POST", "/v1/history/newest/undo", "").await);
+    let reordered = file.replace("\"fra\", \"iad\"", "\"iad\", \"fra\"");
+    assert_eq!(verdict(node.accepting("switches-site", "PUT", "/v1/config", &reordered).await), "");
+    assert_eq!(undo().await, "");
     node.report_down(&["web-fra-1"]).await;
     node.report_down(&[]).await;
     assert_eq!(check("\"web\"", "\"db\"").await, "switches-site");
     assert_eq!(check("2.21", "2.22").await, "");
+
+    // The clients are in `iad` because of the failover, so this apply makes no switch that an undo could reverse.
+    node.request_ok("PUT", "/v1/config", &reordered).await;
+    node.request_ok("POST", "/v1/regions/fra/resume", r#"{ "reason": "x"}"#).await;
+    assert_eq!(undo().await, "switches-site");
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Tests for the overrides of apps, and for callers who are limited to an app.
 
 use super::app_limits::APP_OVERRIDES_MAX;
-use super::tests::{DRAIN, authors, by, drain, force_up, network, undo};
+use super::tests::{DRAIN, authors, by, drain, expecting, force_up, network, undo};
 use crate::bench::{self, Bench, clear, endpoint, in_pool, region, user};
 use crate::command::{AddressAction, OverrideAddresses, OverrideApp};
 use crate::drill::StartDrill;
@@ -158,4 +158,17 @@ fn apps_leave_room_for_the_drain_of_a_site() {
     let refused = bench.refused_as(Proof::UserCertificate, "team", drain(endpoint("api-fra"), 1));
     assert_eq!(refused.0, RefusalCode::Limit);
     by(&mut bench, "ann", drain(region("fra"), 1));
+}
+
+#[test]
+fn expect_replaces_only_an_override_that_the_caller_may_end() {
+    for (proof, author, left) in
+        [(Proof::UserCertificate, "ci", "team"), (Proof::AdminCertificate, "ann", "ann team")]
+    {
+        let mut bench = cluster();
+        bench.done_as(proof, author, drain(in_pool("web", "fra"), 8));
+        let named = bench.state.revision();
+        bench.done_as(Proof::UserCertificate, "team", expecting(Some(named), drain_shop()));
+        assert_eq!(authors(&bench, in_pool("web", "fra")), left);
+    }
 }

@@ -86,6 +86,13 @@ impl Proposal {
         (is_clear && all.any(|it| it.changed == revision)).then_some(revision)
     }
 
+    /// Returns the revision in `drain --expect` or `force --expect`.
+    fn replaced_revision(&self, state: &State) -> Option<Revision> {
+        let Some(LastChange::At(revision)) = self.expect else { return None };
+        (state.has(Feature::NamedReplacement) && !self.command.clears_overrides())
+            .then_some(revision)
+    }
+
     /// Applies the command, and keeps the overrides that `clear --expect` or an app's caller must not end.
     pub(crate) fn apply_keeping_others(
         &self,
@@ -97,13 +104,15 @@ impl Proposal {
             return self.command.change().apply(state, by);
         }
         let before = state.clone();
+        // End the named override first, which makes room in a full stack.
+        if let Some(named) = self.replaced_revision(&before) {
+            state.end_revision(&before, &targets, named);
+            // The new override is stacked with those that the caller may not end, so a refusal is no error.
+            let _ = state.confine_to_apps(&before, &targets, Edit::Clear, by);
+        }
         self.command.change().apply(state, by)?;
         if let Some(only) = self.cleared_revision(&before) {
-            for target in &targets {
-                let mut kept = before.overrides_on(target);
-                kept.retain(|it| it.changed != only);
-                state.put_overrides(target, kept);
-            }
+            state.end_revision(&before, &targets, only);
         }
         state.confine_to_apps(&before, &targets, Edit::of(&self.command), by).map(|()| None)
     }
@@ -128,6 +137,15 @@ impl State {
             }
             None => overrides.remove(target),
         };
+    }
+
+    /// Gives each target the overrides that it has in `before`, except those that were set at `revision`.
+    fn end_revision(&mut self, before: &Self, targets: &[OverrideTarget], revision: Revision) {
+        for target in targets {
+            let mut kept = before.overrides_on(target);
+            kept.retain(|it| it.changed != revision);
+            self.put_overrides(target, kept);
+        }
     }
 
     /// Returns the overrides of a target that stay when `author` sets one of `kind`.

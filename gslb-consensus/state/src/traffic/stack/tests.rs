@@ -50,7 +50,7 @@ pub(super) fn undo(revision: Revision) -> Command {
     Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false })
 }
 
-fn expecting(seen: Option<Revision>, command: Command) -> Proposal {
+pub(super) fn expecting(seen: Option<Revision>, command: Command) -> Proposal {
     Proposal { expect: Some(LastChange::from(seen)), ..command.into() }
 }
 
@@ -201,6 +201,8 @@ fn stack_has_a_limit() {
     }
     by(&mut bench, "job-0", drain(region("fra"), 2));
     bench.refused_because(drain(region("fra"), 1), RefusalCode::Limit, "clear --expect");
+    let newest = bench.state.newest_override(&region("fra"));
+    bench.done(expecting(newest, drain(region("fra"), 1)));
 }
 
 #[test]
@@ -216,11 +218,26 @@ fn overrides_replace_each_other_until_the_upgrade_is_finished() {
 }
 
 #[test]
-fn older_backup_format_refuses_to_lose_a_stacked_override() {
+fn older_backup_format_keeps_the_longest_override() {
     let (mut bench, _) = stacked();
-    let error = bench.state.lowered_to(Generation::FIFTEENTH).unwrap_err();
-    assert_eq!(error.to_string(), "runtime settings");
-    bench.pass(HOUR_MS);
     let lowered = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
+    bench.pass(HOUR_MS);
     assert_eq!(lowered.overrides, bench.state.overrides);
+}
+
+#[test]
+fn expect_replaces_the_named_override_once_the_upgrade_is_finished() {
+    for (generation, left) in
+        [(Generation::SIXTEENTH, "ann bob job"), (Generation::NEWEST, "ann job")]
+    {
+        for command in [drain(endpoint("w1"), 1), network(DRAIN)] {
+            let mut bench = Bench::new(generation, 1, &traffic_file(true));
+            by(&mut bench, "ann", drain(endpoint("w1"), 8));
+            let named = by(&mut bench, "bob", drain(endpoint("w1"), 4));
+            let replaced = by(&mut bench, "job", expecting(Some(named), command));
+            assert_eq!(authors(&bench, endpoint("w1")), left);
+            by(&mut bench, "job", undo(replaced));
+            assert_eq!(authors(&bench, endpoint("w1")), "ann bob");
+        }
+    }
 }

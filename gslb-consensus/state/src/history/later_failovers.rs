@@ -1,0 +1,82 @@
+//! Keeps the failovers that followed an apply when that apply is undone or rolled back.
+//!
+//! The regions that await failback are stored by pool and region. The restored configuration can have other IDs or
+//! another failover order, under which these entries would let clients return to a site with stale data.
+
+use crate::{Feature, State};
+use gslb_model::{Endpoint, Failover, Pool, PoolId, RegionId, SteeredName};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl State {
+    /// Returns whether a pool of a name has failed over or back since `since_ms`.
+    pub fn has_switched_since(&self, name: &SteeredName, since_ms: u64) -> bool {
+        let mut keys = self.config.pools_of(name).flat_map(|pool| keys(pool));
+        keys.any(|key| {
+            let settled_ms = self.settled_failovers.get(&key).map(|settled| settled.at_ms);
+            self.awaiting_failback.get(&key).copied().max(settled_ms) >= Some(since_ms)
+        })
+    }
+
+    /// Makes regions await failback, so that the names that failed over since `since_ms` keep the active regions that
+    /// they have in `before`.
+    pub(crate) fn keep_failovers_since(&mut self, before: &Self, since_ms: u64) {
+        if !self.has(Feature::KeptFailovers) || before.awaiting_failback.is_empty() {
+            return;
+        }
+        let (mut waiting, mut in_use) = (BTreeMap::new(), BTreeSet::new());
+        for name in self.config.names.values() {
+            let old = before.config.names.get(&name.name).into_iter();
+            let old = old.flat_map(|old| before.manual_pools(old));
+            for ((old_pool, old_order), (pool, order)) in old.zip(self.manual_pools(name)) {
+                let awaits = |region: &RegionId| before.awaits_failback(&old_pool.id, region);
+                let active = before.active_regions(old_pool, old_order);
+                let active = counterparts(old_pool, pool, |region| active.contains(&region));
+                let key = |region: &RegionId| (pool.id.clone(), region.clone());
+                in_use.extend(active.iter().copied().map(key));
+                let last_ms =
+                    keys(old_pool).filter_map(|key| before.awaiting_failback.get(&key)).max();
+                if let Some(at_ms) =
+                    last_ms.filter(|at_ms| **at_ms >= since_ms && !active.is_empty())
+                {
+                    let tiers = order.tiers.iter().map(|tier| &tier.regions);
+                    let earlier =
+                        tiers.take_while(|tier| !tier.iter().any(|id| active.contains(id)));
+                    let left = earlier.flatten().chain(counterparts(old_pool, pool, awaits));
+                    waiting.extend(left.map(|region| (key(region), *at_ms)));
+                }
+            }
+        }
+        // Names share the entries of their pool, so an entry must not move the clients of another name.
+        waiting.retain(|key, _| !in_use.contains(key) && self.can_await_failback(&key.0, &key.1));
+        for (key, at_ms) in waiting {
+            Arc::make_mut(&mut self.awaiting_failback).entry(key).or_insert(at_ms);
+        }
+    }
+
+    /// Returns the pool of each group of a name with manual failback. Such a group has only one pool.
+    fn manual_pools<'s>(&'s self, name: &'s SteeredName) -> Vec<(&'s Pool, &'s Failover)> {
+        let policy = name.policy.as_ref().and_then(|id| self.config.policies.get(id));
+        let Some(order) = policy.and_then(|it| it.failover()).filter(|it| it.is_manual()) else {
+            return Vec::new();
+        };
+        let ids = name.pools_by_group().into_iter().flatten();
+        ids.filter_map(|id| Some((&**self.config.pools.get(id)?, order))).collect()
+    }
+}
+
+fn keys(pool: &Pool) -> impl Iterator<Item = (PoolId, RegionId)> {
+    pool.regions().into_iter().map(|region| (pool.id.clone(), region.clone()))
+}
+
+/// Returns the regions of `new` that have the ID or a target of a selected region of `old`.
+fn counterparts<'p>(
+    old: &Pool,
+    new: &'p Pool,
+    is_selected: impl Fn(&RegionId) -> bool,
+) -> BTreeSet<&'p RegionId> {
+    let selected = old.endpoints.iter().filter(|it| is_selected(&it.region));
+    let targets = BTreeSet::from_iter(selected.map(|it| &it.target));
+    let is_same = |it: &&Endpoint| is_selected(&it.region) || targets.contains(&it.target);
+    new.endpoints.iter().filter(is_same).map(|it| &it.region).collect()
+}
