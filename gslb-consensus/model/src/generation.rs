@@ -119,6 +119,9 @@ generations! {
     SEVENTEENTH = 17 { release: "0.6", first_kind: 289, state: 14, feed: 8, backup: 4 } [
         NamedReplacement: "A drain or `force down` with `--expect REV` replaces the override of that revision.",
         KeptFailovers: "An undo or automatic rollback keeps a later failover of a name with manual failback.",
+        WholeNames: "Drills, runtime weights, load shedding, slow start and deleted addresses also move clients \
+            between pools and nested names. A flattened alias omits the standbys of its steered name.",
+        HeldInFeed: "Observers also leave a frozen pool for endpoints that pass the same check.",
     ]
 }
 

@@ -174,6 +174,7 @@ impl State {
             }
             self.update_offline_regions();
             if let Some(before) = &before {
+                self.update_all_held();
                 self.reconcile_after_command(before, &proposal.command);
                 self.violations(before, proposal).into_iter().try_for_each(judge)?;
             }

@@ -8,6 +8,7 @@ use crate::dnssec::SignedZones;
 use crate::emergency::Emergencies;
 use crate::formats::{UnknownFormat, extensible};
 use crate::geoip::GeoIpRollouts;
+use crate::health::HeldFailures;
 use crate::history::{AppliedConfigs, Inverses, PendingRollback};
 use crate::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use crate::latency::Latency;
@@ -92,6 +93,12 @@ state! {
         62 rescued: Arc<BTreeMap<EndpointId, u64>>, derived;
         /// The endpoints with a recent failure, each with the time until which answers have the short TTL.
         65 settling: Arc<BTreeMap<EndpointId, u64>>, derived;
+        /// The failures that a mass-failure brake keeps from the committed health. They follow from the votes, and are
+        /// stored only from format generation 17 on.
+        87 held: Arc<HeldFailures>, derived;
+        /// The probe results of a node without a quorum: `false` for a failure, and `true` for an endpoint that may
+        /// take over. Always empty in the committed state.
+        88 own_results: Arc<BTreeMap<EndpointId, bool>>, derived;
     }
     control {
         23 history: u32, keep;

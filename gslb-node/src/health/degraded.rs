@@ -2,28 +2,64 @@
 
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
-use gslb_data_path::compile::pool_view::PoolView;
-use gslb_data_path::compile::{Group, names_by_group};
+
+use gslb_data_path::compile::{Group, Lineup, names_by_group};
 use gslb_data_path::outlook::Outlook;
 use gslb_data_path::steer::Avoidance;
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, Region, RegionId};
-use gslb_state::{AvoidedEndpoints, Degradation, State};
+use gslb_state::{Degradation, State};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns the degradation of an endpoint. `avoided` belongs to its pool.
+/// The decisions of the names that use each pool with a degraded endpoint.
+pub(crate) struct Lineups<'s>(BTreeMap<&'s PoolId, Vec<Lineup>>);
+
+impl<'s> Lineups<'s> {
+    pub(crate) fn new(state: &'s State) -> Self {
+        let degraded = state.health.agreed.iter().filter(|(_, health)| health.degraded.is_some());
+        let pools =
+            degraded.filter_map(|(id, _)| Some((&state.config.endpoint(id)?.0.id, Vec::new())));
+        let mut all = BTreeMap::from_iter(pools);
+        for group in (!all.is_empty())
+            .then(|| names_by_group(&state.config).into_keys())
+            .into_iter()
+            .flatten()
+        {
+            for pool in group.pools(state) {
+                all.entry(pool).and_modify(|lineups| lineups.extend(group.lineup(state)));
+            }
+        }
+        // A pool without names may be a fallback.
+        for (pool, lineups) in all.iter_mut().filter(|(_, lineups)| lineups.is_empty()) {
+            lineups.extend(
+                Group { pool, policy: None, is_resolved: false, split: None }.lineup(state),
+            );
+        }
+        Self(all)
+    }
+
+    fn of(&self, pool: &Pool) -> impl Iterator<Item = &Lineup> {
+        self.0.get(&pool.id).into_iter().flatten()
+    }
+}
+
+fn avoids(lineup: &Lineup, endpoint: &Endpoint) -> bool {
+    lineup.pools.iter().any(|it| it.source.view.avoids(endpoint))
+}
+
+/// Returns the degradation of an endpoint.
 pub(crate) fn line(
     state: &State,
     pool: &Pool,
     endpoint: &Endpoint,
-    avoided: &AvoidedEndpoints,
+    lineups: &Lineups<'_>,
 ) -> Option<DegradedLine> {
     let degraded = state.degraded(pool, endpoint)?;
     Some(DegradedLine {
         cause: degraded.cause.into(),
         since_ms: degraded.since_ms,
-        avoided: avoided.contains_key(&endpoint.id),
+        avoided: lineups.of(pool).all(|it| avoids(it, endpoint)),
         reason: reason(state, &endpoint.id, degraded.cause),
     })
 }
@@ -46,12 +82,31 @@ enum Effect {
     MostAreDegraded,
     NoHealthyRegion,
     ManualFailback,
+    PoolAvoided,
     RegionAvoided,
     EndpointAvoided,
     IdleRegion,
 }
 
 impl Effect {
+    fn in_name(state: &State, lineup: &Lineup, pool: &Pool, endpoint: &Endpoint) -> Option<Self> {
+        let (own, others): (Vec<_>, Vec<_>) =
+            lineup.pools.iter().partition(|it| it.source.view.pool.id == pool.id);
+        let view = &own.first()?.source.view;
+        let regions = view.regions.iter().zip(&view.status);
+        let healthy =
+            regions.filter(|(_, it)| it.up && it.is_refuge && it.avoidance == Avoidance::None);
+        let has_region = healthy.clone().any(|(_, it)| it.dial.millionths() > 0);
+        Some(match () {
+            () if !avoids(lineup, endpoint) => Self::MostAreDegraded,
+            () if healthy.clone().any(|(it, _)| it.id == endpoint.region) => Self::EndpointAvoided,
+            () if !has_region && others.iter().any(|it| it.is_refuge()) => Self::PoolAvoided,
+            () if !has_region => Self::NoHealthyRegion,
+            () if state.has_manual_failback(&pool.id) => Self::ManualFailback,
+            () => Self::RegionAvoided,
+        })
+    }
+
     fn describe(self) -> &'static str {
         match self {
             Self::MostAreDegraded => "Most of the pool is degraded, so no traffic moves",
@@ -60,6 +115,7 @@ impl Effect {
                 "Names with manual failback do not switch; to move them, drain the region"
             }
             Self::RegionAvoided => "Clients get healthy regions where possible",
+            Self::PoolAvoided => "Clients get healthy pools where possible",
             Self::IdleRegion => "The region is a standby, so no client is affected",
             Self::EndpointAvoided => "Clients get healthy endpoints instead",
         }
@@ -107,6 +163,7 @@ pub(crate) struct DegradedGroups<'s> {
 impl<'s> DegradedGroups<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let lineups = Lineups::new(state);
         let usual = LazyCell::new(|| UsualAnswers::new(state));
         for pool in state.config.pools.values() {
             let found =
@@ -116,23 +173,13 @@ impl<'s> DegradedGroups<'s> {
                 continue;
             }
             let used = usual.used_regions(pool, found.iter().map(|(it, _)| &it.region).collect());
-            let (view, avoided) = (PoolView::new(state, pool), state.avoided(pool));
-            let regions = view.regions.iter().zip(&view.status);
-            let healthy = regions.filter(|(_, it)| it.up && it.avoidance == Avoidance::None);
-            let healthy = Vec::from_iter(healthy.map(|(region, it)| (&region.id, it.dial)));
             for (endpoint, degraded) in found {
-                let effect = match () {
-                    () if !used.contains(&endpoint.region) => Effect::IdleRegion,
-                    () if !avoided.contains_key(&endpoint.id) => Effect::MostAreDegraded,
-                    () if healthy.iter().any(|(id, _)| **id == endpoint.region) => {
-                        Effect::EndpointAvoided
-                    }
-                    () if healthy.iter().all(|(_, dial)| dial.millionths() == 0) => {
-                        Effect::NoHealthyRegion
-                    }
-                    () if state.has_manual_failback(&pool.id) => Effect::ManualFailback,
-                    () => Effect::RegionAvoided,
-                };
+                let effects =
+                    lineups.of(pool).filter_map(|it| Effect::in_name(state, it, pool, endpoint));
+                let effect = effects
+                    .min()
+                    .filter(|_| used.contains(&endpoint.region))
+                    .unwrap_or(Effect::IdleRegion);
                 let group = groups.entry((effect, &endpoint.region, degraded.cause)).or_default();
                 group.push(&endpoint.id);
             }
@@ -154,7 +201,7 @@ impl<'s> DegradedGroups<'s> {
         let texts = self.groups.iter().filter_map(|(&(effect, region, cause), ids)| {
             let code = match (effect, cause) {
                 (Effect::EndpointAvoided | Effect::IdleRegion, _) => None,
-                (Effect::RegionAvoided, _) | (_, Degradation::Cooldown) => {
+                (Effect::PoolAvoided | Effect::RegionAvoided, _) | (_, Degradation::Cooldown) => {
                     Some(&WarningCode::Degraded)
                 }
                 _ => Some(&WarningCode::DegradedServed),

@@ -225,11 +225,12 @@ pub(crate) async fn relay_upstream_verdicts(cluster: Cluster, output: watch::Sen
     }
 }
 
-/// Returns this node's verdicts for the pools that contain an endpoint or address in `down`. A down verdict is included
-/// only if its subject is in `down`.
+/// Returns this node's verdicts for the pools that contain an endpoint or address in `down`, and for their
+/// alternatives. A down verdict is included only if its subject is in `down`.
 fn pool_verdicts(state: &State, own: &OwnVerdicts, down: &BTreeSet<Subject>) -> OwnVerdicts {
     let pool_of = |subject: &Subject| Some(&state.config.endpoint(&subject.endpoint)?.0.id);
-    let pools: BTreeSet<&PoolId> = down.iter().filter_map(pool_of).collect();
+    let pools = state.with_alternatives(down.iter().filter_map(pool_of).cloned().collect());
+    let pools = BTreeSet::from_iter(pools.into_iter().map(|pool| &pool.id));
     let applies = |(subject, up): &(&Subject, &bool)| {
         (**up || down.contains(*subject)) && pool_of(subject).is_some_and(|id| pools.contains(id))
     };

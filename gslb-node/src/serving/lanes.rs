@@ -186,16 +186,17 @@ impl Lanes {
     /// Logs and reports the endpoints that the node's own probes remove, if they have changed.
     fn report_subtracted(&self, mut now: Subtracted) {
         let before = Arc::clone(&self.outputs.subtracted.borrow());
-        if before.keys().eq(now.keys()) {
+        let has_same_health = before.health.keys().eq(now.health.keys());
+        if has_same_health && before.results == now.results {
             return;
         }
         let now_ms = clock::unix_ms();
-        for (id, health) in &mut now {
-            health.since_ms = before.get(id).map_or(now_ms, |known| known.since_ms);
+        for (id, health) in &mut now.health {
+            health.since_ms = before.health.get(id).map_or(now_ms, |known| known.since_ms);
         }
-        if now.is_empty() {
+        if now.health.is_empty() && !has_same_health {
             tracing::info!("no endpoints are removed by this node's own probes any more");
-        } else {
+        } else if !has_same_health {
             let [endpoints, rescued] = [false, true].map(|up| super::subjects(&now, up).join(", "));
             tracing::warn!(
                 endpoints,

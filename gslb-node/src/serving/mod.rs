@@ -79,6 +79,7 @@ impl Serving {
 /// Lists the endpoints and addresses that the node has rescued (`up`) or removed.
 pub(crate) fn subjects(local: &Subtracted, up: bool) -> Vec<String> {
     local
+        .health
         .iter()
         .filter(|(_, health)| health.up == up)
         .map(|(subject, _)| subject.to_string())

@@ -7,12 +7,15 @@
 //!
 //! A scenario has a random pool and policy, and goes through random changes of dials, drains, health, host addresses
 //! and configuration. To try other seeds, or to repeat one, set `GSLB_TEST_SEEDS=FIRST..END`.
+//!
+//! That model predicts the exact shares within one pool. `promises` covers whole services.
 
 mod checks;
 mod cluster;
 mod explanation;
 mod file;
 mod model;
+mod promises;
 mod scenario;
 mod wire;
 
@@ -35,12 +38,12 @@ const STAGES: usize = 5;
 
 #[test]
 fn answers_scopes_and_explain_follow_the_model() {
-    let failed: Vec<u64> = seeds().filter(|seed| !passes(*seed)).take(10).collect();
+    let failed: Vec<u64> = seeds(SEEDS).filter(|seed| !passes(*seed)).take(10).collect();
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
 }
 
-fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("GSLB_TEST_SEEDS") else { return SEEDS };
+fn seeds(default: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("GSLB_TEST_SEEDS") else { return default };
     let (first, end) = text.split_once("..").expect("GSLB_TEST_SEEDS=FIRST..END");
     first.parse().unwrap()..end.parse().unwrap()
 }

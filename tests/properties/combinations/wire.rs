@@ -14,6 +14,7 @@ pub(super) const NOERROR: u8 = 0;
 pub(super) const SERVFAIL: u8 = 2;
 
 const A: u16 = 1;
+const CNAME: u16 = 5;
 const AAAA: u16 = 28;
 const OPT: u16 = 41;
 const RRSIG: u16 = 46;
@@ -66,6 +67,7 @@ pub(super) struct Response {
     pub rcode: u8,
     /// The sorted addresses of the answer section.
     pub addresses: Vec<IpAddr>,
+    pub cname: Option<DnsName>,
     pub ttl: u32,
     /// The RDATA of the answer section's RRSIG record.
     pub signature: Option<Vec<u8>>,
@@ -139,6 +141,7 @@ impl Query<'_> {
             let rdata = &message[at + 10..][..usize::from(number(at + 8))];
             match (index < number(6), number(at)) {
                 (true, RRSIG) => response.signature = Some(rdata.to_vec()),
+                (true, CNAME) => response.cname = DnsName::from_wire(rdata).ok(),
                 (true, rtype) => {
                     assert_eq!(rtype, self.rtype(), "{self:?}");
                     response.ttl = u32::from(number(at + 4)) << 16 | u32::from(number(at + 6));

@@ -11,6 +11,7 @@ use crate::dnssec::SignedZone;
 use crate::emergency::{Emergencies, EmergencyTarget, SettledChanges, TargetHistory};
 use crate::formats::oldest;
 use crate::formats::released::codec::write;
+use crate::health::HeldFailure;
 use crate::hosts::KeptAddresses;
 use crate::legacy::{Legacy, OldSettings};
 use crate::secondary_zones::{Dnames, SecondaryZone};
@@ -112,6 +113,8 @@ pub enum Object {
     OwnHost(DnsName, HostName),
     /// The deleted addresses that an endpoint still serves. Requires feed version 7.
     KeptAddresses(EndpointId, KeptAddresses),
+    /// A failure that a mass-failure brake holds back. Requires feed version 8.
+    Held(EndpointId, HeldFailure),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -154,6 +157,7 @@ pub enum Key {
     Shifts(DnsName),
     OwnHost(DnsName),
     KeptAddresses(EndpointId),
+    Held(EndpointId),
 }
 
 impl Object {
@@ -181,6 +185,7 @@ impl Object {
             Self::SlowStart(pool, region, _) => Key::SlowStart(pool.clone(), region.clone()),
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
+            Self::Held(id, _) => Key::Held(id.clone()),
             Self::Settling(id, _) => Key::Settling(id.clone()),
             Self::Offline(id) => Key::Offline(id.clone()),
             Self::Generation(_) => Key::Generation,
@@ -278,6 +283,7 @@ impl Object {
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
+            Key::Held(id) => Some(Self::Held(id.clone(), *state.held.get(id)?)),
             Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
@@ -361,6 +367,7 @@ impl Object {
             }
             Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
+            Self::Held(id, failure) => put(&mut state.held, id, failure),
             Self::Settling(id, ends_ms) => put(&mut state.settling, id, ends_ms),
             Self::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).insert(id)),
             Self::Generation(generation) => state.generation = generation,
@@ -430,6 +437,7 @@ impl Object {
             Key::OldSettings => state.legacy = Arc::default(),
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
+            Key::Held(id) => remove(&mut state.held, id),
             Key::Settling(id) => remove(&mut state.settling, id),
             Key::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).remove(id)),
             Key::Generation => state.generation = Generation::default(),
@@ -512,9 +520,18 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         settling,
         // Observers derive this field from the probe results of their upstream node.
         rescued: _,
+        own_results: _,
         // The committed health already includes the effect of the brakes.
         brakes: _,
+        // `stored_held` returns this field once observers can read it.
+        held: _,
     } = new.traffic();
+    diff_arc_maps(
+        &old.stored_held(),
+        &new.stored_held(),
+        |id, it| Object::Held(id.clone(), *it),
+        emit,
+    );
     diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
     diff_arc_maps(&old.settling, settling, |id, ms| Object::Settling(id.clone(), *ms), emit);
     diff_arc_maps(&old.shifts, shifts, |name, all| Object::shifts(name, all), emit);

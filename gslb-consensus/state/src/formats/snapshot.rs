@@ -27,7 +27,7 @@ impl State {
         {
             bytes.truncate(start);
             extensible::append(&(TAGGED, self.generation), &mut bytes);
-            self.write_sections(&mut bytes);
+            Self { held: self.stored_held(), ..self.clone() }.write_sections(&mut bytes);
             extensible::append(&END, &mut bytes);
         }
         bytes
@@ -47,7 +47,10 @@ impl State {
             TAGGED => read_tagged(&mut body),
             _ => released::snapshot::read(format, &mut body),
         };
-        let state = state.map_err(|error| unreadable(error.message))?;
+        let mut state = state.map_err(|error| unreadable(error.message))?;
+        if !state.has(Feature::HeldInFeed) {
+            state.update_all_held();
+        }
         match body.len() {
             0 => check_generation(state.generation).map(|_| state),
             more => Err(unreadable(format!("it has {more} bytes too many"))),

@@ -162,7 +162,7 @@ impl State {
     }
 
     /// Returns the length of the time window in which failures count as simultaneous, in ms.
-    fn window_ms(&self, pool: &Pool) -> u64 {
+    pub(super) fn window_ms(&self, pool: &Pool) -> u64 {
         let probes = self.config.monitors_in(pool).flat_map(|monitor| self.config.leaves(monitor));
         let slowest = probes.map(|probe| probe.verdict_spread_ms()).max().unwrap_or_default();
         slowest.saturating_add(REPORT_DELAY_MS).min(BRAKE_WINDOW_MS_MAX)
@@ -219,7 +219,7 @@ impl State {
 
     /// Returns whether nodes at two sites have confirmed an endpoint's failure. In a cluster with one site, all nodes
     /// that vote on the endpoint must confirm it instead.
-    fn is_confirmed(&self, id: &EndpointId) -> bool {
+    pub(super) fn is_confirmed(&self, id: &EndpointId) -> bool {
         let site = |node: u64| self.sites.get(&node).map_or("", String::as_str);
         let sites: BTreeSet<&str> =
             self.health.probing_nodes.keys().map(|node| site(*node)).collect();

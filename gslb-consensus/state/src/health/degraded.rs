@@ -52,8 +52,8 @@ impl State {
         (self.endpoint_state(pool, endpoint) == by_probes).then_some(degraded)
     }
 
-    /// Returns the endpoints that answers avoid. Errors and slow responses are ignored if they affect more than half of
-    /// the working endpoints, because the remaining endpoints would probably be overloaded.
+    /// Returns the endpoints that every name of the pool avoids: those in their cooldown, and all degraded ones if they
+    /// are at most half of the working endpoints. The decision for a name can avoid more.
     pub fn avoided(&self, pool: &Pool) -> AvoidedEndpoints {
         let degraded = |it: &Endpoint| Some((it.id.clone(), self.degraded(pool, it)?.cause));
         let mut all = AvoidedEndpoints::from_iter(pool.endpoints.iter().filter_map(degraded));

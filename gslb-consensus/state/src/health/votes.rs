@@ -227,6 +227,7 @@ impl State {
         if self.has(Feature::DegradedState) {
             self.update_degradations(pool);
         }
+        self.update_held(pool);
         self.release_needed(pool);
         self.update_failback(pool);
         self.update_slow_starts(pool);

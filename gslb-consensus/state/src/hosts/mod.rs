@@ -85,7 +85,7 @@ impl State {
     }
 
     /// Like `answer_addresses`, but omits deleted addresses.
-    fn current_addresses(&self, endpoint: &Endpoint) -> Option<Vec<IpAddr>> {
+    pub fn current_addresses(&self, endpoint: &Endpoint) -> Option<Vec<IpAddr>> {
         match self.target_of(endpoint) {
             Target::Address(address) => Some(vec![*address]),
             Target::Alias(host) if self.is_fenced(host) => Some(Vec::new()),

@@ -9,7 +9,9 @@
 //! Nothing here is stored. The state of an alias therefore also follows emergency changes, the probes of a node without
 //! a quorum, and the assumptions of a preview.
 
+use crate::Feature;
 use crate::{EndpointState, State, StateSource};
+use gslb_model::SteeredName;
 use gslb_model::host_name::HostName;
 use gslb_model::limits::NESTED_ALIASES_MAX;
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId};
@@ -135,7 +137,7 @@ impl<'s> Walk<'s> {
 
 impl State {
     /// Returns the steered name that answers for the alias of an endpoint, if any.
-    fn steered_target(&self, endpoint: &Endpoint) -> Option<&DnsName> {
+    pub fn steered_target(&self, endpoint: &Endpoint) -> Option<&DnsName> {
         if self.own_hosts.is_empty() {
             return None;
         }
@@ -187,13 +189,54 @@ impl State {
         self.steered_name_of(host).is_some_and(|name| Walk::new(self, None, name).is_fenced)
     }
 
+    /// Returns the pools that an alias to a name can lead to, including the fallback pool.
+    fn reachable_pools<'s>(&'s self, name: &'s SteeredName) -> impl Iterator<Item = &'s PoolId> {
+        name.public_pools().chain(self.all_down(name).pool())
+    }
+
+    /// Returns `pools` and the pools that can take over their clients in some name: those of the same group, and those
+    /// behind the other aliases of an outer name.
+    pub fn with_alternatives(&self, mut pools: BTreeSet<PoolId>) -> Vec<&Pool> {
+        self.add_outer_pools(&mut pools);
+        let groups = pools.iter().filter_map(|id| self.config.names.index().groups_of(id));
+        let (mut pending, mut found) =
+            (Vec::from_iter(groups.flatten().flatten().chain(&pools)), BTreeMap::new());
+        while let Some(id) = pending.pop() {
+            if let Some(pool) = self.config.pools.get(id)
+                && found.insert(id, &**pool).is_none()
+            {
+                let inner = pool
+                    .endpoints
+                    .iter()
+                    .filter_map(|it| self.config.names.get(self.steered_target(it)?));
+                pending.extend(inner.flat_map(|name| name.public_pools()));
+            }
+        }
+        found.into_values().collect()
+    }
+
+    /// Returns whether the clients of `pool` can move to an endpoint of another pool that is up and eligible.
+    pub(crate) fn has_alternative(
+        &self,
+        pool: &Pool,
+        is_eligible: impl Fn(&Endpoint) -> bool,
+    ) -> bool {
+        let can_take_over = |other: &Pool| {
+            let in_service = self.split_by_service(other).0;
+            other.id != pool.id
+                && in_service.iter().any(|it| self.steered_target(it).is_none() && is_eligible(it))
+        };
+        self.has(Feature::WholeNames)
+            && self.with_alternatives([pool.id.clone()].into()).into_iter().any(can_take_over)
+    }
+
     /// Adds the pools whose aliases depend on any of `pools`, directly or through other aliases.
     pub fn add_outer_pools(&self, pools: &mut BTreeSet<PoolId>) {
         let mut affected = BTreeSet::new();
         for _ in 0..=NESTED_ALIASES_MAX {
             let is_affected = |host: &&DnsName| {
                 let name = self.steered_name_of(host).and_then(|name| self.config.names.get(name));
-                name.is_some_and(|name| name.public_pools().any(|pool| pools.contains(pool)))
+                name.is_some_and(|name| self.reachable_pools(name).any(|pool| pools.contains(pool)))
             };
             let known = affected.len();
             affected.extend(self.own_hosts.keys().filter(is_affected));

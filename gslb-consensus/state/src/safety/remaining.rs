@@ -89,12 +89,16 @@ impl State {
         pool: Option<&PoolId>,
     ) -> Vec<&Arc<Pool>> {
         let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if self.has(Feature::DrillsSpareLocalPools)
-            && pools.iter().any(|pool| !self.is_confined_to(pool, region))
-        {
+        if self.has(Feature::DrillsSpareLocalPools) && self.can_leave(&pools, region) {
             pools.retain(|pool| !self.is_confined_to(pool, region));
         }
         pools
+    }
+
+    /// Returns whether some clients of these pools can leave `region`.
+    fn can_leave(&self, pools: &[&Arc<Pool>], region: &RegionId) -> bool {
+        pools.iter().any(|pool| !self.is_confined_to(pool, region))
+            || pools.iter().any(|pool| self.has_alternative(pool, |it| !it.is_in(region)))
     }
 
     /// Returns whether drills skip a pool because all its endpoints are in the drilled `region`.
@@ -124,7 +128,7 @@ impl State {
         if let Command::OverrideApp(change) = command {
             pools.retain(|pool| self.apps.owner_of_pool(&pool.id) == Some(&change.app));
         }
-        if pools.iter().any(|pool| !self.is_confined_to(pool, region)) {
+        if self.can_leave(&pools, region) {
             return Ok(None);
         }
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
@@ -154,7 +158,7 @@ impl State {
     }
 
     /// Returns a name's policy for the case that no region of its pool is up.
-    pub(super) fn all_down(&self, name: &SteeredName) -> &AllDown {
+    pub(crate) fn all_down(&self, name: &SteeredName) -> &AllDown {
         let policy = name.policy.as_ref().and_then(|id| self.config.policies.get(id));
         policy.map_or(&AllDown::All, |policy| &policy.all_down)
     }

@@ -4,7 +4,7 @@ use crate::{Override, OverrideKind, OverrideTarget, State};
 use gslb_model::{Endpoint, Pool, RegionId, Target};
 use std::fmt;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EndpointState {
     Up,
     /// The endpoint fails its probes. It is served only if all endpoints are down.
@@ -15,7 +15,7 @@ pub enum EndpointState {
     ForcedDown,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StateSource {
     Probes,
     NoVerdictYet,
@@ -36,6 +36,8 @@ pub enum StateSource {
     SteeredName,
     /// The endpoint is an alias that returns to its own pool, or has too many aliases behind it.
     AliasLoop,
+    /// The addresses behind the host name were deleted.
+    Deleted,
 }
 
 impl StateSource {
@@ -77,6 +79,7 @@ impl fmt::Display for StateSource {
             Self::SiteWeight => "weight 0 of its site",
             Self::Uplink => "uplink of its region",
             Self::SteeredName => "its steered name has no healthy endpoint",
+            Self::Deleted => "its addresses were deleted",
             Self::AliasLoop => "loop of aliases",
             Self::Drill => "drill of its region",
         })
@@ -117,7 +120,7 @@ impl State {
     }
 
     /// Like `endpoint_state`, but ignores the steered name behind an alias.
-    pub(crate) fn state_without_nesting(
+    pub fn state_without_nesting(
         &self,
         pool: &Pool,
         endpoint: &Endpoint,
@@ -145,7 +148,7 @@ impl State {
             && self.nested_failure(pool, endpoint).is_none()
     }
 
-    pub(crate) fn is_offline(&self, endpoint: &Endpoint) -> bool {
+    pub fn is_offline(&self, endpoint: &Endpoint) -> bool {
         !self.offline_regions.is_empty()
             && endpoint.regions().any(|region| self.offline_regions.contains(region))
     }

@@ -5,7 +5,7 @@
 //!                                                                 ^-----------------------------|
 //! ```
 //!
-//! A region that recovers while no other region of its pool is up receives all traffic at once, because there is no
+//! A region that recovers while no other region or pool of its names is up receives all traffic at once, because there is no
 //! alternative.
 
 use super::region_in_pool::RegionInPool;
@@ -118,7 +118,8 @@ impl State {
             self.regions_if(pool, is_up).into_iter().map(of_region).collect();
         // A slow start requires another region that is already in service and can take the remaining traffic. Without
         // one, a recovering region must take all traffic at once.
-        let is_served = regions.iter().any(|(_, is_in, was_out)| *is_in && !was_out);
+        let is_served = regions.iter().any(|(_, is_in, was_out)| *is_in && !was_out)
+            || (regions.iter().any(|(_, is_in, _)| *is_in) && self.has_alternative(pool, |_| true));
         for (region, is_in, was_out) in regions {
             if is_in != was_out {
                 continue;

@@ -134,6 +134,7 @@ pub struct Dial(u32);
 
 impl Dial {
     pub const WHOLE: Self = Self(1_000_000);
+    pub const ZERO: Self = Self(0);
 
     /// Computes the dial as the ratio of the runtime weight to the configured weight. If the configured weight is 0,
     /// any non-zero runtime weight keeps all traffic.

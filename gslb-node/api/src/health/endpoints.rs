@@ -320,7 +320,7 @@ string_enum! {
 impl From<StateSource> for EndpointCause {
     fn from(cause: StateSource) -> Self {
         match cause {
-            StateSource::Probes => Self::Probes,
+            StateSource::Probes | StateSource::Deleted => Self::Probes,
             StateSource::NoVerdictYet => Self::NoVerdictYet,
             StateSource::NoMonitor => Self::NoMonitor,
             StateSource::OwnOverride => Self::OwnOverride,

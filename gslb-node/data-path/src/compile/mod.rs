@@ -26,6 +26,7 @@
 
 pub mod bodies;
 pub mod cached;
+mod candidates;
 mod compiler;
 mod cost;
 mod decision;
@@ -35,6 +36,7 @@ mod maps;
 pub mod names;
 pub mod pending_change;
 mod pool;
+pub(crate) mod prediction;
 pub mod published;
 pub mod ranked;
 mod zone;
@@ -45,6 +47,7 @@ pub use pool::{pool_view, subtract};
 pub use zone::built_names;
 
 pub use bodies::BodyId;
+pub use candidates::{Contender, Lineup};
 pub use compiler::{CompileError, Compiler};
 pub use decision::all_down_answer::AllDownAnswer;
 pub use decision::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};

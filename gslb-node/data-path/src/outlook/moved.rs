@@ -2,8 +2,11 @@
 
 use super::{Outlook, SampleClient, share_of};
 use crate::compile::names_by_group;
-use gslb_model::{DnsName, Pool, RegionId};
-use gslb_state::{RegionInPool, State};
+use crate::compile::pool_view::PoolView;
+use crate::steer::RegionStatus;
+use crate::steer::blend::WHOLE;
+use gslb_model::{DnsName, RegionId};
+use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -38,15 +41,16 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
     let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
-        let pools = group.pools(state).filter_map(|id| state.config.pools.get(id));
-        let short = BTreeSet::from_iter(pools.flat_map(|pool| reduced_regions(state, pool)));
+        let pools = group.lineup(state).into_iter().flat_map(|it| it.pools);
+        let short =
+            BTreeSet::from_iter(pools.flat_map(|it| reduced_regions(state, &it.source.view)));
         if short.is_empty() {
             continue;
         }
         let outlooks = [&baseline, state].map(|state| Outlook::for_group(state, group));
         let [Some(baseline), Some(now)] = outlooks else { continue };
         for (region, declared) in
-            short.into_iter().filter_map(|id| state.config.regions.get_key_value(id))
+            short.iter().filter_map(|id| state.config.regions.get_key_value(id))
         {
             let loss = |client: &SampleClient<'_>| {
                 let ranks = now.ranks(client);
@@ -80,19 +84,21 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
 }
 
 /// Returns the regions of a pool that are out of service, or may keep only part of their traffic.
-fn reduced_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
+fn reduced_regions(state: &State, view: &PoolView) -> Vec<RegionId> {
     let declared = |region: &RegionId| {
         let own = || state.config.regions.get(region).map_or(0, |region| region.weight);
-        pool.weights.get(region).copied().unwrap_or_else(own)
+        view.pool.weights.get(region).copied().unwrap_or_else(own)
     };
-    let avoided = state.avoided(pool);
-    let degraded = pool.endpoints.iter().filter(|it| avoided.contains_key(&it.id));
-    let degraded = BTreeSet::from_iter(degraded.map(|it| &it.region));
-    let is_short = |(region, summary): &(&RegionId, RegionInPool)| {
-        !summary.has_full_traffic()
+    let degraded = BTreeSet::from_iter(
+        view.pool.endpoints.iter().filter(|it| view.avoids(it)).map(|it| &it.region),
+    );
+    let is_short = |(region, status): &(&RegionId, &RegionStatus)| {
+        !status.up
+            || status.awaits_failback
+            || status.kept_per_mille < WHOLE
             || degraded.contains(region)
-            || (summary.weight == 0 && declared(region) > 0)
+            || (status.weight == 0 && declared(region) > 0)
     };
-    let regions = state.regions_in(pool).into_iter();
-    regions.filter(is_short).map(|(region, _)| region).collect()
+    let regions = view.regions.iter().map(|it| &it.id).zip(&view.status);
+    regions.filter(is_short).map(|(region, _)| region.clone()).collect()
 }

@@ -2,7 +2,7 @@
 
 use super::{Answer, Outlook, SampleClient};
 use crate::compile::pool_view::PoolView;
-use crate::compile::{AllDownAnswer, AnswerSource, Decider, Group, names_by_group};
+use crate::compile::{AllDownAnswer, Decider, Group, names_by_group};
 use crate::steer::blend::WHOLE;
 use geo::Selector;
 use gslb_model::{DnsName, Policy, PolicyId, PoolId, RegionId, SteeredName};
@@ -52,8 +52,8 @@ pub struct ShortTier<'s> {
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
     let down = groups.filter_map(|(group @ Group { pool, policy, .. }, names)| {
-        let sources = group.pools(state).map(|pool| AnswerSource::for_pool(state, group, pool));
-        let down = sources.map(|source| source.and_then(|it| Some((it.outcome().1?, it))));
+        let sources = group.lineup(state)?.pools.into_iter().map(|it| it.source);
+        let down = sources.map(|it| Some((it.outcome().1?, it)));
         let down: Vec<_> = down.collect::<Option<_>>()?;
         let (all_down_answer, _) = *down.iter().find(|(_, it)| it.view.pool.id == *pool)?;
         if all_down_answer == AllDownAnswer::All

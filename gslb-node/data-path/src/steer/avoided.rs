@@ -22,14 +22,20 @@ pub struct Avoided {
     pub regions: RegionSet,
     /// The part of `regions` that is on trial.
     pub on_trial: RegionSet,
+    /// The regions that take no clients from `regions`.
+    pub no_refuge: RegionSet,
 }
 
 impl Avoided {
-    /// Collects the avoidance of each region, by position.
-    pub fn new(levels: impl Iterator<Item = Avoidance>) -> Self {
+    /// Collects the avoidance of each region and whether it is a refuge, by position.
+    pub fn new(levels: impl Iterator<Item = (Avoidance, bool)>) -> Self {
         let mut found = Self::default();
-        for (region, level) in levels.enumerate().filter(|(_, level)| *level != Avoidance::None) {
-            found.regions.insert(region);
+        for (region, (level, is_refuge)) in levels.enumerate() {
+            if level != Avoidance::None {
+                found.regions.insert(region);
+            } else if !is_refuge {
+                found.no_refuge.insert(region);
+            }
             if level == Avoidance::Trial {
                 found.on_trial.insert(region);
             }
@@ -38,6 +44,6 @@ impl Avoided {
     }
 
     pub fn from_status(status: &[RegionStatus]) -> Self {
-        Self::new(status.iter().map(|region| region.avoidance))
+        Self::new(status.iter().map(|region| (region.avoidance, region.is_refuge)))
     }
 }

@@ -76,7 +76,7 @@ pub(super) fn portions(
     let ramping = RegionSet::filter(status, |region| (1..WHOLE).contains(&region.kept_per_mille));
     let is_split = !ramping.union(avoided.on_trial).is_empty();
     if stages.is_none() && !is_split && !status.iter().any(RegionStatus::is_turned_down) {
-        let selection = choose(tiers, health.avoiding(avoided.regions, tiers));
+        let selection = choose(tiers, health.avoiding(avoided, tiers));
         return each(Portion { selection, part: 1 });
     }
     share_out(tiers, health, stages, ramping, avoided, each);
@@ -90,15 +90,16 @@ fn share_out(
     health: Health<'_>,
     stages: Option<&Stages>,
     ramping: RegionSet,
-    Avoided { regions: avoided, on_trial }: Avoided,
+    degraded @ Avoided { regions: avoided, on_trial, .. }: Avoided,
     each: &mut dyn FnMut(Portion),
 ) {
     let mut whole = Portions::new();
-    choices(tiers, health.avoiding(avoided, tiers), stages, &mut whole);
+    choices(tiers, health.avoiding(degraded, tiers), stages, &mut whole);
     if ramping.union(on_trial).is_empty() {
         return whole.iter().copied().for_each(each);
     }
     let waiting = stages.map(|stages| stages.waiting(health.status)).unwrap_or_default();
+    let waiting = waiting.union(RegionSet::filter(health.status, |region| region.is_turned_off));
     let waits = |portions: &[Portion]| {
         portions.iter().any(|portion| !portion.selection.regions.intersection(waiting).is_empty())
     };
@@ -114,8 +115,8 @@ fn share_out(
     pending.push(all);
     while let Some(this @ PendingPart { part, out, ramping, avoided }) = pending.pop() {
         // Work out where the traffic would go without the regions in `out`. Leave the traffic in place if it would go
-        // to regions that are down, taken out by an operator, or awaiting manual failback.
-        let health = health.with_out(out).avoiding(avoided, tiers);
+        // to regions that are down, taken out or turned off by an operator, or awaiting manual failback.
+        let health = health.with_out(out).avoiding(Avoided { regions: avoided, ..degraded }, tiers);
         choices(tiers, health, stages, &mut other);
         let is_worse = choose(tiers, health).basis > basis || (waits(&other) && !waits(&whole));
         let next = if is_worse { &whole } else { &other };

@@ -1,5 +1,6 @@
 //! Selects the regions to draw from, based on their tiers and health.
 
+use super::Avoided;
 use super::avoided::Avoidance;
 use super::region_set::RegionSet;
 use super::tiers::{Candidate, Tiers};
@@ -10,6 +11,8 @@ use gslb_state::Dial;
 pub struct RegionStatus {
     /// Whether the region has as many endpoints up as the pool requires.
     pub up: bool,
+    /// Whether the region has a working endpoint, even if it has too few.
+    pub passes: bool,
     /// Whether the region has an endpoint that is neither drained nor forced down. That endpoint may be failing its
     /// probes.
     pub servable: bool,
@@ -28,9 +31,23 @@ pub struct RegionStatus {
     pub awaits_failback: bool,
     /// Whether the region is up only thanks to degraded endpoints.
     pub avoidance: Avoidance,
+    /// Whether the region may take the clients of a degraded region.
+    pub is_refuge: bool,
+    /// Whether a runtime weight of 0 puts the region behind those with a declared weight of 0.
+    pub is_turned_off: bool,
 }
 
 impl RegionStatus {
+    /// Returns the basis on which the region can be chosen.
+    pub(crate) fn basis(&self) -> Basis {
+        match self {
+            Self { up: true, .. } => Basis::Up,
+            Self { passes: true, .. } => Basis::Short,
+            Self { servable: true, .. } => Basis::AllSick,
+            _ => Basis::AllOut,
+        }
+    }
+
     /// Returns whether a runtime weight or `partial_weight` reduces the region's traffic.
     pub(super) fn is_turned_down(&self) -> bool {
         self.dial != Dial::WHOLE || self.capacity != Dial::WHOLE
@@ -49,6 +66,8 @@ impl RegionStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Basis {
     Up,
+    /// No region is up, so the working endpoints of a region below its `min_healthy` are served.
+    Short,
     /// No region is up, so endpoints that fail their probes are served anyway.
     AllSick,
     /// Operators have taken every region out of service, so all regions are served anyway.
@@ -99,19 +118,29 @@ impl<'s> Health<'s> {
     }
 
     /// Returns a copy in which the `avoided` regions are down, unless the client would be left without a region that
-    /// is up. A region that an operator has dialled down to 0 takes no traffic from a degraded region.
-    pub(super) fn avoiding(self, avoided: RegionSet, tiers: &Tiers) -> Self {
-        if avoided.is_empty() {
+    /// is up. A region that an operator has dialled down to 0 takes no traffic from a degraded region. Neither does a region that
+    /// is no refuge, unless it already shares the client's tier with one.
+    pub(super) fn avoiding(self, avoided: Avoided, tiers: &Tiers) -> Self {
+        if avoided.regions.is_empty() {
             return self;
         }
-        let others = self.with_down(avoided);
         let takes_traffic =
             |at| self.status.get::<usize>(at).is_some_and(|it| it.dial.millionths() > 0);
-        if tiers.regions().intersection(others.up).iter().any(takes_traffic) {
-            others
-        } else {
-            self
+        let others = self.with_down(avoided.regions);
+        let refuges = tiers.regions().intersection(others.up).without(avoided.no_refuge);
+        if !refuges.iter().any(takes_traffic) {
+            return self;
         }
+        let usual = choose(tiers, self).regions;
+        let needs_refuge = !usual.intersection(avoided.regions).is_empty()
+            && usual.intersection(refuges).is_empty();
+        if needs_refuge { others.with_down(avoided.no_refuge) } else { others }
+    }
+
+    /// Returns the regions with a working endpoint that are neither up nor taken out.
+    fn passing(self) -> RegionSet {
+        RegionSet::filter(self.status, |region| region.passes && !region.up)
+            .intersection(self.servable)
     }
 
     /// Returns a copy in which `regions` are neither up nor servable.
@@ -121,13 +150,15 @@ impl<'s> Health<'s> {
 }
 
 /// Selects the regions that are up in the first tier that has any. If no region is up, selects from the first tier with
-/// a region that operators have not taken out. If there is no such region either, selects the whole first tier.
+/// a working endpoint, or else with a region that operators have not taken out.
+/// If there is no such region either, selects the whole first tier.
 pub(super) fn choose(tiers: &Tiers, health: Health<'_>) -> Selection {
     let pick = |basis, wanted: RegionSet| {
         let mut groups = tiers.groups().map(|tier| tier.intersection(wanted));
         groups.find(|regions| !regions.is_empty()).map(|regions| (basis, regions))
     };
     let (basis, regions) = pick(Basis::Up, health.up)
+        .or_else(|| pick(Basis::Short, health.passing()))
         .or_else(|| pick(Basis::AllSick, health.servable))
         .unwrap_or_else(|| (Basis::AllOut, tiers.groups().next().unwrap_or_default()));
     let is_last_resort = regions.iter().all(|region| tiers.weight(region) == 0);

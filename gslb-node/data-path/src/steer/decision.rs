@@ -17,6 +17,8 @@ use std::sync::Arc;
 pub struct Serving {
     /// The regions that are up and have a healthy endpoint of the family.
     pub healthy: RegionSet,
+    /// The regions that are not up, but have a working endpoint of the family.
+    pub short: RegionSet,
     /// The regions that are up and have an endpoint of the family, in any state.
     pub up: RegionSet,
     /// All regions that have an endpoint of the family.
@@ -40,7 +42,12 @@ impl Serving {
         allowed: RegionSet,
         status: &'s [RegionStatus],
     ) -> Option<(RegionSet, &'s [RegionStatus])> {
-        let levels = [(self.healthy, status), (self.up, status), (self.present, &self.down_status)];
+        let levels = [
+            (self.healthy, status),
+            (self.short, &self.down_status),
+            (self.up, status),
+            (self.present, &self.down_status),
+        ];
         levels.into_iter().find(|(regions, _)| !regions.intersection(allowed).is_empty())
     }
 

@@ -44,5 +44,5 @@ pub use ipv4_lead::{Ipv4Lead, family_tiers};
 pub use map_key::{Digest, MapKey, MapKeys};
 pub use region_set::RegionSet;
 pub use stages::{Stage, Stages};
-pub use standing::{Preference, Standing, Standings};
+pub use standing::{Offer, PerPool, Standing, Standings, pool_parts};
 pub use tiers::{Candidate, Tiers, tiers};

@@ -1,6 +1,13 @@
-//! Orders the pools of a group for one client. The pools with the best preference share the answers.
+//! Divides the answers to one client among the pools of a group. It runs at query time, so it must not allocate.
 
-use super::region_set::RegionSet;
+use super::blend::WHOLE;
+use super::{Avoidance, RegionSet, TRIAL_PER_MILLE};
+use gslb_model::limits::NAME_POOLS_MAX;
+use smallvec::SmallVec;
+use std::cmp::Ordering;
+
+/// A list with inline capacity for the pools of a group and its fallback.
+pub type PerPool<T> = SmallVec<[T; NAME_POOLS_MAX + 1]>;
 
 /// The best service that a pool offers to a client, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -9,6 +16,10 @@ pub enum Standing {
     Degraded,
     /// The healthy regions have the runtime weight 0.
     TurnedOff,
+    /// The declared fallback, while only IPv6 keeps the pools up.
+    Fallback,
+    /// Some endpoints work, but no region has enough of them.
+    Short,
     Failing,
     /// Operators or drills have taken all endpoints out.
     Out,
@@ -16,13 +27,57 @@ pub enum Standing {
     Absent,
 }
 
-/// The regions of a pool by their standing, best first, for IPv4 and for IPv6.
+/// The service of one region, or of the best regions of a pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Offer {
+    pub standing: Standing,
+    pub avoidance: Avoidance,
+    /// Whether the clients of a degraded pool may move here.
+    pub is_refuge: bool,
+    /// The share of its traffic that drills, load shedding and slow start leave, in per mille.
+    pub kept: u16,
+    /// The traffic dial in per mille, or `None` for regions without a weight.
+    pub dial: Option<u16>,
+}
+
+impl Offer {
+    pub const fn new(standing: Standing) -> Self {
+        Self { standing, avoidance: Avoidance::None, is_refuge: false, kept: WHOLE, dial: None }
+    }
+
+    /// Adds a region of the same pool, in ascending order. Traffic stays in the pool if any region accepts it.
+    fn join(self, other: Self) -> Self {
+        match self.standing.cmp(&other.standing) {
+            // The clients of a degraded region stay there unless a healthy region is a refuge.
+            Ordering::Less if other.standing == Standing::Degraded && !self.is_refuge => other,
+            Ordering::Less => self,
+            Ordering::Greater => other,
+            Ordering::Equal => Self {
+                standing: self.standing,
+                avoidance: self.avoidance.max(other.avoidance),
+                is_refuge: self.is_refuge || other.is_refuge,
+                kept: self.kept.max(other.kept),
+                dial: self.dial.max(other.dial),
+            },
+        }
+    }
+
+    fn accepted(self) -> f64 {
+        fraction(self.kept) * fraction(self.dial.unwrap_or(WHOLE))
+    }
+}
+
+fn fraction(per_mille: u16) -> f64 {
+    f64::from(per_mille) / f64::from(WHOLE)
+}
+
+/// The regions of a pool by their offer, for IPv4 and for IPv6.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standings([Vec<(Standing, RegionSet)>; 2]);
+pub struct Standings([Vec<(Offer, RegionSet)>; 2]);
 
 impl Standings {
-    /// Takes the standing of each region, by position.
-    pub fn new(by_family: [Vec<Standing>; 2]) -> Self {
+    /// Takes the offer of each region, by position.
+    pub fn new(by_family: [Vec<Offer>; 2]) -> Self {
         Self(by_family.map(|regions| {
             let mut levels = regions.clone();
             levels.sort_unstable();
@@ -34,38 +89,64 @@ impl Standings {
         }))
     }
 
-    /// Returns the standings for A queries and for other queries of a client that may get the `allowed` regions.
+    /// Returns the offers for A queries and for other queries of a client that may get the `allowed` regions.
     ///
-    /// For other queries, the better family counts. A pool with healthy IPv4 thus denies its AAAA queries, instead of
-    /// passing all IPv6 clients to a canary or a standby.
-    pub fn within(&self, allowed: RegionSet) -> [Standing; 2] {
+    /// A pool in which only IPv4 works denies its AAAA queries, instead of passing all IPv6 clients to a canary or a
+    /// standby.
+    pub fn within(&self, allowed: RegionSet) -> [Offer; 2] {
         let [v4, v6] = self.0.each_ref().map(|levels| {
-            let best = levels.iter().find(|(_, regions)| !regions.intersection(allowed).is_empty());
-            best.map_or(Standing::Absent, |(standing, _)| *standing)
+            let offers =
+                levels.iter().filter(|(_, regions)| !regions.intersection(allowed).is_empty());
+            offers.fold(Offer::new(Standing::Absent), |best, (offer, _)| best.join(*offer))
         });
-        [v4, v4.min(v6)]
+        let denies = v4.standing <= Standing::TurnedOff && v6.standing > Standing::TurnedOff;
+        [v4, if denies { Offer { is_refuge: false, ..v4 } } else { v6 }]
     }
 }
 
-/// The rank of a pool in its group. A lower value is preferred.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Preference {
-    pub standing: Standing,
-    pub is_standby: bool,
+/// Returns the fraction of the answers that each pool gets, given its offer and its usual share. A standby has share 0.
+pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
+    // A degraded pool starts with its usual share, and loses it below if there is a refuge.
+    let rank =
+        |(offer, share): &(Offer, f64)| (offer.standing.max(Standing::Degraded), *share <= 0.0);
+    let among = |is_eligible: &dyn Fn(&(Offer, f64)) -> bool| {
+        let best = pools.iter().filter(|it| is_eligible(it)).map(rank).min();
+        let weight = |it: &(Offer, f64)| match is_eligible(it) && Some(rank(it)) == best {
+            true if it.1 > 0.0 => it.1,
+            is_standby => f64::from(is_standby),
+        };
+        let sum = pools.iter().map(weight).sum::<f64>().max(f64::MIN_POSITIVE);
+        PerPool::from_iter(pools.iter().map(|it| weight(it) / sum))
+    };
+    let mut parts = among(&|_| true);
+    for (at, (offer, _)) in
+        pools.iter().enumerate().filter(|(_, it)| it.0.standing == Standing::Degraded)
+    {
+        let refuges = among(&|(it, _)| it.standing == Standing::Healthy && it.is_refuge);
+        let trial = if offer.avoidance == Avoidance::Trial { TRIAL_PER_MILLE } else { 0 };
+        // Traffic beyond the capacity of a refuge stays in the degraded pool.
+        let taken = refuges.iter().zip(pools).map(|(part, (it, _))| part * fraction(it.kept));
+        pass_on(&mut parts, at, taken.map(|part| part * fraction(WHOLE - trial)));
+    }
+    for (at, own @ (offer, _)) in pools.iter().enumerate().filter(|(_, it)| it.0.accepted() < 1.0) {
+        let is_peer = |it: &(Offer, f64)| rank(it) == rank(own) && it.0.standing <= offer.standing;
+        let most =
+            pools.iter().filter(|it| is_peer(it)).map(|it| it.0.accepted()).fold(0.0, f64::max);
+        let takers = among(&|it| is_peer(it) && it.0.accepted() == most);
+        pass_on(&mut parts, at, takers.iter().map(|part| part * (1.0 - offer.accepted() / most)));
+    }
+    parts
 }
 
-impl Preference {
-    /// Returns the preference of a pool with this share of its group, and its weight among equally preferred pools.
-    pub fn of(standing: Standing, share: f64) -> (Self, f64) {
-        let is_standby = share <= 0.0;
-        (Self { standing, is_standby }, if is_standby { 1.0 } else { share })
+/// Moves a fraction of the part at position `from` to each pool.
+fn pass_on(parts: &mut [f64], from: usize, fractions: impl Iterator<Item = f64>) {
+    let (whole, mut left) = (parts.get(from).copied().unwrap_or(0.0), 1.0);
+    for (part, fraction) in parts.iter_mut().zip(fractions) {
+        *part += whole * fraction;
+        left -= fraction;
     }
-
-    /// Returns the fraction of the answers that each pool gets, given the result of [`Self::of`] for each.
-    pub fn parts(pools: &[(Self, f64)]) -> Vec<f64> {
-        let best = pools.iter().map(|(preference, _)| preference).min();
-        let weights = pools.iter().map(|(it, weight)| if Some(it) == best { *weight } else { 0.0 });
-        let sum: f64 = weights.clone().sum();
-        weights.map(|weight| weight / sum).collect()
+    if let Some(part) = parts.get_mut(from) {
+        // A rounding error must not leave the pool a share.
+        *part = if left < 1e-9 { 0.0 } else { whole * left };
     }
 }

@@ -6,6 +6,9 @@ use gslb_model::{AllDown, Filter, Policy, Region};
 use gslb_state::Dial;
 
 pub(super) const UP: RegionStatus = RegionStatus {
+    passes: false,
+    is_refuge: true,
+    is_turned_off: false,
     up: true,
     servable: true,
     endpoints: (1, 1),

@@ -104,7 +104,10 @@ impl Tiers {
         let zero = self.unweighted();
         if !zero.is_empty() {
             self.reorder(|member| {
-                u16::from(zero.contains(member.region.into())) << 8 | member.tier
+                let is_off =
+                    status.get(usize::from(member.region)).is_some_and(|it| it.is_turned_off);
+                (u16::from(zero.contains(member.region.into())) + u16::from(is_off)) << 8
+                    | member.tier
             });
         }
     }

@@ -13,7 +13,7 @@ use gslb_api::{
     ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind, ProbeLine,
     ProbePhase,
 };
-use gslb_data_path::outlook::names_losing_aaaa;
+use gslb_data_path::outlook::{names_losing_aaaa, names_moving};
 use gslb_model::text::abbreviated_list;
 use gslb_state::command::{FinishUpgrade, SetGeneration};
 use gslb_state::{Command, Feature, Generation, RefusalCode, Reply, State};
@@ -145,6 +145,11 @@ abbreviated_list(degraded, LISTED_MAX)
         let names = abbreviated_list(names_losing_aaaa(&state, &after), LISTED_MAX);
         lines.extend(
             (!names.is_empty()).then(|| format!("AAAA queries for {names} will get NODATA.")),
+        );
+        let names = abbreviated_list(names_moving(&state, &after), LISTED_MAX);
+        lines.extend(
+            (!names.is_empty())
+                .then(|| format!("Some clients of {names} will move to other endpoints.")),
         );
         Ok(lines)
     };

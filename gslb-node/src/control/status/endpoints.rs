@@ -43,13 +43,13 @@ pub(crate) async fn health(
     let warnings: BTreeMap<&str, &String> = warnings.collect();
     let mut probes = if params.probes { all_measurements(&own_probes).await } else { Vec::new() };
     let remarks = Remarks::new(if params.probes { &probes } else { &own });
-    let (mut endpoints, mut avoided) = (Vec::new(), BTreeMap::new());
+    let (mut endpoints, lineups) = (Vec::new(), degraded::Lineups::new(state));
     for (pool, declared) in
         state.config.endpoints().filter(|(pool, declared)| filter.matches(pool, declared))
     {
         let mut line = endpoint_health(&answers, pool, declared);
-        let avoided = avoided.entry(&pool.id).or_insert_with(|| state.avoided(pool));
-        line.degraded = degraded::line(state, pool, declared, avoided);
+
+        line.degraded = degraded::line(state, pool, declared, &lineups);
         if held.contains(line.id.as_str()) {
             line.why = EndpointCause::Frozen;
         }

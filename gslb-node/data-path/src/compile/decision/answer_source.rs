@@ -6,7 +6,7 @@ use crate::compile::pool::pool_view::{Kind, PoolView};
 use crate::steer::{
     Basis, Classifier, Part, RankRows, Ranks, RegionSet, Serving, Stages, Steering, tiers,
 };
-use gslb_model::{AllDown, Fallback, PerRegion, Policy, Pool, PoolId, Region, SteeredName};
+use gslb_model::{AllDown, Fallback, PerRegion, Policy, Region, SteeredName};
 use gslb_state::State;
 
 use std::net::IpAddr;
@@ -46,38 +46,18 @@ pub struct Decider<'s> {
 }
 
 impl AnswerSource {
-    /// Returns the answer source of one pool of a group, or `None` if the pool does not exist.
-    pub fn for_pool(state: &State, group: Group<'_>, pool: &PoolId) -> Option<Self> {
-        let pool = state.config.pools.get(pool)?;
-        let policy = group.policy.and_then(|id| state.config.policies.get(id));
-        let view = |pool: &_| Arc::new(PoolView::with_resolution(state, pool, group.is_resolved));
-        Some(Self::new(state, pool, policy, view))
-    }
-
-    /// Returns the answer source of a steered name, or `None` if the name has several pools. Alias endpoints are
+    /// Returns the answer source of a steered name, or `None` if the name has several. Alias endpoints are
     /// replaced by their addresses if the name resolves aliases.
     pub fn for_name(state: &State, name: &SteeredName) -> Option<Self> {
         let group = Group::new(name, state.config.resolves_aliases(name));
-        Self::for_pool(state, group, &name.pool).filter(|_| name.pools.is_empty())
+        let lineup = name.pools.is_empty().then(|| group.lineup(state))??;
+        lineup.contenders().last().filter(|it| !it.is_fallback()).map(|it| it.source)
     }
 
     /// Returns the regions that no fence forbids for a client with these ranks. Does not allocate.
     pub fn allowed(&self, ranks: &impl RankRows) -> RegionSet {
         let regions: PerRegion<&Region> = self.view.regions.iter().map(AsRef::as_ref).collect();
         tiers(self.policy.as_deref(), &regions, &self.view.status, ranks).regions()
-    }
-
-    /// Creates the answer source of a pool and policy. `view` returns the view of a pool.
-    pub fn new(
-        state: &State,
-        pool: &Arc<Pool>,
-        policy: Option<&Arc<Policy>>,
-        mut view: impl FnMut(&Arc<Pool>) -> Arc<PoolView>,
-    ) -> Self {
-        let main_view = view(pool);
-        let fallback_id = policy.and_then(|policy| policy.all_down.pool());
-        let fallback = fallback_id.and_then(|id| state.config.pools.get(id)).map(view);
-        Self { policy: policy.cloned(), view: main_view, fallback }
     }
 
     /// Returns the kind of answer to serve. If no region of the pool is up, also returns the `all_down` behaviour that

@@ -5,8 +5,8 @@
 //! congested for hours. The RTTs that clients get on the second day are compared with the RTTs that they would get if
 //! steering knew every true RTT.
 
+use crate::compile::Outcome;
 use crate::compile::pool::pool_view::Kind;
-use crate::compile::{AnswerSource, Outcome};
 use crate::steer::{Classifier, shares};
 use crate::tests::state;
 use geo::distance::km;
@@ -217,7 +217,7 @@ impl World {
             is_resolved: false,
             split: None,
         };
-        let source = AnswerSource::for_pool(&self.state, group, &pool).unwrap();
+        let source = group.lineup(&self.state).unwrap().pools.remove(0).source;
         let (Outcome::Regions(decider), _) = source.outcome() else { panic!() };
         let classifier = Classifier::new(&self.state, source.policy.as_ref(), &source.view.pool);
         let shares_of = |network: &Network| {

@@ -1,21 +1,21 @@
 //! Chooses among the pools of a name at query time.
 //!
-//! Each pool keeps the decision table that it would have alone. The name has the encoded answers of all its pools, so it
-//! is signed like any other name. The choice is a weighted rendezvous hash among the pools with the best
-//! [`Preference`], so a change of one share moves only as many sticky clients as necessary.
+//! Each pool has a decision table of its own. The name has the encoded answers of all its pools, so it
+//! is signed like any other name. The choice is a weighted rendezvous hash with the weights of
+//! [`pool_parts`], so a change of one share moves only as many sticky clients as necessary.
 
 use super::answer_bodies::{AnswerBodies, AnswerId};
-use super::answer_source::AnswerSource;
 use super::decisions::TableAndBodies;
-use super::groups::pool_shares;
+use crate::compile::Contender;
+
 use super::sticky::Candidate;
 use super::table::{Answers, Drawn, Table, TableError};
 use crate::compile::maps::{Classes, Ranker};
 use crate::compile::published::{Published, Steered};
-use crate::steer::{Preference, RankBuffer, Standing, Standings};
+use crate::steer::{Offer, PerPool, RankBuffer, Ranks, Standing, pool_parts};
 use crate::wire::code::rtype;
 use geo::Prefix;
-use gslb_model::{Policy, PoolId, SteeredName};
+use gslb_model::{PoolId, SteeredName};
 use gslb_state::State;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -50,31 +50,36 @@ pub struct Member {
     pub has_peers: bool,
     /// The position of the pool's answers among those of the name.
     offset: u32,
-    /// The pool's share of the group as the value, and its weight in the hash.
-    candidate: Candidate<f64>,
+    candidate: Candidate<()>,
+    share: f64,
+    /// The pool's fraction of the A queries and of other queries, or `None` if that depends on the client.
+    parts: Option<[f64; 2]>,
     reach: Arc<Reach>,
 }
 
-/// The standings of a pool for A queries and for other queries. They differ between clients only under a fence.
+/// The offers of a pool for A queries and for other queries. They differ between clients only under a fence.
 #[derive(Debug)]
 enum Reach {
-    Same([Standing; 2]),
-    ByClass(Box<[[Standing; 2]]>),
-    ByRanks(Arc<Ranker>, AnswerSource, Standings),
+    Same([Offer; 2]),
+    ByClass(Box<[[Offer; 2]]>),
+    ByRanks(Arc<Ranker>, Box<Contender>),
 }
 
-/// One pool of a name, compiled as if the name had no other.
+/// One pool of a group, with its decision table.
 #[derive(Clone, Debug)]
 pub(in crate::compile) struct CompiledPool {
+    candidate: Candidate<()>,
+    share: f64,
     map: Option<u16>,
     output: TableAndBodies,
     reach: Arc<Reach>,
 }
 
-/// The compiled pools of a name. Names with the same entries, policy and TTLs share them.
+/// The compiled pools of a name. Names with the same entries, policy and TTLs share them unless they are shifted.
 #[derive(Debug)]
 pub(in crate::compile) struct CompiledPools {
-    pools: Vec<(PoolId, CompiledPool, u32)>,
+    /// The pools of each group, each with the position of its answers in `bodies`.
+    groups: Vec<Vec<(CompiledPool, u32)>>,
     bodies: Arc<AnswerBodies>,
     sources: Arc<Sources>,
 }
@@ -95,7 +100,10 @@ impl Sources {
         let listed = listed.flat_map(|(at, group)| group.sources.iter().map(move |it| (*it, at)));
         let prefixes = Vec::from_iter(BTreeSet::from_iter(listed));
         let lengths = BTreeSet::from_iter(prefixes.iter().map(|(prefix, _)| prefix.length()));
-        let public = groups.iter().position(|group| group.sources.is_empty());
+        let public = groups
+            .iter()
+            .position(|group| group.sources.is_empty())
+            .or(groups.is_empty().then_some(0));
         Self { prefixes, lengths: lengths.into_iter().rev().collect(), public }
     }
 
@@ -111,44 +119,52 @@ impl Sources {
 
 impl CompiledPool {
     pub(in crate::compile) fn new(
-        source: &AnswerSource,
+        pool: Contender,
         classes: &Classes,
         output: TableAndBodies,
     ) -> Self {
-        let standings = source.view.standings();
-        let has_fence = source.policy.as_deref().is_some_and(Policy::has_fence);
+        let (candidate, share) = (candidate(&pool.source.view.pool.id), pool.share);
         let reach = match classes {
-            _ if !has_fence => {
-                Reach::Same(standings.within((0..source.view.regions.len()).collect()))
-            }
+            _ if !pool.is_fenced() => Reach::Same(pool.offers(&Ranks::new())),
             Classes::Listed { classes, .. } => {
                 let of_class = |ranks| {
                     geo::checkpoint::step();
-                    standings.within(source.allowed(ranks))
+                    pool.offers(ranks)
                 };
                 Reach::ByClass(classes.iter().map(of_class).collect())
             }
-            Classes::Ranked(ranker) => {
-                Reach::ByRanks(Arc::clone(ranker), source.clone(), standings)
-            }
+            Classes::Ranked(ranker) => Reach::ByRanks(Arc::clone(ranker), Box::new(pool)),
         };
-        Self { map: classes.map(), output, reach: Arc::new(reach) }
+        Self { candidate, share, map: classes.map(), output, reach: Arc::new(reach) }
     }
 }
 
 impl CompiledPools {
-    /// Combines the pools of a name, which are in the order of [`SteeredName::pool_ids`].
+    /// Combines the groups of a name, which are in the order of [`SteeredName::groups`].
     pub(in crate::compile) fn new(
         name: &SteeredName,
-        pools: Vec<CompiledPool>,
+        groups: Vec<Vec<CompiledPool>>,
     ) -> Result<Self, TableError> {
-        let (bodies, offsets) = AnswerBodies::joined(pools.iter().map(|pool| &*pool.output.1))?;
-        let pools = name.pool_ids().zip(pools).zip(offsets);
-        let pools = pools.map(|((id, pool), offset)| (id.clone(), pool, offset)).collect();
-        Ok(Self { pools, bodies: Arc::new(bodies), sources: Arc::new(Sources::new(name)) })
+        // Groups can share a pool, whose answers must be stored and signed only once.
+        let mut distinct: Vec<Arc<AnswerBodies>> = Vec::new();
+        for CompiledPool { output: (_, own), .. } in groups.iter().flatten() {
+            distinct
+                .extend((!distinct.iter().any(|it| Arc::ptr_eq(it, own))).then(|| Arc::clone(own)));
+        }
+        let (bodies, offsets) = AnswerBodies::joined(distinct.iter().map(AsRef::as_ref))?;
+        let placed = |pool: CompiledPool| {
+            let (_, offset) =
+                distinct.iter().zip(&offsets).find(|(it, _)| Arc::ptr_eq(it, &pool.output.1))?;
+            Some((pool, *offset))
+        };
+        let groups = groups
+            .into_iter()
+            .map(|group| group.into_iter().filter_map(placed).collect())
+            .collect();
+        Ok(Self { groups, bodies: Arc::new(bodies), sources: Arc::new(Sources::new(name)) })
     }
 
-    /// Returns the data for answering a name that has these pools, with its current shares and this statistics key.
+    /// Returns the data for answering a name that has these pools, with this statistics key.
     pub(in crate::compile) fn steered(
         &self,
         state: &State,
@@ -156,19 +172,28 @@ impl CompiledPools {
         key: u64,
     ) -> Steered {
         let bodies = || Arc::clone(&self.bodies);
-        let groups = name.groups().into_iter().enumerate().map(|(at, group)| {
-            let member = |(id, share): (&PoolId, f64)| {
-                let (_, pool, offset) = self.pools.iter().find(|(own, ..)| own == id)?;
+        let groups = self.groups.iter().enumerate().map(|(at, group)| {
+            let parts = [0, 1].map(|family| {
+                let offers = group.iter().map(|(pool, _)| match &*pool.reach {
+                    Reach::Same(offers) => Some((*offers.get(family)?, pool.share)),
+                    Reach::ByClass(_) | Reach::ByRanks(..) => None,
+                });
+                Some(pool_parts(&offers.collect::<Option<Vec<_>>>()?))
+            });
+            let member = |(position, (pool, offset)): (usize, &(CompiledPool, u32))| {
                 let (table, key) = (Arc::clone(&pool.output.0), Steered::key_of_group(key, at));
-                Some(Member {
+                let [a, other] = parts.each_ref().map(|all| all.as_ref()?.get(position).copied());
+                Member {
                     steered: Steered { map: pool.map, table, bodies: bodies(), key, signed: None },
-                    has_peers: group.entries.len() > 1,
+                    has_peers: group.len() > 1,
                     offset: *offset,
-                    candidate: candidate(id, share),
+                    candidate: pool.candidate.clone(),
+                    share: pool.share,
+                    parts: a.zip(other).map(Into::into),
                     reach: Arc::clone(&pool.reach),
-                })
+                }
             };
-            group.pool_ids().zip(pool_shares(state, name, &group)).filter_map(member).collect()
+            group.iter().enumerate().map(member).collect()
         });
         let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
         let choice = PoolChoice {
@@ -182,10 +207,9 @@ impl CompiledPools {
     }
 }
 
-/// Returns the candidate of a pool with this share in the rendezvous hash.
-pub(in crate::compile) fn candidate(pool: &PoolId, share: f64) -> Candidate<f64> {
-    let (_, weight) = Preference::of(Standing::Healthy, share);
-    Candidate::new(pool.as_str(), weight, share)
+/// Returns the candidate of a pool in the rendezvous hash. Its score must be multiplied by the pool's part.
+pub(in crate::compile) fn candidate(pool: &PoolId) -> Candidate<()> {
+    Candidate::new(pool.as_str(), 1.0, ())
 }
 
 impl PoolChoice {
@@ -203,7 +227,7 @@ impl PoolChoice {
         query: &PoolQuery,
     ) -> Option<&Member> {
         let group = self.groups.get(self.sources.public?)?;
-        Some(best(group, published, query, |member| *member.candidate.value())?.0)
+        Some(best(group, published, query, |_| 1.0)?.0)
     }
 
     pub(in crate::compile) fn members(&self) -> impl Iterator<Item = &Member> {
@@ -211,7 +235,7 @@ impl PoolChoice {
     }
 }
 
-/// Returns the most preferred member with the highest `score`, and the ECS scope within which the preferences are equal.
+/// Returns the member with the highest product of its part and `score`, and the ECS scope of the parts.
 fn best<'g>(
     group: &'g [Member],
     published: &Published,
@@ -221,33 +245,42 @@ fn best<'g>(
     if let [only] = group {
         return Some((only, 0));
     }
+    let is_a = query.qtype == rtype::A;
+    // Scores are not negative, so their bits have the same order.
+    let key =
+        |member, part: f64| Reverse(if part > 0.0 { (part * score(member)).to_bits() } else { 0 });
+    if group.first()?.parts.is_some() {
+        let part =
+            |member: &Member| member.parts.map_or(0.0, |[a, other]| if is_a { a } else { other });
+        return Some((group.iter().min_by_key(|member| key(member, part(member)))?, 0));
+    }
     let mut scope = 0;
-    let chosen = group.iter().min_by_key(|member| {
-        let ([a, other], own_scope) = member.standings(published, query);
+    let offers = PerPool::from_iter(group.iter().map(|member| {
+        let ([a, other], own_scope) = member.offers(published, query);
         scope = scope.max(own_scope);
-        let standing = if query.qtype == rtype::A { a } else { other };
-        // Scores are not negative, so their bits have the same order.
-        (Preference::of(standing, *member.candidate.value()).0, Reverse(score(member).to_bits()))
-    });
-    Some((chosen?, scope))
+        (if is_a { a } else { other }, member.share)
+    }));
+    let (chosen, _) =
+        group.iter().zip(&pool_parts(&offers)).min_by_key(|(member, part)| key(member, **part))?;
+    Some((chosen, scope))
 }
 
 impl Member {
-    fn standings(&self, published: &Published, query: &PoolQuery) -> ([Standing; 2], u8) {
+    fn offers(&self, published: &Published, query: &PoolQuery) -> ([Offer; 2], u8) {
         match &*self.reach {
-            Reach::Same(standings) => (*standings, 0),
+            Reach::Same(offers) => (*offers, 0),
             Reach::ByClass(all) => {
                 let (class, scope) =
                     published.classify(self.steered.map, query.subnet, query.source);
-                let standings = all.get(usize::from(class)).or_else(|| all.last());
-                (standings.copied().unwrap_or([Standing::Absent; 2]), scope)
+                let offers = all.get(usize::from(class)).or_else(|| all.last());
+                (offers.copied().unwrap_or([Offer::new(Standing::Absent); 2]), scope)
             }
-            Reach::ByRanks(ranker, source, standings) => {
+            Reach::ByRanks(ranker, pool) => {
                 let subnet =
                     query.subnet.and_then(|(address, length)| Prefix::containing(address, length));
                 let mut ranks = RankBuffer::default();
                 let scope = ranker.rank(subnet, query.source, &mut ranks);
-                (standings.within(source.allowed(&ranks)), scope)
+                (pool.offers(&ranks), scope)
             }
         }
     }

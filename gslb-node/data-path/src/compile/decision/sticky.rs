@@ -50,10 +50,6 @@ impl<T> Candidate<T> {
         fold(hash ^ self.address_seed, 0x9e37_79b9_7f4a_7c15)
     }
 
-    pub(in crate::compile) fn value(&self) -> &T {
-        &self.value
-    }
-
     pub(in crate::compile) fn score(&self, client: u64) -> f64 {
         let hash = fold(client ^ 0xa076_1d64_78bd_642f, self.seed ^ 0xe703_7ed1_a0b4_28db);
         let hash = fold(hash ^ self.seed, 0x9e37_79b9_7f4a_7c15);

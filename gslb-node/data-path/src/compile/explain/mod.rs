@@ -131,7 +131,7 @@ fn find<'s>(state: &'s State, name: &DnsName) -> Option<&'s SteeredName> {
 fn decision_basis(parts: &[Part]) -> DecisionBasis {
     match parts.first().map(|part| part.choice.basis) {
         Some(Basis::Up) => DecisionBasis::Up,
-        Some(Basis::AllSick) => DecisionBasis::AllSick,
+        Some(Basis::Short | Basis::AllSick) => DecisionBasis::AllSick,
         Some(Basis::AllOut) | None => DecisionBasis::AllOut,
     }
 }

@@ -4,11 +4,11 @@ use super::client::{Asker, Lookup, classify};
 use crate::compile::client_hash::StickyClient;
 use crate::compile::pool_choice::{Sources, candidate};
 use crate::compile::pool_view::Kind;
-use crate::compile::{AnswerSource, Group, pool_shares};
-use crate::steer::{Preference, Standing};
+use crate::compile::{AnswerSource, Contender, Group};
+use crate::steer::{Standing, pool_parts};
 use geo::PlaceTable;
 use gslb_api::{ExplainedPool, ExplainedPools, PoolStanding};
-use gslb_model::{PoolId, SteeredName};
+use gslb_model::SteeredName;
 use gslb_state::State;
 use std::sync::Arc;
 
@@ -35,54 +35,53 @@ impl Question<'_> {
     /// Returns the client's pool, or its most likely pool. Returns the main pool if no entry serves the client.
     pub(super) fn choose_pool(&self) -> Option<ChosenPool> {
         let Self { state, name, origin, .. } = *self;
-        let plain = Group::new(name, state.config.resolves_aliases(name));
-        let source_of = |pool| AnswerSource::for_pool(state, plain, pool);
-        let mut chosen = ChosenPool { source: source_of(&name.pool)?, pools: None, scope: 0 };
-        if name.pools.is_empty() {
-            return Some(chosen);
-        }
-        let resolver = origin.source().to_canonical();
-        let has_sources = name.pools.iter().any(|entry| !entry.sources.is_empty());
-        let mut explained =
-            ExplainedPools { resolver, has_sources, source: None, pools: Vec::new() };
-        let groups = name.groups();
-        let Some(group) = Sources::new(name).group_of(resolver).and_then(|at| groups.get(at))
-        else {
-            return Some(ChosenPool { pools: Some(explained), ..chosen });
+        let (resolver, is_resolved) =
+            (origin.source().to_canonical(), state.config.resolves_aliases(name));
+        let position = Sources::new(name).group_of(resolver);
+        let group = position.and_then(|at| Group::all_of(name, is_resolved).nth(at));
+        let all = Vec::from_iter(
+            group.unwrap_or(Group::new(name, is_resolved)).lineup(state)?.contenders(),
+        );
+        let (has_peers, mut scope) = (all.len() > 1, 0);
+        let offers = Vec::from_iter(all.iter().map(|pool| {
+            let client = pool
+                .is_fenced()
+                .then(|| classify(state, self.geoip, &pool.source, origin, self.lookup));
+            let (ranks, own_scope) = client.map(|it| (it.ranks, it.scope)).unwrap_or_default();
+            scope = scope.max(if has_peers { own_scope } else { 0 });
+            let [a, other] = pool.offers(&ranks);
+            (if self.kind == Kind::V4 { a } else { other }, pool.share)
+        }));
+        let pools = Vec::from_iter(all.iter().zip(pool_parts(&offers)));
+        let is_sticky =
+            has_peers && all.first()?.source.policy.as_ref().is_some_and(|it| it.is_sticky());
+        let score = |(pool, part): &(&Contender, f64)| match is_sticky {
+            true => part * candidate(&pool.source.view.pool.id).score(self.sticky_client.pool()),
+            false => *part,
         };
-        let matching = group.sources.iter().filter(|prefix| prefix.contains(resolver));
-        explained.source = matching.max_by_key(|prefix| prefix.length()).map(ToString::to_string);
-        let (shares, mut preferences) = (pool_shares(state, name, group), Vec::new());
-        let (has_peers, policy) = (shares.len() > 1, chosen.source.policy.clone());
-        for (pool, share) in group.pool_ids().zip(&shares) {
-            let source = source_of(pool)?;
-            let client = classify(state, self.geoip, &source, origin, self.lookup);
-            let [a, other] = source.view.standings().within(source.allowed(&client.ranks));
-            preferences.push(Preference::of(if self.kind == Kind::V4 { a } else { other }, *share));
-            if has_peers && policy.as_ref().is_some_and(|policy| policy.has_fence()) {
-                chosen.scope = chosen.scope.max(client.scope);
-            }
-        }
-        let parts = Preference::parts(&preferences);
-        let is_sticky = has_peers && policy.is_some_and(|policy| policy.is_sticky());
-        let score = |(pool, part): &(&PoolId, &f64)| match is_sticky && **part > 0.0 {
-            true => candidate(pool, **part).score(self.sticky_client.pool()),
-            false => **part,
-        };
-        let pools = Vec::from_iter(group.pool_ids().zip(&parts));
         let (best, _) = *pools.iter().rev().max_by(|a, b| score(a).total_cmp(&score(b)))?;
-        for (((pool, part), share), (preference, _)) in
-            pools.into_iter().zip(shares).zip(preferences)
-        {
-            explained.pools.push(ExplainedPool {
-                pool: pool.to_string(),
-                usual_share: share,
-                share: if is_sticky { f64::from(pool == best) } else { *part },
-                standing: standing(preference.standing),
-            });
-        }
-        let scope = chosen.scope.max(if is_sticky { origin.sticky_network().1 } else { 0 });
-        Some(ChosenPool { source: source_of(best)?, pools: Some(explained), scope })
+        let listed = pools
+            .iter()
+            .zip(offers)
+            .filter(|((pool, _), _)| group.is_some() && !pool.is_fallback());
+        let listed = listed.map(|(&(pool, part), (offer, usual_share))| ExplainedPool {
+            pool: pool.source.view.pool.id.to_string(),
+            usual_share,
+            share: if is_sticky { f64::from(std::ptr::eq(pool, best)) } else { part },
+            standing: standing(offer.standing),
+        });
+        let mut sources = name.pools.iter().flat_map(|entry| &entry.sources);
+        let source =
+            sources.clone().filter(|it| it.contains(resolver)).max_by_key(|it| it.length());
+        let (source, has_sources) = (source.map(ToString::to_string), sources.next().is_some());
+        let pools = (!name.pools.is_empty()).then(|| ExplainedPools {
+            resolver,
+            has_sources,
+            source,
+            pools: listed.collect(),
+        });
+        let scope = scope.max(if is_sticky { origin.sticky_network().1 } else { 0 });
+        Some(ChosenPool { source: best.source.clone(), pools, scope })
     }
 }
 
@@ -91,7 +90,7 @@ fn standing(standing: Standing) -> PoolStanding {
         Standing::Healthy => PoolStanding::Healthy,
         Standing::Degraded => PoolStanding::Degraded,
         Standing::TurnedOff => PoolStanding::TurnedOff,
-        Standing::Failing => PoolStanding::Failing,
+        Standing::Fallback | Standing::Short | Standing::Failing => PoolStanding::Failing,
         Standing::Out => PoolStanding::Out,
         Standing::Absent => PoolStanding::Absent,
     }

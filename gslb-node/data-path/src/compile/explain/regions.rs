@@ -11,6 +11,7 @@ use gslb_api::released_text::FAILING;
 use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, StickyAssignment};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Endpoint, EndpointId, Policy, Region};
+use gslb_state::StateSource;
 use gslb_state::addresses::Exclusion;
 use gslb_state::{CheckResult, Checks, Dial, EndpointState, State};
 use std::collections::BTreeSet;
@@ -118,6 +119,17 @@ pub(super) fn chosen_regions<'v>(
     }
 }
 
+/// Returns the state that the decision for the name has given an endpoint, with its cause.
+fn state_in_name(
+    state: &State,
+    view: &PoolView,
+    endpoint: &Endpoint,
+) -> (EndpointState, StateSource) {
+    let grade = view.rulings.grade(endpoint);
+    let ruled = grade.cause.filter(|_| grade.state != EndpointState::Up);
+    ruled.map_or_else(|| state.endpoint_state(&view.pool, endpoint), |cause| (grade.state, cause))
+}
+
 /// Returns the reason why a region of a pool is out of service or keeps only part of its traffic. `is_combined`
 /// is set if the region shares its answers with other regions.
 fn reduction_reason(
@@ -130,16 +142,23 @@ fn reduction_reason(
     let region = &view.regions.get(position)?.id;
     if !status.up {
         let here = view.endpoints_in(position);
-        let states = here.map(|(endpoint, _)| state.endpoint_state(pool, endpoint));
+        let states = here.map(|(endpoint, _)| state_in_name(state, view, endpoint));
         let (worst, reason) = states.max_by_key(|(state, _)| *state)?;
         return Some(format!("is {worst} ({reason})"));
+    }
+    if status.dial < state.dial(&pool.id, region) {
+        return Some("leads only to endpoints with the runtime weight 0".to_owned());
     }
     if status.avoidance != Avoidance::None {
         return Some("is degraded".to_owned());
     }
     let mut reasons: Vec<String> =
         state.reductions(&pool.id, region).map(|(cause, _)| cause.to_string()).collect();
-    if status.capacity != Dial::WHOLE {
+    if status.kept_per_mille < state.kept_share(&pool.id, region)
+        || (status.capacity != Dial::WHOLE && !pool.partial_weight)
+    {
+        reasons.push("a weight or ramp of its endpoints".to_owned());
+    } else if status.capacity != Dial::WHOLE {
         let up = format_per_mille(status.capacity.scale(WHOLE.into()) as u16);
         reasons.push(format!("{up} of its servers are up (partial_weight)"));
     }
@@ -178,8 +197,8 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
     let region = |(n, (region, status)): (usize, (&Arc<Region>, &RegionStatus))| {
         let served = chosen.endpoints(n);
         let here = || view.endpoints_in(n).map(|(endpoint, _)| endpoint);
-        let endpoints = view.endpoints_in(n).map(|(e, in_view)| {
-            let (endpoint_state, reason) = state.endpoint_state(&view.pool, e);
+        let endpoints = view.endpoints_in(n).map(|(e, _)| {
+            let (endpoint_state, reason) = state_in_name(state, view, e);
             let exclusion = state.exclusion(&view.pool, e);
             let fails = checks.result(&view.pool, e) == CheckResult::Failing;
             let state_name = match endpoint_state {
@@ -191,14 +210,12 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
                 target: e.target.to_string(),
                 weight: e.weight,
                 state: match exclusion.filter(|_| endpoint_state == EndpointState::Up) {
-                    _ if frozen_ids.contains(&e.id) => {
+                    _ if frozen_ids.contains(&e.id) && endpoint_state != EndpointState::Sick => {
                         format!("{state_name} (frozen by the brake)")
                     }
                     Some(Exclusion::Down) => "down (by probes of this address)".to_owned(),
                     Some(Exclusion::Waiting) => "down (new address, no verdict yet)".to_owned(),
-                    None if endpoint_state == EndpointState::Up && in_view != endpoint_state => {
-                        format!("{in_view} (in the steered name behind the alias)")
-                    }
+
                     None => format!("{state_name} ({reason})"),
                 },
                 degraded: state.degraded(&view.pool, e).map(|it| it.cause.into()),
@@ -215,8 +232,7 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
             id: region.id.to_string(),
             weight: status.weight,
             up: status.up,
-            drained: here()
-                .all(|e| state.endpoint_state(&view.pool, e).0 == EndpointState::Drained),
+            drained: here().all(|e| state_in_name(state, view, e).0 == EndpointState::Drained),
             share: shares.get(&n).copied().unwrap_or(0.0),
             left: status.awaits_failback,
             drill: state.drill_on(&view.pool.id, &region.id).map(|drill| drill.id),

@@ -2,10 +2,10 @@
 //!
 //! In a resolved pool, such an endpoint has one entry for each address. The entries share the endpoint's ID and weight.
 
-use gslb_model::{Endpoint, EndpointId, Pool, Target};
+use super::pool_view::PoolView;
+use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Returns the state of the endpoint of each entry of `resolved`. `states` are those of the endpoints of `pool`.
@@ -22,7 +22,7 @@ pub(super) fn endpoint_states(
 /// Like `endpoint_states`, but also considers the health of each address.
 pub(super) fn address_states(
     state: &State,
-    (pool, states): (&Pool, &[EndpointState]),
+    PoolView { pool, states, rulings, .. }: &PoolView,
     resolved: &Pool,
 ) -> Vec<EndpointState> {
     let address_state = |(entry, whole)| match (whole, state.exclusion(pool, entry)) {
@@ -32,30 +32,9 @@ pub(super) fn address_states(
         _ => whole,
     };
     let entries = resolved.endpoints.iter().zip(endpoint_states((pool, states), resolved));
-    let nested = nested_states(state, pool);
-    let with_nested = |(entry, whole): (_, EndpointState)| {
-        address_state((entry, whole)).max(nested_state(&nested, entry))
-    };
-    entries.map(with_nested).collect()
-}
-
-/// The states of the addresses behind aliases to steered names, by endpoint.
-type NestedStates<'p> = BTreeMap<&'p EndpointId, BTreeMap<IpAddr, EndpointState>>;
-
-fn nested_states<'p>(state: &State, pool: &'p Pool) -> NestedStates<'p> {
-    let states_of = |endpoint: &'p Endpoint| {
-        let states = state.nested_states(state.alias_of(endpoint)?);
-        (!states.is_empty()).then_some((&endpoint.id, states))
-    };
-    pool.endpoints.iter().filter_map(states_of).collect()
-}
-
-fn nested_state(nested: &NestedStates<'_>, entry: &Endpoint) -> EndpointState {
-    let Target::Address(address) = &entry.target else { return EndpointState::Up };
-    nested
-        .get(&entry.id)
-        .and_then(|states| states.get(address).copied())
-        .unwrap_or(EndpointState::Up)
+    entries
+        .map(|(entry, whole)| address_state((entry, whole)).max(rulings.grade(entry).state))
+        .collect()
 }
 
 /// Divides the weight of each endpoint among its addresses of both families, as releases before generation 15 did. The
@@ -267,9 +246,9 @@ mod tests {
             ALL.map(subject).into_iter().zip(verdicts).collect()
         };
         let removed = subtracted(&state, &own([true, false, false, false]), 0);
-        assert_eq!(removed.len(), 2);
+        assert_eq!(removed.health.len(), 2);
         assert_eq!(served(&without(&state, &removed), Basis::Up), "192.0.2.1*1 198.51.100.1*1");
-        assert!(subtracted(&state, &own([false, false, false, true]), 0).is_empty());
+        assert!(subtracted(&state, &own([false, false, false, true]), 0).health.is_empty());
     }
 
     #[test]

@@ -28,6 +28,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         offline_regions,
         rescued,
         settling,
+        held,
+        own_results,
     } = new.traffic();
     if !has_same_structure(old, new) || old.drills.running != drills.running {
         return None;
@@ -41,6 +43,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
     endpoints.extend(differing(&old.rescued, rescued));
     endpoints.extend(differing(&old.settling, settling));
+    endpoints.extend(differing(&old.held, held));
+    endpoints.extend(differing(&old.own_results, own_results));
     endpoints.extend(old.disputed.symmetric_difference(disputed));
 
     let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
@@ -160,6 +164,8 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         offline_regions: _,
         rescued: _,
         settling: _,
+        held: _,
+        own_results: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.slow_starts, slow_starts, is_removed);

@@ -2,7 +2,7 @@
 
 use super::changed_pools::changed_pools;
 use super::name_index::{Entry, NameIndex};
-use super::pool_view::PoolView;
+use crate::compile::candidates::Views;
 use crate::compile::compiler::CompileError;
 use crate::compile::decision::answer_source::AnswerSource;
 use crate::compile::decision::decisions::{self, ONE_CLASS, TableAndBodies};
@@ -16,6 +16,7 @@ use crate::compile::published::Steered;
 use geo::PlaceTable;
 use gslb_model::{DnsName, PolicyId, PoolEntry, PoolId, RegionId, SteeredName};
 use gslb_state::State;
+use smallvec::SmallVec;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -45,10 +46,10 @@ struct BuiltTable {
 }
 
 /// The pool, policy and TTL of a name, and whether its aliases are resolved. Names with equal keys share a decision
-/// table.
+/// table, unless their other pools lead to different rulings.
 type TableKey = (PoolId, Option<PolicyId>, u32, bool);
 
-type Tables = HashMap<TableKey, BuiltTable>;
+type Tables = HashMap<TableKey, SmallVec<[BuiltTable; 1]>>;
 
 /// The decision tables of per-region records, keyed by name, record type and pool. Each table is stored with the declaration
 /// of the name that it was built from.
@@ -79,7 +80,7 @@ impl DeclaredNames {
             tables: Tables::new(),
             old_records: &self.records,
             records: RecordTables::new(),
-            views: HashMap::new(),
+            views: Views::default(),
             resolved: &index.resolved,
             answered: HashMap::new(),
             known_tables: KnownTables::default(),
@@ -129,8 +130,9 @@ impl DeclaredNames {
     /// Returns the answer source and the TTL of the table of each of a name's pools.
     pub(in crate::compile) fn sources(&self, name: &SteeredName) -> Vec<(&AnswerSource, u32)> {
         let keys = self.last.iter().flat_map(|last| table_keys(name, &last.index));
-        let source =
-            |key @ (_, _, ttl, _): TableKey| Some((&self.tables.get(&key)?.answer_source, ttl));
+        let source = |key @ (_, _, ttl, _): TableKey| {
+            Some((&self.tables.get(&key)?.first()?.answer_source, ttl))
+        };
         let mut sources = Vec::from_iter(keys.filter_map(source));
         sources.dedup_by_key(|(source, _)| source.view.pool.id.clone());
         sources
@@ -157,7 +159,7 @@ struct Build<'a> {
     tables: Tables,
     old_records: &'a RecordTables,
     records: RecordTables,
-    views: HashMap<(PoolId, bool), Arc<PoolView>>,
+    views: Views,
     /// The names whose alias endpoints are resolved to addresses.
     resolved: &'a HashSet<DnsName>,
     /// Cache of results by pool, policy and TTLs. A configuration may have very many names, but few such combinations.
@@ -204,7 +206,10 @@ impl<'a> Build<'a> {
 
     fn addresses(&mut self, name: &'a SteeredName) -> Result<Answered, TableError> {
         let group = Group::new(name, self.resolved.contains(&name.name));
-        let decision_key = (group, name.pools.as_slice(), (name.ttl, name.ttl_min()));
+        // A shifted name has its own shares.
+        let split = self.state.shifts.contains_key(&name.name).then_some((&name.name, 0));
+        let decision_key =
+            (Group { split, ..group }, name.pools.as_slice(), (name.ttl, name.ttl_min()));
         if let Some(known) = self.answered.get(&decision_key) {
             return Ok(known.clone());
         }
@@ -220,17 +225,24 @@ impl<'a> Build<'a> {
         name: &SteeredName,
         table: impl Fn(&mut Self, AnswerSource, &Classes) -> Result<TableAndBodies, TableError>,
     ) -> Result<Answered, TableError> {
-        if name.pools.is_empty() {
-            let (classes, source) = self.source(name, &name.pool)?;
-            return Ok(Answered::Pool(classes.map(), table(self, source, &classes)?));
+        let mut groups = Vec::new();
+        for group in Group::all_of(name, self.resolved.contains(&name.name)) {
+            crate::compile::cost::begin_answers(group.pool, group.policy);
+            let lineup =
+                group.lineup_with(self.state, &mut self.views).ok_or(TableError::EmptyRow)?;
+            let is_alone = name.pools.is_empty() && lineup.ipv4_fallback.is_none();
+            let mut pools = Vec::new();
+            for pool in lineup.contenders() {
+                let classes = self.classes(name, &pool.source.view.pool.id);
+                let output = table(self, pool.source.clone(), &classes)?;
+                if is_alone {
+                    return Ok(Answered::Pool(classes.map(), output));
+                }
+                pools.push(CompiledPool::new(pool, &classes, output));
+            }
+            groups.push(pools);
         }
-        let pools = name.pool_ids().map(|pool| {
-            let (classes, source) = self.source(name, pool)?;
-            let output = table(self, source.clone(), &classes)?;
-            Ok(CompiledPool::new(&source, &classes, output))
-        });
-        let pools = pools.collect::<Result<_, TableError>>()?;
-        Ok(Answered::Pools(Arc::new(CompiledPools::new(name, pools)?)))
+        Ok(Answered::Pools(Arc::new(CompiledPools::new(name, groups)?)))
     }
 
     /// Builds or reuses the decision table for a name's per-region records of one type.
@@ -261,28 +273,12 @@ impl<'a> Build<'a> {
         Ok(decided)
     }
 
-    /// Returns the client classes and the answer source of one of a name's pools.
-    fn source(
-        &mut self,
-        name: &SteeredName,
-        id: &PoolId,
-    ) -> Result<(Classes, AnswerSource), TableError> {
+    /// Returns the client classes of one of a name's pools.
+    fn classes(&self, name: &SteeredName, id: &PoolId) -> Classes {
         crate::compile::cost::begin_answers(id, name.policy.as_ref());
-        let pool = self.state.config.pools.get(id).ok_or(TableError::EmptyRow)?;
-        let policy =
-            name.policy.as_ref().and_then(|id| self.state.config.policies.get(id)).cloned();
         let one_class =
             || Classes::Listed { map: None, classes: Arc::clone(&ONE_CLASS), ranker: None };
-        let classes =
-            self.maps.classes_for(id, name.policy.as_ref()).cloned().unwrap_or_else(one_class);
-        let is_resolved = self.resolved.contains(&name.name);
-        let views = &mut self.views;
-        let answer_source = AnswerSource::new(self.state, pool, policy.as_ref(), |pool| {
-            let view = views.entry((pool.id.clone(), is_resolved));
-            let new = || Arc::new(PoolView::with_resolution(self.state, pool, is_resolved));
-            Arc::clone(view.or_insert_with(new))
-        });
-        Ok((classes, answer_source))
+        self.maps.classes_for(id, name.policy.as_ref()).cloned().unwrap_or_else(one_class)
     }
 
     /// Returns the decision table of an answer source. Reuses a table from the current or the previous compilation if
@@ -296,13 +292,14 @@ impl<'a> Build<'a> {
         let ttl = ttl_of(name, &answer_source);
         let is_resolved = self.resolved.contains(&name.name);
         let key = (answer_source.view.pool.id.clone(), name.policy.clone(), ttl, is_resolved);
-        if let Some(known) = self.tables.get(&key) {
+        let mut built = self.tables.get(&key).into_iter().flatten();
+        if let Some(known) = built.find(|it| it.answer_source == answer_source) {
             return Ok(known.output.clone());
         }
         let fits = |cached: &&BuiltTable| {
             cached.answer_source == answer_source && cached.classes.is_equivalent(classes)
         };
-        let decided = match self.old_tables.get(&key).filter(fits) {
+        let decided = match self.old_tables.get(&key).into_iter().flatten().find(fits) {
             Some(old) => old.output.clone(),
             None => {
                 let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
@@ -311,7 +308,7 @@ impl<'a> Build<'a> {
             }
         };
         let built = BuiltTable { answer_source, classes: classes.clone(), output: decided.clone() };
-        self.tables.insert(key, built);
+        self.tables.entry(key).or_default().push(built);
         Ok(decided)
     }
 }

@@ -4,41 +4,45 @@
 //! and the steering code avoids the whole region.
 
 use super::pool_view::{Kind, PoolView};
+use super::rulings::Rulings;
 use crate::steer::blend::WHOLE;
 use crate::steer::{Avoidance, Basis, TRIAL_PER_MILLE};
 use gslb_model::Endpoint;
-use gslb_state::{AvoidedEndpoints, Degradation, EndpointState};
+use gslb_state::EndpointState;
 
-fn avoidance(avoided: &AvoidedEndpoints, endpoint: &Endpoint) -> Avoidance {
-    match avoided.get(&endpoint.id) {
-        None => Avoidance::None,
-        Some(Degradation::RequestErrors) => Avoidance::Trial,
-        Some(_) => Avoidance::Full,
-    }
-}
-
-/// Returns the avoidance of a group of endpoints that needs `needs` of them to serve clients.
+/// Returns the avoidance of a group of endpoints that needs `needs` of them to serve clients, and whether the group is a
+/// refuge.
 pub(super) fn group_avoidance<'p>(
-    avoided: &AvoidedEndpoints,
+    rulings: &Rulings,
     endpoints: impl Iterator<Item = (&'p Endpoint, EndpointState)>,
     needs: usize,
-) -> Avoidance {
-    if avoided.is_empty() {
-        return Avoidance::None;
+) -> (Avoidance, bool) {
+    if rulings.0.is_empty() {
+        return (Avoidance::None, true);
     }
-    let up = endpoints.filter(|(_, state)| *state == EndpointState::Up);
-    let mut levels = Vec::from_iter(up.map(|(endpoint, _)| avoidance(avoided, endpoint)));
+    let up =
+        endpoints.filter(|(_, state)| *state == EndpointState::Up).map(|(it, _)| rulings.grade(it));
+    let counted = up.filter(|it| it.is_refuge || it.avoidance != Avoidance::None);
+    let mut levels = Vec::from_iter(counted.map(|it| it.avoidance));
     levels.sort_unstable();
-    levels.get(needs.saturating_sub(1)).copied().unwrap_or_default()
+    // An avoided group serves all its endpoints, so it gets a trial only if all degraded ones need one.
+    let level =
+        levels.get(needs.saturating_sub(1)).filter(|it| **it == Avoidance::None).or(levels.last());
+    (level.copied().unwrap_or_default(), level.is_some())
 }
 
 impl PoolView {
     /// Removes the degraded endpoints from `served`, if the region can do without them.
     pub(super) fn drop_degraded(&self, region: usize, served: &mut Vec<&Endpoint>) {
-        let is_healthy = |endpoint: &&Endpoint| !self.avoided.contains_key(&endpoint.id);
-        if !self.avoided.is_empty() && self.is_healthy(region) && served.iter().any(is_healthy) {
-            served.retain(is_healthy);
+        let is_refuge = |endpoint: &&Endpoint| self.rulings.grade(endpoint).is_refuge;
+        if self.is_healthy(region) && served.iter().any(is_refuge) {
+            served.retain(|it| !self.avoids(it));
         }
+    }
+
+    /// Returns whether the name avoids a degraded endpoint where it can.
+    pub fn avoids(&self, endpoint: &Endpoint) -> bool {
+        self.rulings.grade(endpoint).avoidance != Avoidance::None
     }
 
     fn is_healthy(&self, region: usize) -> bool {
@@ -78,9 +82,9 @@ impl PoolView {
     }
 
     fn on_trial(&self, region: usize) -> impl Iterator<Item = &Endpoint> {
-        let applies = !self.avoided.is_empty() && self.is_healthy(region);
+        let applies = !self.rulings.0.is_empty() && self.is_healthy(region);
         let here = applies.then(|| self.endpoints_in(region)).into_iter().flatten();
         let up = here.filter(|(_, state)| *state == EndpointState::Up).map(|(it, _)| it);
-        up.filter(|it| it.weight > 0 && avoidance(&self.avoided, it) == Avoidance::Trial)
+        up.filter(|it| it.weight > 0 && self.rulings.grade(it).avoidance == Avoidance::Trial)
     }
 }

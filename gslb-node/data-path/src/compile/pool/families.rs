@@ -2,12 +2,12 @@
 
 use super::degraded::group_avoidance;
 use super::pool_view::{Kind, PoolView};
+use crate::steer::blend::WHOLE;
 use crate::steer::{
-    Avoidance, Avoided, Ipv4Lead, RegionSet, RegionStatus, Serving, Standing, Standings,
-    family_tiers,
+    Avoidance, Avoided, Ipv4Lead, Offer, RegionSet, RegionStatus, Serving, Standing, family_tiers,
 };
 use gslb_model::Policy;
-use gslb_state::EndpointState;
+use gslb_state::{Dial, EndpointState};
 
 impl PoolView {
     /// Returns the regions that serve A queries, and those that serve AAAA queries. An entry is `None` if the choice of
@@ -44,25 +44,32 @@ impl PoolView {
             self.status.iter().zip(best).collect();
         let is_servable =
             |best: Option<EndpointState>| best.is_some_and(|best| best <= EndpointState::Sick);
-        let agrees = |(region, best): &(&RegionStatus, Option<EndpointState>)| match region.up {
-            true => *best == Some(EndpointState::Up),
-            false => best.is_some() && region.servable == is_servable(*best),
+        let passing = RegionSet::from_iter((0..regions.len()).filter(|at| self.passes(*at, kind)));
+        let agrees = |(at, (region, best)): (usize, &(&RegionStatus, Option<EndpointState>))| {
+            match region.up {
+                true => *best == Some(EndpointState::Up),
+                false => {
+                    best.is_some()
+                        && (region.servable, region.passes)
+                            == (is_servable(*best), passing.contains(at))
+                }
+            }
         };
-        let avoided = Avoided::new(self.status.iter().enumerate().map(|(at, region)| {
-            let of_kind = self.endpoints_in(at).filter(|(e, _)| kind.matches(&e.target));
-            let in_family = group_avoidance(&self.avoided, of_kind, 1);
-            if region.up { region.avoidance.max(in_family) } else { Avoidance::None }
-        }));
-        let is_same = regions.iter().all(agrees) && avoided == Avoided::from_status(&self.status);
-        let down_status = regions.iter().map(|(region, best)| RegionStatus {
+        let avoided = Avoided::new((0..regions.len()).map(|at| self.avoidance(at, kind)));
+        let is_same =
+            regions.iter().enumerate().all(agrees) && avoided == Avoided::from_status(&self.status);
+        let down_status = regions.iter().enumerate().map(|(at, (region, best))| RegionStatus {
             up: false,
+            passes: passing.contains(at),
             servable: is_servable(*best),
             ..**region
         });
+        let healthy = RegionSet::filter(&regions, |(region, best)| {
+            region.up && *best == Some(EndpointState::Up)
+        });
         let serving = Serving {
-            healthy: RegionSet::filter(&regions, |(region, best)| {
-                region.up && *best == Some(EndpointState::Up)
-            }),
+            healthy,
+            short: passing.without(healthy),
             up: RegionSet::filter(&regions, |(region, best)| region.up && best.is_some()),
             present: RegionSet::filter(&regions, |(_, best)| best.is_some()),
             down_status: down_status.collect(),
@@ -71,6 +78,18 @@ impl PoolView {
         };
         let is_restricted = !is_same && !serving.present.is_empty();
         (serving, is_restricted)
+    }
+
+    /// Returns the avoidance of a region in one family, and whether the region is a refuge.
+    fn avoidance(&self, at: usize, kind: Kind) -> (Avoidance, bool) {
+        let of_kind = self.endpoints_in(at).filter(|(e, _)| kind.matches(&e.target));
+        let (in_family, is_refuge) = group_avoidance(&self.rulings, of_kind, 1);
+        (self.status.get(at).map_or(in_family, |region| region.avoidance.max(in_family)), is_refuge)
+    }
+
+    fn passes(&self, region: usize, kind: Kind) -> bool {
+        let mut of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
+        of_kind.any(|(it, state)| state == EndpointState::Up || self.rulings.grade(it).is_reserve)
     }
 
     fn best_state(&self, region: usize, kind: Kind) -> Option<EndpointState> {
@@ -82,23 +101,35 @@ impl PoolView {
         self.best_state(region, kind) == Some(EndpointState::Up)
     }
 
-    /// Returns the standing of each region, by which the pool competes with the other pools of a name.
-    pub fn standings(&self) -> Standings {
-        let has_cnames = !self.is_resolved && self.pool.families(None).alias;
-        Standings::new([Kind::V4, Kind::V6].map(|kind| {
-            let kind = if has_cnames { Kind::Alias } else { kind };
-            let standing = |(at, region): (usize, &RegionStatus)| match self.best_state(at, kind) {
-                Some(EndpointState::Up) if region.up => match region.avoidance {
-                    _ if region.dial.millionths() == 0 => Standing::TurnedOff,
-                    Avoidance::Full => Standing::Degraded,
-                    // A region on trial needs requests to show its recovery.
-                    Avoidance::None | Avoidance::Trial => Standing::Healthy,
-                },
-                Some(EndpointState::Up | EndpointState::Sick) => Standing::Failing,
-                Some(EndpointState::Drained | EndpointState::ForcedDown) => Standing::Out,
-                None => Standing::Absent,
-            };
-            self.status.iter().enumerate().map(standing).collect()
-        }))
+    /// Returns the offer of a region for one family, by which the pool competes with the other pools of a name.
+    pub(in crate::compile) fn offer(&self, at: usize, kind: Kind) -> Offer {
+        let kind = if self.is_resolved || self.best_state(at, Kind::Alias).is_none() {
+            kind
+        } else {
+            Kind::Alias
+        };
+        let region = match (self.best_state(at, kind), self.status.get(at)) {
+            (Some(EndpointState::Up), Some(region)) if region.up => region,
+            _ if self.passes(at, kind) => return Offer::new(Standing::Short),
+            (Some(EndpointState::Up | EndpointState::Sick), _) => {
+                return Offer::new(Standing::Failing);
+            }
+            (Some(_), _) => return Offer::new(Standing::Out),
+            (None, _) => return Offer::new(Standing::Absent),
+        };
+        let (avoidance, is_refuge) = self.avoidance(at, kind);
+        let standing = match avoidance {
+            _ if region.dial == Dial::ZERO => return Offer::new(Standing::TurnedOff),
+            Avoidance::None => Standing::Healthy,
+            Avoidance::Trial | Avoidance::Full => Standing::Degraded,
+        };
+        let dial = (region.weight > 0)
+            .then(|| region.dial.times(region.capacity).scale(WHOLE.into()) as u16);
+        let (kept, dial) = if self.passes_traffic_on {
+            (region.kept_per_mille.max(1), dial)
+        } else {
+            (WHOLE, None)
+        };
+        Offer { standing, avoidance, is_refuge, kept, dial }
     }
 }

@@ -3,10 +3,12 @@
 use super::addresses::{address_states, address_weights, endpoint_states, with_split_weights};
 use super::degraded::group_avoidance;
 use super::partial_weight::Capacity;
+use super::rulings::Rulings;
+use crate::compile::candidates::rulings_of_pool;
 use crate::steer::classifier::regions_of;
 use crate::steer::{Avoidance, Basis, RegionStatus};
-use gslb_model::{Endpoint, Pool, Region, Target};
-use gslb_state::{AvoidedEndpoints, Dial, EndpointState, Feature, State};
+use gslb_model::{Endpoint, EndpointMonitor, Pool, Region, Target};
+use gslb_state::{Dial, EndpointState, Feature, RegionInPool, State};
 use std::sync::Arc;
 
 /// The steering-relevant state of a pool at one revision. Equal views give equal decisions.
@@ -17,7 +19,7 @@ pub struct PoolView {
     pub status: Vec<RegionStatus>,
     /// The state of each endpoint, in the pool's order.
     pub states: Vec<EndpointState>,
-    pub(in crate::compile) avoided: AvoidedEndpoints,
+    pub(crate) rulings: Rulings,
     /// For each of `regions`, the indexes of its endpoints in the pool.
     members: Vec<Vec<usize>>,
     /// Whether alias endpoints are resolved to addresses, so that the answer is never a CNAME.
@@ -28,23 +30,38 @@ pub struct PoolView {
     pub is_unsettled: bool,
     /// Whether AAAA queries get NODATA instead of failed addresses while IPv4 endpoints are healthy.
     pub denies_failed_ipv6: bool,
+    /// Whether weights and ramps may pass traffic on to other pools.
+    pub(super) passes_traffic_on: bool,
     /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up.
     pub last_good: Option<Arc<Self>>,
 }
 
 impl PoolView {
+    /// Returns the view of a name that has only this pool, and no policy.
     pub fn new(state: &State, pool: &Arc<Pool>) -> Self {
         Self::with_resolution(state, pool, false)
     }
 
     /// Like `new`, but replaces alias endpoints with their addresses if `is_resolved` is set.
     pub fn with_resolution(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
-        let pool = &*state.followed_pool(pool);
+        Self::with_rulings(state, pool, is_resolved, &rulings_of_pool(state, pool, is_resolved))
+    }
+
+    pub(in crate::compile) fn with_rulings(
+        state: &State,
+        pool: &Arc<Pool>,
+        is_resolved: bool,
+        rulings: &Rulings,
+    ) -> Self {
+        let pool = &rulings.with_weights(&state.followed_pool(pool));
         let with_states = |states| {
-            let view = Self::with_states(state, pool, states, state.avoided(pool));
+            let view = Self::with_states(state, pool, states, rulings.clone());
             if is_resolved { view.resolved(state) } else { view }
         };
-        let view = with_states(state.endpoint_states(pool));
+        let view = with_states(match rulings.0.is_empty() {
+            true => state.endpoint_states(pool),
+            false => pool.endpoints.iter().map(|it| rulings.grade(it).state).collect(),
+        });
         let last = if view.is_up() { None } else { state.last_good(pool) };
         let last_good = last.map(|states| Arc::new(with_states(states)));
         Self { last_good, ..view }
@@ -54,44 +71,26 @@ impl PoolView {
         state: &State,
         pool: &Arc<Pool>,
         states: Vec<EndpointState>,
-        avoided: AvoidedEndpoints,
+        rulings: Rulings,
     ) -> Self {
         let regions: Vec<Arc<Region>> =
             regions_of(&state.config, pool).into_iter().cloned().collect();
         let mut next_states = states.iter();
         let summaries = state.regions_if(pool, |_| next_states.next() == Some(&EndpointState::Up));
         let members = members(pool, &regions);
-        // Degraded endpoints must not make a name with manual failback spill over to its standby.
-        let counts_degraded = avoided.is_empty() || state.has_manual_failback(&pool.id);
+        // Degraded endpoints must not make a name spill over to a maintenance page, or to a standby with manual failback.
+        let counts_degraded = rulings.0.values().all(|it| it.whole.avoidance == Avoidance::None)
+            || pool.endpoints.iter().any(|it| it.monitor == EndpointMonitor::Off)
+            || state.has_manual_failback(&pool.id);
         let status = |(region, members): (&Arc<Region>, &Vec<usize>)| {
-            let summary = summaries.get(&region.id)?;
             let here = endpoints_at(pool, &states, members);
-            let avoidance = group_avoidance(&avoided, here.clone(), summary.needs);
-            let counts_degraded = counts_degraded || avoidance != Avoidance::None;
-            let in_use = here.clone().map(|(endpoint, state)| {
-                let is_unused = !counts_degraded && avoided.contains_key(&endpoint.id);
-                (endpoint, if is_unused { EndpointState::Sick } else { state })
-            });
-            let up = in_use.clone().filter(|(_, state)| *state == EndpointState::Up).count();
-            let capacity = pool.partial_weight.then(|| Capacity::new(state, in_use)).flatten();
-            let (weight, capacity) = match capacity {
-                None => (summary.weight, Dial::WHOLE),
-                Some(capacity) if state.keeps_old_partial_weight(&pool.id) => {
-                    (capacity.rounded_weight(summary.weight), Dial::WHOLE)
-                }
-                Some(capacity) => (summary.weight, capacity.dial()),
-            };
-            Some(RegionStatus {
-                up: summary.is_up(),
-                servable: here.clone().any(|(_, state)| state <= EndpointState::Sick),
-                endpoints: (up, summary.declared),
-                weight,
-                dial: summary.dial,
-                capacity,
-                kept_per_mille: summary.kept,
-                awaits_failback: summary.awaits_failback,
-                avoidance,
-            })
+            Some(region_status(
+                state,
+                (pool, &rulings),
+                summaries.get(&region.id)?,
+                here,
+                counts_degraded,
+            ))
         };
         // `filter_map` drops no region here, because each region has an endpoint in this pool.
         let status = regions.iter().zip(&members).filter_map(status).collect();
@@ -101,12 +100,13 @@ impl PoolView {
             regions,
             status,
             states,
-            avoided,
+            rulings,
             members,
             is_resolved: false,
             has_split_weights: false,
             is_unsettled,
             denies_failed_ipv6: state.steers_with(Feature::FamilyFailover),
+            passes_traffic_on: state.steers_with(Feature::WholeNames),
             last_good: None,
         }
     }
@@ -114,12 +114,15 @@ impl PoolView {
     /// Replaces the alias endpoints with their addresses. The status of the regions still counts whole endpoints,
     /// unless the pool keeps the old way of counting.
     fn resolved(self, state: &State) -> Self {
-        let pool = state.with_addresses(&self.pool);
-        let states = address_states(state, (&self.pool, &self.states), &pool);
+        let pool = self
+            .rulings
+            .with_addresses(&self.pool)
+            .unwrap_or_else(|| state.with_addresses(&self.pool));
+        let states = address_states(state, &self, &pool);
         if state.counts_each_address(&pool.id) {
             // Count an address in the state of its endpoint, as releases without a health per address did.
             let whole = endpoint_states((&self.pool, &self.states), &pool);
-            let counted = Self::with_states(state, &with_split_weights(&pool), whole, self.avoided);
+            let counted = Self::with_states(state, &with_split_weights(&pool), whole, self.rulings);
             return Self { states, is_resolved: true, has_split_weights: true, ..counted };
         }
         let members = members(&pool, &self.regions);
@@ -166,9 +169,9 @@ impl PoolView {
         self.regions.iter().map(AsRef::as_ref).collect()
     }
 
-    /// Returns the endpoints of one kind (IPv4, IPv6 or alias) that a region serves. `basis` sets the worst endpoint
-    /// state that qualifies: up, failing its probes, or drained. If no endpoint qualifies, falls back to endpoints that
-    /// fail their probes, and then to endpoints that were forced down.
+    /// Returns the endpoints of one kind (IPv4, IPv6 or alias) that a region serves. These are the endpoints in the
+    /// best state: up, in reserve, failing their probes, and then taken out. With the basis `AllOut`, drained endpoints come
+    /// before those that were forced down.
     ///
     /// Endpoints with weight 0 are returned only if there are no others.
     pub fn served_endpoints(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
@@ -177,11 +180,7 @@ impl PoolView {
         }
         let of_kind: Vec<(&Endpoint, EndpointState)> =
             self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target)).collect();
-        let worst = match basis {
-            Basis::Up => EndpointState::Up,
-            Basis::AllSick => EndpointState::Sick,
-            Basis::AllOut => EndpointState::Drained,
-        };
+        let worst = if basis == Basis::AllOut { EndpointState::Drained } else { EndpointState::Up };
         if self.denies_failed_ipv6
             && (basis, kind) == (Basis::Up, Kind::V6)
             && !self.has_healthy(region, Kind::V6)
@@ -195,6 +194,8 @@ impl PoolView {
                 of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();
             if limit == EndpointState::Up {
                 self.drop_degraded(region, &mut eligible);
+            } else if eligible.iter().any(|it| self.rulings.grade(it).is_reserve) {
+                eligible.retain(|it| self.rulings.grade(it).is_reserve);
             }
             let weighted: Vec<&Endpoint> =
                 eligible.iter().copied().filter(|e| e.weight > 0).collect();
@@ -203,6 +204,53 @@ impl PoolView {
             }
         }
         Vec::new()
+    }
+}
+
+/// Returns the status of the region with the endpoints `here`. With `counts_degraded`, avoided endpoints count as up for
+/// the minimum of a tier and for `partial_weight`.
+fn region_status<'p>(
+    state: &State,
+    (pool, rulings): (&Pool, &Rulings),
+    summary: &RegionInPool,
+    here: impl Iterator<Item = (&'p Endpoint, EndpointState)> + Clone,
+    counts_degraded: bool,
+) -> RegionStatus {
+    let (avoidance, is_refuge) = group_avoidance(rulings, here.clone(), summary.needs);
+    let counts_degraded = counts_degraded || avoidance != Avoidance::None;
+    let in_use = here.clone().map(|(endpoint, state)| {
+        let is_unused = !counts_degraded && rulings.grade(endpoint).avoidance != Avoidance::None;
+        (endpoint, if is_unused { EndpointState::Sick } else { state })
+    });
+    let up = in_use.clone().filter(|(_, state)| *state == EndpointState::Up);
+    let up = up.map(|(endpoint, _)| rulings.grade(endpoint));
+    let capacity = pool.partial_weight.then(|| Capacity::new(state, in_use)).flatten();
+    let (weight, capacity) = match capacity {
+        None => (summary.weight, Dial::WHOLE),
+        Some(capacity) if state.keeps_old_partial_weight(&pool.id) => {
+            (capacity.rounded_weight(summary.weight), Dial::WHOLE)
+        }
+        Some(capacity) => (summary.weight, capacity.dial()),
+    };
+    // An alias is often in the same region as the endpoints behind it, so the lower share applies and not the product.
+    let dial = up.clone().map(|it| it.dial).max().map_or(summary.dial, |it| it.min(summary.dial));
+    let lowered = Dial::from_fraction(dial.millionths().into(), summary.dial.millionths().into());
+    let is_off = dial == Dial::ZERO;
+    RegionStatus {
+        up: summary.is_up(),
+        passes: here
+            .clone()
+            .any(|(it, state)| state == EndpointState::Up || rulings.grade(it).is_reserve),
+        servable: here.clone().any(|(_, state)| state <= EndpointState::Sick),
+        endpoints: (up.clone().count(), summary.declared),
+        weight: if is_off { 0 } else { weight },
+        dial: if is_off { dial } else { summary.dial },
+        capacity: if is_off { capacity } else { capacity.times(lowered) },
+        kept_per_mille: up.map(|it| it.kept).max().map_or(summary.kept, |it| it.min(summary.kept)),
+        awaits_failback: summary.awaits_failback,
+        avoidance,
+        is_refuge,
+        is_turned_off: is_off && state.steers_with(Feature::WholeNames),
     }
 }
 

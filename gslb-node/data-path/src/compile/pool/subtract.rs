@@ -3,14 +3,14 @@
 //!
 //! ```text
 //! committed: up, own probes: down --+-- a healthy region remains in the pool --> the endpoint counts as down
-//!                                   +-- no healthy region remains -------------> the pool keeps its committed health
+//!                                   +-- no healthy region remains -------------> each name decides
 //! ```
 //!
 //! The probes of a single cut-off node are unreliable, because its own network may be broken. They add endpoints
 //! only if everything in service fails (`State::rescuable`). Otherwise they only remove endpoints.
 //!
 //! The node removes the endpoints that fail its probes only if the pool has at least
-//! one **sound** region. Otherwise it removes no endpoint of that pool.
+//! one **sound** region. Otherwise only the names that have a sound region in another pool leave them.
 //!
 //! A region is sound if it stays up without the failed endpoints, has a nonzero weight, and is not awaiting failback.
 //! The node's probes must also find at least one of the region's endpoints up. Finally, the share of the region's
@@ -40,24 +40,35 @@ struct LocalCounts {
     remaining: usize,
 }
 
-/// The endpoints and addresses that the node has removed (down) or rescued (up) locally.
-pub type Subtracted = BTreeMap<Subject, Health>;
+/// The effect of the node's own probes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Subtracted {
+    /// The endpoints and addresses that the node has removed (down) or rescued (up) for all names.
+    pub health: BTreeMap<Subject, Health>,
+    /// The value of `State::own_results`, by which each name can leave a pool without a sound region.
+    pub results: BTreeMap<EndpointId, bool>,
+}
 
 /// Returns the endpoints that the node's own probes remove from the answers of `state`, or return to them.
 pub fn subtracted(state: &State, own: &OwnVerdicts, now_ms: u64) -> Subtracted {
     if own.is_empty() {
-        return Subtracted::new();
+        return Subtracted::default();
     }
     // Skip pools whose mass-failure brake is engaged. The cluster already distrusts their probe results.
     let is_eligible =
         |pool: &&Arc<Pool>| pool.monitor.is_some() && state.brakes.since(&pool.id).is_none();
     let pools = state.config.pools.values().filter(is_eligible);
-    let endpoints = pools.flat_map(|pool| changes_in_pool(state, pool, own, now_ms));
+    let mut results = BTreeMap::new();
+    let endpoints = pools.flat_map(|pool| changes_in_pool(state, pool, own, now_ms, &mut results));
     let addresses = removable_addresses(state, own).into_iter().map(|subject| (subject, false));
     let subjects = endpoints.map(|(id, up)| (id.into(), up)).chain(addresses);
-    subjects
+    let health = subjects
         .map(|(subject, up)| (subject, Health::new(up, if up { now_ms } else { state.time_ms })))
-        .collect()
+        .collect();
+    if results.values().all(|passes| *passes) {
+        results.clear();
+    }
+    Subtracted { health, results }
 }
 
 fn removable_addresses(state: &State, own: &OwnVerdicts) -> Vec<Subject> {
@@ -113,12 +124,12 @@ fn has_live_endpoint(
 }
 
 /// Returns `state` with these endpoints and addresses removed or rescued. Overrides that are in effect take precedence.
-pub fn without(state: &Arc<State>, endpoints: &Subtracted) -> Arc<State> {
-    if endpoints.is_empty() {
+pub fn without(state: &Arc<State>, local: &Subtracted) -> Arc<State> {
+    if *local == Subtracted::default() {
         return Arc::clone(state);
     }
-    let mut state = State::clone(state);
-    for (Subject { endpoint, address }, health) in endpoints {
+    let mut state = State { own_results: Arc::new(local.results.clone()), ..State::clone(state) };
+    for (Subject { endpoint, address }, health) in &local.health {
         if let Some(address) = address {
             let excluded = Arc::make_mut(&mut state.excluded_addresses);
             excluded.entry(endpoint.clone()).or_default().insert(*address, Exclusion::Down);
@@ -131,12 +142,14 @@ pub fn without(state: &Arc<State>, endpoints: &Subtracted) -> Arc<State> {
     Arc::new(state)
 }
 
-/// Returns the endpoints of a pool whose health changes, each with its local verdict.
+/// Returns the endpoints of a pool whose health changes, each with its local verdict. Adds the failed endpoints
+/// and their possible replacements to `results`.
 fn changes_in_pool<'p>(
     state: &State,
     pool: &'p Pool,
     own: &OwnVerdicts,
     now_ms: u64,
+    results: &mut BTreeMap<EndpointId, bool>,
 ) -> Vec<(&'p EndpointId, bool)> {
     let mut regions: BTreeMap<&RegionId, LocalCounts> = BTreeMap::new();
     let mut removed = Vec::new();
@@ -156,8 +169,8 @@ fn changes_in_pool<'p>(
     }
     let brake_percent = usize::from(pool.brake.percent());
     let view = state.regions_in(pool);
-    let is_sound = |(region, counts): (&&RegionId, &LocalCounts)| {
-        view.get(region).is_some_and(|summary| {
+    let is_sound = |(region, counts): &(&&RegionId, &LocalCounts)| {
+        view.get(*region).is_some_and(|summary| {
             let takes_traffic = summary.weight > 0 && !summary.awaits_failback;
             takes_traffic
                 && counts.remaining >= summary.needs
@@ -165,10 +178,15 @@ fn changes_in_pool<'p>(
                 && counts.down * 100 <= summary.up * brake_percent
         })
     };
-    if regions.iter().any(is_sound) {
+    let sound = BTreeSet::from_iter(regions.iter().filter(is_sound).map(|(region, _)| *region));
+    let in_sound = pool.endpoints.iter().filter(|it| sound.contains(&it.region));
+    results.extend(in_sound.map(|it| (it.id.clone(), true)));
+    results.extend(removed.iter().map(|(id, _)| (EndpointId::clone(id), false)));
+    if !sound.is_empty() {
         return removed;
     }
     let rescuable = state.rescuable(pool, own, now_ms);
+    results.extend(rescuable.iter().map(|it| (it.id.clone(), true)));
     let rescued =
         rescuable.iter().filter(|it| state.endpoint_state(pool, it).0 != EndpointState::Up);
     removed.extend(rescued.map(|it| (&it.id, true)));
@@ -218,7 +236,7 @@ mod tests {
             (subject(id), up == "+")
         });
         let taken = subtracted(state, &own.collect(), 0);
-        taken.keys().map(Subject::to_string).collect::<Vec<_>>().join(" ")
+        taken.health.keys().map(Subject::to_string).collect::<Vec<_>>().join(" ")
     }
 
     const MONITORED: &str = "monitor = \"m\"";
@@ -236,7 +254,11 @@ mod tests {
                 (at("2001:db8::1"), is_v6_up),
                 (subject(other), true),
             ];
-            assert_eq!(subtracted(&state, &own.into(), 0).len(), expected, "{other} {is_v6_up}");
+            assert_eq!(
+                subtracted(&state, &own.into(), 0).health.len(),
+                expected,
+                "{other} {is_v6_up}"
+            );
         }
     }
 
@@ -289,7 +311,7 @@ mod tests {
         let state = Arc::new(state);
         let own = ["f1", "f2", "i1", "i2", "s1"].map(|id| (subject(id), id != "i2"));
         let out = subtracted(&state, &own.into(), 0);
-        assert!(out.keys().eq([&subject("i2")]));
+        assert!(out.health.keys().eq([&subject("i2")]));
         let without = without(&state, &out);
         let pool = &state.config.pools["web"];
         let states = |state: &State| {

@@ -44,7 +44,7 @@ pub(in crate::compile) fn build(
         combined.push(Combined { regions, basis, answers });
     }
     let mut fenced = Vec::new();
-    for best in [None, Some(Basis::AllSick), Some(Basis::AllOut)] {
+    for best in [None, Some(Basis::Short), Some(Basis::AllSick), Some(Basis::AllOut)] {
         if let Some((instead, _)) = decider.fenced_off_at(best) {
             fenced.push((best, rows.fixed(&instead)?));
         }
@@ -66,11 +66,7 @@ pub(in crate::compile) fn build(
 /// region is up, failing its probes, or out of service.
 fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
     let has_fence = decider.policy.is_some_and(Policy::has_fence);
-    let basis = |status: &RegionStatus| match status {
-        RegionStatus { up: true, .. } => Basis::Up,
-        RegionStatus { servable: true, .. } => Basis::AllSick,
-        _ => Basis::AllOut,
-    };
+    let basis = RegionStatus::basis;
     let own_status = decider.view.status.as_slice();
     let mut selectable = BTreeSet::new();
     for serving in &decider.serving {
@@ -86,7 +82,7 @@ fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
         selectable.extend(bases.filter(|(_, basis)| Some(*basis) == best));
         if let Some(serving) = serving.as_ref().filter(|_| has_fence) {
             let bases = serving.down_status.iter().map(basis).enumerate();
-            let down = serving.present.without(serving.up);
+            let down = serving.present.without(serving.up).union(serving.short);
             selectable.extend(bases.filter(|(region, _)| down.contains(*region)));
         }
     }

@@ -1,10 +1,10 @@
 //! Predicts the answers of a group of names, by combining the predictions for its pools.
 
-use super::prediction::PoolOutlook;
+use super::pool::PoolOutlook;
 use super::{Answer, Shares};
 use crate::compile::pool_view::Kind;
-use crate::compile::{AnswerSource, Group};
-use crate::steer::{Preference, Ranks, RegionStatus, Standings};
+use crate::compile::{AnswerSource, Contender, Group, Lineup};
+use crate::steer::{Ranks, RegionStatus, pool_parts};
 use gslb_model::{Client, Filter, Policy, RegionId};
 use gslb_state::State;
 use std::borrow::Cow;
@@ -16,13 +16,12 @@ pub struct Outlook {
     /// The answer source of the main pool. All pools of a group have the same policy.
     pub source: AnswerSource,
     members: Vec<Member>,
+    ipv4_fallback: Option<Member>,
 }
 
 struct Member {
     outlook: PoolOutlook,
-    share: f64,
-    /// Empty if the pool is alone in its group.
-    standings: Standings,
+    contender: Contender,
 }
 
 /// Joins the ranks of one client in several pools. Empty rows separate the pools.
@@ -33,35 +32,31 @@ pub(crate) fn join_ranks(by_pool: &[Ranks]) -> Ranks {
 impl Outlook {
     /// Returns `None` if one of the group's pools does not exist.
     pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
-        Self::with_policy(state, group, Arc::clone)
+        Self::new(state, group, group.lineup(state)?)
     }
 
     /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
     /// could prefer. `SampleClient::by_fence` then covers all clients.
     pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
-        Self::with_policy(state, group, |policy| {
+        let mut lineup = group.lineup(state)?;
+        for policy in lineup.pools.iter_mut().filter_map(|it| it.source.policy.as_mut()) {
             let fences = policy.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
             let (id, all_down) = (policy.id.clone(), policy.all_down.clone());
-            Arc::new(Policy { id, filters: fences.cloned().collect(), all_down, ..**policy })
-        })
+            *policy =
+                Arc::new(Policy { id, filters: fences.cloned().collect(), all_down, ..**policy });
+        }
+        Self::new(state, group, lineup)
     }
 
-    fn with_policy(
-        state: &State,
-        group: Group<'_>,
-        adapt: impl Fn(&Arc<Policy>) -> Arc<Policy>,
-    ) -> Option<Self> {
-        let member = |(pool, share)| {
-            let source = AnswerSource::for_pool(state, group, pool)?;
-            let standings = group.split.map(|_| source.view.standings()).unwrap_or_default();
-            let source = AnswerSource { policy: source.policy.as_ref().map(&adapt), ..source };
-            Some(Member { outlook: PoolOutlook::new(state, source), share, standings })
+    pub(in crate::compile) fn new(state: &State, group: Group<'_>, lineup: Lineup) -> Option<Self> {
+        let member = |contender: Contender| Member {
+            outlook: PoolOutlook::new(state, contender.source.clone()),
+            contender,
         };
-        let members: Vec<Member> =
-            group.shares(state).into_iter().map(member).collect::<Option<_>>()?;
+        let members = Vec::from_iter(lineup.pools.into_iter().map(member));
         let mut sources = members.iter().map(|member| &member.outlook.source);
         let source = sources.find(|source| source.view.pool.id == *group.pool)?.clone();
-        Some(Self { source, members })
+        Some(Self { source, members, ipv4_fallback: lineup.ipv4_fallback.map(member) })
     }
 
     /// Returns the answer source of each pool.
@@ -94,15 +89,13 @@ impl Outlook {
 
     /// Returns the pools that answer a class, each with its ranks and its fraction of the answers.
     fn chosen<'r>(&self, ranks: &'r Ranks, kind: Kind) -> Vec<(&PoolOutlook, Cow<'r, Ranks>, f64)> {
-        let pools = self.split(ranks);
-        let preference = |(member, ranks): &(&Member, Cow<'_, Ranks>)| {
-            let [a, other] = member.standings.within(member.outlook.source.allowed(&**ranks));
-            Preference::of(if kind == Kind::V4 { a } else { other }, member.share)
+        let mut pools = self.split(ranks);
+        pools.extend(self.ipv4_fallback.iter().map(|it| (it, Cow::default())));
+        let offer = |(Member { contender, .. }, ranks): &(&Member, Cow<'_, Ranks>)| {
+            let [a, other] = contender.offers(&**ranks);
+            (if kind == Kind::V4 { a } else { other }, contender.share)
         };
-        let parts = match pools.len() {
-            1 => vec![1.0],
-            _ => Preference::parts(&Vec::from_iter(pools.iter().map(preference))),
-        };
+        let parts = pool_parts(&Vec::from_iter(pools.iter().map(offer)));
         let chosen = pools.into_iter().zip(parts).filter(|(_, part)| *part > 0.0);
         chosen.map(|((member, ranks), part)| (&member.outlook, ranks, part)).collect()
     }
@@ -118,7 +111,7 @@ impl Outlook {
 
     /// Returns the shares of the regions in the answers to a class.
     pub fn shares(&self, ranks: &Ranks) -> Shares {
-        if let [only] = self.members.as_slice() {
+        if let ([only], None) = (self.members.as_slice(), &self.ipv4_fallback) {
             return only.outlook.shares(ranks);
         }
         let mut all: BTreeMap<RegionId, f64> = BTreeMap::new();

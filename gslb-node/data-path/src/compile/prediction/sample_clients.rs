@@ -1,9 +1,11 @@
 //! Example clients that match the rules of a policy, for predictions that need no measured queries.
 
 use super::Outlook;
+use crate::steer::Ranks;
 use geo::{Place, Prefix, Selector};
-use gslb_model::{Client, Filter, Region, RegionId};
-use std::collections::BTreeMap;
+use gslb_model::{Client, EndpointId, Filter, Region, RegionId, Target};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::LazyLock;
 
 /// Maximum number of rules of one filter for which a region gets a sample client.
@@ -39,7 +41,7 @@ impl<'p> SampleClient<'p> {
 
     /// Returns clients that may prefer a region, in one list for each filter and fence. The most typical client of a
     /// list is first.
-    pub(super) fn of_region(outlook: &'p Outlook, region: &Region) -> Vec<Vec<Self>> {
+    pub(crate) fn of_region(outlook: &'p Outlook, region: &Region) -> Vec<Vec<Self>> {
         let (id, mut here) = (&region.id, Self::default());
         here.place.location = region.location;
         let (mut located, mut lists) = (Vec::new(), Vec::new());
@@ -86,7 +88,57 @@ impl<'p> SampleClient<'p> {
     }
 }
 
+/// The largest share that an endpoint has in the answers to any client, by its ID and address.
+type LargestShares<'o> = BTreeMap<(&'o EndpointId, Option<IpAddr>), f64>;
+
 impl Outlook {
+    /// Returns the ranks of clients that together reach every region that any client gets.
+    pub(crate) fn sample_ranks(&self) -> BTreeSet<Ranks> {
+        let mut all = BTreeSet::from([self.ranks(&SampleClient::default())]);
+        let located = Vec::from_iter(filters(self).filter(|it| it.depends_on_location()));
+        let regions =
+            self.sources().filter(|_| !located.is_empty()).flat_map(|it| &it.view.regions);
+        for region in regions {
+            for mut ranks in
+                SampleClient::of_region(self, region).iter().flatten().map(|it| self.ranks(it))
+            {
+                all.insert(ranks.clone());
+                // Any region can have the lowest RTT for some network.
+                for (rows, source) in ranks.split_mut(Vec::is_empty).zip(self.sources()) {
+                    for (row, _) in rows
+                        .iter_mut()
+                        .zip(&located)
+                        .filter(|(_, it)| matches!(it, Filter::Latency(_)))
+                    {
+                        *row = source
+                            .view
+                            .regions
+                            .iter()
+                            .map(|it| u8::from(it.id != region.id))
+                            .collect();
+                    }
+                }
+                all.insert(ranks);
+            }
+        }
+        all
+    }
+
+    /// Returns the endpoints that some client gets, and the fallback addresses that some client gets.
+    pub(in crate::compile) fn largest_shares(&self) -> (LargestShares<'_>, BTreeSet<IpAddr>) {
+        let (mut shares, mut fallback) = (LargestShares::new(), BTreeSet::new());
+        for answer in self.sample_ranks().iter().flat_map(|ranks| self.answers(ranks)) {
+            fallback.extend(answer.addresses);
+            for (endpoint, share) in answer.endpoints {
+                let address =
+                    if let Target::Address(it) = endpoint.target { Some(it) } else { None };
+                let largest = shares.entry((&endpoint.id, address)).or_default();
+                *largest = share.max(*largest);
+            }
+        }
+        (shares, fallback)
+    }
+
     /// Returns whether some client is steered to a region.
     pub fn uses(&self, region: &Region) -> bool {
         let mut clients = SampleClient::of_region(self, region).into_iter().flatten();

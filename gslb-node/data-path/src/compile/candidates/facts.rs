@@ -1,0 +1,166 @@
+//! Collects the facts about each endpoint. No rule here depends on whether the name has an alternative.
+
+use crate::compile::pool::rulings::Grade;
+use crate::steer::Avoidance;
+use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
+use gslb_state::health::HeldFailure;
+use gslb_state::{Degradation, Dial, EndpointState, Feature, State, StateSource};
+use std::net::IpAddr;
+
+/// The conditions under which a name uses a working candidate, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Role {
+    Regular,
+    /// The region is below its `min_healthy`.
+    Short,
+    Fallback,
+}
+
+/// A failure that counts only if the name has an alternative.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Doubt {
+    Uplink,
+    OwnProbes,
+    Brake(HeldFailure),
+}
+
+/// An address or CNAME target that a name could return.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Candidate<'s> {
+    /// The pool and endpoint of the name. Behind an alias, the other fields describe the final endpoint.
+    pub(super) pool: &'s Pool,
+    pub(super) entry: &'s Endpoint,
+    /// The state of `entry` itself, without its addresses and nested names.
+    pub(super) entry_state: EndpointState,
+    pub(super) home: (&'s PoolId, &'s RegionId),
+    pub(super) address: Option<IpAddr>,
+    pub(super) grade: Grade,
+    pub(super) role: Role,
+    pub(super) check: Option<&'s MonitorId>,
+    /// Whether the committed votes show that `check` passes.
+    pub(super) passes: bool,
+    /// The time of a failure in a pool with one region, which the brake cannot judge.
+    pub(super) unbraked_failure_ms: Option<u64>,
+    pub(super) own_result: Option<bool>,
+    pub(super) doubt: Option<Doubt>,
+    /// A reason to move clients away from a working endpoint, with the share that it leaves in per mille.
+    pub(super) withdrawal: Option<(StateSource, u16)>,
+    /// The avoidance that the endpoint's degradation calls for.
+    pub(super) degraded: Avoidance,
+    pub(super) is_canary: bool,
+    /// Whether a region on the way to the candidate has the runtime weight 0.
+    pub(super) is_turned_off: bool,
+    /// Whether every nested name on the way gives the candidate to some client.
+    pub(super) is_offered: bool,
+    pub(super) is_nested: bool,
+}
+
+impl Candidate<'_> {
+    pub(super) fn is_ipv6(&self) -> bool {
+        self.address.is_some_and(|it| it.is_ipv6())
+    }
+
+    pub(super) fn works(&self) -> bool {
+        self.grade.state == EndpointState::Up && self.doubt.is_none()
+    }
+
+    /// Returns whether the candidate can take the clients of another one.
+    pub(super) fn can_take_over(&self) -> bool {
+        self.works() && self.is_offered && self.role == Role::Regular
+    }
+}
+
+/// Returns whether any endpoint of a pool could be treated differently from its state.
+pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
+    pool.endpoints.iter().any(|it| {
+        state.steered_target(it).is_some()
+            || state.health.agreed.get(&it.id).is_some_and(|health| health.degraded.is_some())
+            || doubt(state, it).is_some()
+            || withdrawal(state, pool, it).is_some()
+    })
+}
+
+fn doubt(state: &State, endpoint: &Endpoint) -> Option<Doubt> {
+    match state.own_results.get(&endpoint.id) {
+        _ if state.is_offline(endpoint) => Some(Doubt::Uplink),
+        Some(false) => Some(Doubt::OwnProbes),
+        _ => state.held.get(&endpoint.id).copied().map(Doubt::Brake),
+    }
+}
+
+fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(StateSource, u16)> {
+    if !state.steers_with(Feature::WholeNames) {
+        return None;
+    }
+    let mut drills =
+        state.drills.running.values().filter(|_| !state.rescued.contains_key(&endpoint.id));
+    let skipped = drills.find(|drill| {
+        endpoint
+            .regions()
+            .any(|id| drill.applies_to(&pool.id, id) && state.drill_on(&pool.id, id).is_none())
+    });
+    let is_site_off =
+        endpoint.site.as_ref().is_some_and(|site| state.has_runtime_weight_0(&pool.id, site));
+    let is_deleted = state.kept_addresses.contains_key(&endpoint.id)
+        && state.current_addresses(endpoint).is_some_and(|all| all.is_empty());
+    let causes = [
+        skipped.map(|drill| (StateSource::Drill, drill.keep)),
+        is_site_off.then_some((StateSource::SiteWeight, 0)),
+        is_deleted.then_some((StateSource::Deleted, 0)),
+    ];
+    causes.into_iter().flatten().min_by_key(|(_, kept)| *kept)
+}
+
+/// Returns one candidate without an address for each endpoint of a pool.
+pub(super) fn endpoints<'s>(
+    state: &'s State,
+    pool: &'s Pool,
+    role: Role,
+    is_canary: bool,
+) -> Vec<Candidate<'s>> {
+    let (regions, avoided) = (state.regions_in(pool), state.avoided(pool));
+    let candidate = |(entry, with_nesting): (&'s Endpoint, EndpointState)| {
+        let (own, source) = state.state_without_nesting(pool, entry);
+        let withdrawal = withdrawal(state, pool, entry);
+        let entry_state = match source {
+            // The state has found a replacement in the pool, but has ignored fences.
+            StateSource::SiteWeight if withdrawal.is_some() => EndpointState::Up,
+            _ if own > EndpointState::Sick => with_nesting,
+            _ => own,
+        };
+        let (check, region) = (pool.monitor_of(entry), regions.get(&entry.region));
+        let health = state.health.agreed.get(&entry.id);
+        let is_forced_up = state.is_forced_up(pool, entry);
+        let degraded =
+            match health.and_then(|it| it.degraded).filter(|_| !is_forced_up).map(|it| it.cause) {
+                None => Avoidance::None,
+                Some(Degradation::RequestErrors) => Avoidance::Trial,
+                Some(_) => Avoidance::Full,
+            };
+        let avoidance = if avoided.contains_key(&entry.id) { degraded } else { Avoidance::None };
+        let has_no_brake =
+            regions.len() == 1 && pool.brake.percent() < 100 && source == StateSource::Probes;
+        let is_short = source != StateSource::SiteWeight && !region.is_some_and(|it| it.is_up());
+        Candidate {
+            pool,
+            entry,
+            entry_state,
+            home: (&pool.id, &entry.region),
+            address: None,
+            grade: Grade { state: entry_state, avoidance, ..Grade::UP },
+            role: if is_short { role.max(Role::Short) } else { role },
+            check,
+            passes: health.is_some_and(|it| it.up) && !state.held.contains_key(&entry.id),
+            unbraked_failure_ms: health.filter(|it| has_no_brake && !it.up).map(|it| it.since_ms),
+            own_result: state.own_results.get(&entry.id).copied(),
+            doubt: doubt(state, entry).filter(|_| !is_forced_up),
+            withdrawal,
+            degraded,
+            is_canary,
+            is_turned_off: region.is_some_and(|it| it.dial == Dial::ZERO),
+            is_offered: true,
+            is_nested: false,
+        }
+    };
+    pool.endpoints.iter().zip(state.endpoint_states(pool)).map(candidate).collect()
+}

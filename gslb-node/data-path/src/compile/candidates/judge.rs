@@ -1,0 +1,217 @@
+//! Decides which doubtful candidates a name can do without. This is the only place that keeps one as a last resort.
+
+use super::facts::{Candidate, Doubt, Role};
+use crate::compile::pool::rulings::{Grade, Ruling, Rulings};
+use crate::steer::Avoidance;
+use crate::steer::blend::WHOLE;
+use gslb_model::limits::ALIAS_ADDRESSES_MAX;
+use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId};
+use gslb_state::{Dial, EndpointState, StateSource};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The regions that some clients may get. `None` stands for the clients without a fence.
+type Audience<'p> = Option<&'p [RegionId]>;
+
+fn permits(audience: Audience<'_>, candidate: &Candidate<'_>) -> bool {
+    audience.is_none_or(|regions| regions.contains(&candidate.entry.region))
+}
+
+/// Sets the grade of every candidate of a name. Each address family is judged on its own.
+pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>) {
+    let rules = policy.iter().flat_map(|it| &it.filters).flat_map(|filter| match filter {
+        Filter::Fence(fence) => fence.rules.as_slice(),
+        _ => &[],
+    });
+    let audiences = BTreeSet::from_iter(rules.map(|rule| Some(&*rule.regions)).chain([None]));
+    extend_brake(candidates);
+    for is_ipv6 in [false, true] {
+        let mut family = Vec::from_iter(candidates.iter_mut().filter(|it| it.is_ipv6() == is_ipv6));
+        remove_failures(&mut family, policy);
+        withdraw(&mut family, &audiences);
+        let (mut fallback, mut own): (Vec<_>, Vec<_>) =
+            family.into_iter().partition(|it| it.role == Role::Fallback);
+        audiences.iter().for_each(|audience| avoid_degraded(&mut own, *audience));
+        avoid_degraded(&mut fallback, None);
+    }
+}
+
+/// Lets the brake also hold the pools with one region, if their check fails everywhere. Their clients would otherwise
+/// move to the frozen pools.
+fn extend_brake(candidates: &mut [Candidate<'_>]) {
+    let held = BTreeMap::from_iter(candidates.iter().filter_map(|it| match it.doubt {
+        Some(Doubt::Brake(held)) if it.role == Role::Regular => Some((it.check, held)),
+        _ => None,
+    }));
+    if candidates
+        .iter()
+        .any(|it| it.works() && it.is_offered && (it.role != Role::Fallback || it.passes))
+    {
+        return;
+    }
+    for it in candidates.iter_mut().filter(|it| it.role != Role::Fallback && it.doubt.is_none()) {
+        if let Some(held) =
+            held.get(&it.check).filter(|held| it.unbraked_failure_ms >= Some(held.window_start_ms))
+        {
+            it.grade = Grade {
+                state: EndpointState::Up,
+                cause: Some(StateSource::Probes),
+                is_reserve: false,
+                ..it.grade
+            };
+            (it.doubt, it.role) = (Some(Doubt::Brake(*held)), Role::Regular);
+        }
+    }
+}
+
+fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
+    let is_manual = policy.and_then(Policy::failover).is_some_and(Failover::is_manual);
+    let all_down = policy.map_or(&AllDown::All, |it| &it.all_down);
+    let working = || family.iter().filter(|it| it.works());
+    let has_addresses = matches!(all_down, AllDown::Fallback(_)) && all_down.pool().is_none();
+    let has_other =
+        working().any(|it| it.is_offered && (it.role != Role::Short || *all_down == AllDown::All));
+    let has_reachable = family
+        .iter()
+        .any(|it| it.can_take_over() && (it.own_result == Some(true) || it.check.is_none()));
+    let passing = || working().filter(|it| it.passes);
+    let checks = BTreeSet::from_iter(passing().map(|it| it.check));
+    let homes = BTreeSet::from_iter(passing().map(|it| it.home));
+    // A switch that is not in the committed health would not wait for a failback.
+    let would_switch = is_manual && working().any(|it| it.role != Role::Fallback);
+    for it in family.iter_mut().filter(|it| it.grade.state == EndpointState::Up) {
+        let (is_removed, cause) = match it.doubt {
+            None => continue,
+            Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
+            Some(Doubt::OwnProbes) => (has_reachable && !is_manual, StateSource::Probes),
+            Some(Doubt::Brake(held)) => {
+                let is_real = held.is_confirmed || checks.contains(&it.check);
+                (
+                    has_other && is_real && !homes.contains(&it.home) && !would_switch,
+                    StateSource::Probes,
+                )
+            }
+        };
+        if is_removed {
+            it.grade = Grade { state: EndpointState::Sick, cause: Some(cause), ..it.grade };
+        }
+    }
+}
+
+/// Moves clients away from working candidates that are drilled or deleted, or whose site has the weight 0.
+fn withdraw(family: &mut [&mut Candidate<'_>], audiences: &BTreeSet<Audience<'_>>) {
+    let staying = || {
+        family
+            .iter()
+            .filter(|it| it.withdrawal.is_none_or(|(_, kept)| kept > 0) && !it.is_turned_off)
+    };
+    let is_stuck = |audience: &&Audience<'_>| {
+        !staying().any(|it| it.can_take_over() && permits(**audience, it))
+    };
+    let stuck = Vec::from_iter(audiences.iter().filter(is_stuck).copied());
+    // A drill tests a monitored fallback pool, but sends nobody to a maintenance page.
+    let has_fallback =
+        staying().any(|it| it.role == Role::Fallback && it.works() && it.passes && !it.is_nested);
+    let can_ramp = family.iter().any(|it| it.can_take_over() && it.withdrawal.is_none());
+    for it in family.iter_mut().filter(|it| it.grade.state == EndpointState::Up) {
+        let Some((cause, kept)) = it.withdrawal else { continue };
+        if kept > 0 {
+            it.grade.kept = it.grade.kept.min(if can_ramp { kept } else { WHOLE });
+        } else if !stuck.iter().any(|audience| permits(*audience, it))
+            || (has_fallback && cause == StateSource::Drill)
+        {
+            it.grade = Grade { state: EndpointState::Drained, cause: Some(cause), ..it.grade };
+        } else if !stuck.contains(&None) {
+            // Some fenced clients have nothing else, so the candidate remains their last resort.
+            (it.grade.dial, it.is_turned_off) = (Dial::ZERO, true);
+        }
+    }
+}
+
+/// Avoids the degraded candidates of an audience if at least a third of its working candidates are healthy. Fewer would
+/// probably be overloaded.
+fn avoid_degraded(family: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
+    let counts = |it: &Candidate<'_>| it.works() && it.check.is_some() && permits(audience, it);
+    let working = || family.iter().filter(|it| counts(it));
+    let healthy = || {
+        working().filter(|it| {
+            it.degraded == Avoidance::None && it.role != Role::Short && !it.is_turned_off
+        })
+    };
+    if healthy().count() * 3 < working().count() {
+        return;
+    }
+    // A canary takes clients only from its own pool.
+    let refuges = BTreeSet::from_iter(
+        healthy().filter(|it| it.is_offered).map(|it| it.is_canary.then_some(it.home.0)),
+    );
+    for it in family.iter_mut().filter(|it| counts(it)) {
+        if refuges.contains(&None) || refuges.contains(&Some(it.home.0)) {
+            it.grade.avoidance = it.degraded;
+        }
+    }
+}
+
+/// Combines the grades of the candidates of a pool into one ruling for each endpoint.
+pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bool) -> Rulings {
+    let has_ipv4 = candidates
+        .iter()
+        .any(|it| !it.is_ipv6() && it.is_offered && it.grade.state == EndpointState::Up);
+    let entries = candidates.chunk_by(|a, b| a.entry.id == b.entry.id);
+    let ruling = |all: &[Candidate<'_>]| {
+        let first = all.first().filter(|it| it.pool.id == pool.id)?;
+        let offered = all.iter().filter(|it| it.is_offered);
+        let mut addresses = BTreeMap::new();
+        for (address, grade) in offered
+            .clone()
+            .filter(|_| is_resolved)
+            .filter_map(|it| Some((it.address?, it.final_grade())))
+        {
+            let has_room = !first.is_nested || addresses.len() < ALIAS_ADDRESSES_MAX;
+            if addresses.get(&address).map_or(has_room, |known: &Grade| grade.state < known.state) {
+                addresses.insert(address, grade);
+            }
+        }
+        // Resolvers use one CNAME for both families, so it follows IPv4.
+        let follows_ipv4 = !is_resolved && has_ipv4 && offered.clone().any(|it| !it.is_ipv6());
+        let grades =
+            offered.filter(|it| !(follows_ipv4 && it.is_ipv6())).map(Candidate::final_grade);
+        let mut whole = joined(&Vec::from_iter(grades), is_resolved);
+        if !first.is_nested && whole.cause.is_none() {
+            whole.state = first.entry_state;
+        }
+        Some((first.entry.id.clone(), Ruling { whole, addresses }))
+    };
+    Rulings(entries.filter_map(ruling).collect())
+}
+
+impl Candidate<'_> {
+    fn final_grade(&self) -> Grade {
+        let is_reserve = self.grade.is_reserve && self.grade.state == EndpointState::Up;
+        let is_healthy = self.works() && self.check.is_some() && self.degraded == Avoidance::None;
+        let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
+        Grade { state, is_reserve, is_refuge: self.grade.is_refuge && is_healthy, ..self.grade }
+    }
+}
+
+/// Returns the grade of an endpoint with several candidates. Without any candidate, the endpoint is down.
+fn joined(grades: &[Grade], is_resolved: bool) -> Grade {
+    let Some(best) = grades.iter().min_by_key(|it| (it.state, !it.is_reserve)) else {
+        return Grade {
+            state: EndpointState::Sick,
+            cause: Some(StateSource::SteeredName),
+            ..Grade::UP
+        };
+    };
+    let equal = || grades.iter().filter(|it| it.state == best.state);
+    let (worst, has_refuge) =
+        (equal().map(|it| it.avoidance).max().unwrap_or_default(), equal().any(|it| it.is_refuge));
+    // Flattening can omit single addresses, but a CNAME leads to all of them.
+    let avoidance = if has_refuge && is_resolved { Avoidance::None } else { worst };
+    Grade {
+        avoidance,
+        is_refuge: has_refuge && avoidance == Avoidance::None,
+        kept: equal().map(|it| it.kept).fold(0, u16::max),
+        dial: equal().map(|it| it.dial).fold(Dial::ZERO, Ord::max),
+        ..*best
+    }
+}

@@ -1,0 +1,127 @@
+//! The one decision per name. It sees every candidate of the name, across its pools, nested names and fallback.
+//!
+//! ```text
+//! state --[facts: one candidate per address, with all its doubts]--> candidates
+//!   alias to a steered name --[nested: the decision of that name]------^
+//! candidates --[judge: which doubtful candidates the name can do without]--> rulings --> a view of each pool
+//! ```
+//!
+//! The result is a [`Lineup`]. For each client, `steer` then only takes the best grade that the client may get. The
+//! compiler, `explain` and all predictions start from [`Group::lineup`].
+
+mod facts;
+mod judge;
+mod lineup;
+mod nested;
+
+pub use lineup::{Contender, Lineup};
+
+use super::pool::rulings::Rulings;
+use super::pool_view::PoolView;
+use super::{AnswerSource, Group};
+use facts::Candidate;
+use gslb_model::{DnsName, Policy, Pool, PoolId};
+use gslb_state::State;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The views that names share, by pool, by whether aliases are resolved, and by rulings.
+#[derive(Default)]
+pub(in crate::compile) struct Views(HashMap<(PoolId, bool, Rulings), Arc<PoolView>>);
+
+/// The work on one queried name, including the names behind its aliases.
+struct Decision<'s, 'v> {
+    state: &'s State,
+    views: &'v mut Views,
+    /// The nested names that are being decided, outermost first.
+    path: Vec<&'s DnsName>,
+    /// The number of names that were decided behind the current outermost alias.
+    steps: usize,
+}
+
+impl<'s> Group<'s> {
+    /// Decides how the names of this group use their pools. Returns `None` if a pool does not exist.
+    pub fn lineup(self, state: &'s State) -> Option<Lineup> {
+        self.lineup_with(state, &mut Views::default())
+    }
+
+    pub(in crate::compile) fn lineup_with(
+        self,
+        state: &'s State,
+        views: &mut Views,
+    ) -> Option<Lineup> {
+        Some(
+            Decision { state, views, path: Vec::new(), steps: 0 }.decide(self, self.is_resolved)?.0,
+        )
+    }
+}
+
+/// Returns the rulings of a name that has only this pool, and no policy.
+pub(super) fn rulings_of_pool(state: &State, pool: &Pool, is_resolved: bool) -> Rulings {
+    let mut decision = Decision { state, views: &mut Views::default(), path: Vec::new(), steps: 0 };
+    let candidates = decision.judged(&[(pool, facts::Role::Regular, false)], None, is_resolved);
+    judge::rulings(&candidates, pool, is_resolved)
+}
+
+impl<'s> Decision<'s, '_> {
+    /// Returns the lineup of a group and its candidates. `flattens` is set if the client gets addresses, from this name
+    /// or from an outer one.
+    fn decide(&mut self, group: Group<'s>, flattens: bool) -> Option<(Lineup, Vec<Candidate<'s>>)> {
+        let (state, config) = (self.state, &*self.state.config);
+        let policy = group.policy.and_then(|id| config.policies.get(id));
+        let fallback = policy.and_then(|policy| config.pools.get(policy.all_down.pool()?));
+        let members = lineup::members(state, group)?;
+        let pools =
+            members.iter().map(|(pool, _, is_canary)| (&***pool, facts::Role::Regular, *is_canary));
+        let pools = Vec::from_iter(
+            pools.chain(fallback.map(|pool| (&**pool, facts::Role::Fallback, false))),
+        );
+        let candidates = self.judged(&pools, policy.map(AsRef::as_ref), flattens);
+
+        let mut view = |pool: &Arc<Pool>| {
+            let key = (
+                pool.id.clone(),
+                group.is_resolved,
+                judge::rulings(&candidates, pool, group.is_resolved),
+            );
+            let new = |(_, is_resolved, rulings): &_| {
+                Arc::new(PoolView::with_rulings(state, pool, *is_resolved, rulings))
+            };
+            Arc::clone(self.views.0.entry(key).or_insert_with_key(new))
+        };
+        let fallback = fallback.map(&mut view);
+        let pools = members.into_iter().map(|(pool, share, is_canary)| {
+            let source = AnswerSource {
+                policy: policy.cloned(),
+                view: view(pool),
+                fallback: fallback.clone(),
+            };
+            (source, share, is_canary)
+        });
+        // The probes of one node never switch a name to its fallback.
+        let may_fall_back = candidates.iter().all(|it| it.own_result != Some(false));
+        Some((Lineup::new(pools.collect(), may_fall_back), candidates))
+    }
+
+    /// Collects and judges the candidates of some pools, each with its role and whether it is a canary. Returns none if
+    /// the queried name has nothing to decide, which is the usual case.
+    fn judged(
+        &mut self,
+        pools: &[(&'s Pool, facts::Role, bool)],
+        policy: Option<&Policy>,
+        flattens: bool,
+    ) -> Vec<Candidate<'s>> {
+        let mut candidates = Vec::new();
+        if !self.path.is_empty()
+            || pools.iter().any(|(pool, ..)| facts::has_doubts(self.state, pool))
+        {
+            for &(pool, role, is_canary) in pools {
+                for own in facts::endpoints(self.state, pool, role, is_canary) {
+                    candidates.extend(self.addresses(own, flattens));
+                }
+            }
+            judge::judge(&mut candidates, policy);
+        }
+        candidates
+    }
+}

@@ -1,0 +1,87 @@
+//! The treatment of each endpoint in one name, as `candidates` has decided it. A view applies these rulings.
+
+use crate::steer::Avoidance;
+use crate::steer::blend::WHOLE;
+use gslb_model::limits::WEIGHT_MAX;
+use gslb_model::{Endpoint, EndpointId, Pool, Target};
+use gslb_state::{Dial, EndpointState, StateSource};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The treatment of an endpoint, or of one address behind it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Grade {
+    pub(crate) state: EndpointState,
+    /// Set if the name has changed the state, which the replicated state then does not explain.
+    pub(crate) cause: Option<StateSource>,
+    pub(crate) avoidance: Avoidance,
+    /// Whether the endpoint may take the clients of a degraded one.
+    pub(crate) is_refuge: bool,
+    /// Whether a nested name is down, but still returns working addresses such as its fallback.
+    pub(crate) is_reserve: bool,
+    /// The share of its traffic that the endpoint keeps in per mille, and its traffic dial.
+    pub(crate) kept: u16,
+    pub(crate) dial: Dial,
+}
+
+impl Grade {
+    pub(crate) const UP: Self = Self {
+        state: EndpointState::Up,
+        cause: None,
+        avoidance: Avoidance::None,
+        is_refuge: true,
+        is_reserve: false,
+        kept: WHOLE,
+        dial: Dial::WHOLE,
+    };
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Ruling {
+    pub(crate) whole: Grade,
+    /// The addresses that replace the endpoint, if it is a flattened alias.
+    pub(crate) addresses: BTreeMap<IpAddr, Grade>,
+}
+
+/// The rulings for all endpoints of a pool. Empty if the name had nothing to decide.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Rulings(pub(crate) BTreeMap<EndpointId, Ruling>);
+
+impl Rulings {
+    /// Returns the grade of an endpoint, or of one entry of a resolved pool.
+    pub(crate) fn grade(&self, entry: &Endpoint) -> Grade {
+        let Some(ruling) = self.0.get(&entry.id) else { return Grade::UP };
+        match &entry.target {
+            Target::Address(address) => *ruling.addresses.get(address).unwrap_or(&ruling.whole),
+            Target::Alias(_) => ruling.whole,
+        }
+    }
+
+    /// Returns a pool with one entry for each address that replaces an alias, or `None` if there are no rulings.
+    pub(super) fn with_addresses(&self, pool: &Pool) -> Option<Arc<Pool>> {
+        let mut endpoints = Vec::new();
+        for endpoint in &pool.endpoints {
+            let addresses = self.0.get(&endpoint.id)?.addresses.keys();
+            endpoints.extend((addresses.len() == 0).then(|| endpoint.clone()));
+            endpoints.extend(
+                addresses.map(|it| Endpoint { target: Target::Address(*it), ..endpoint.clone() }),
+            );
+        }
+        Some(Arc::new(Pool { endpoints, ..pool.clone() }))
+    }
+
+    /// Scales the weight of each endpoint by the share that it keeps, which moves traffic within its region.
+    pub(super) fn with_weights(&self, pool: &Arc<Pool>) -> Arc<Pool> {
+        let mut pool = Arc::clone(pool);
+        if self.0.values().any(|it| (it.whole.kept, it.whole.dial) != (WHOLE, Dial::WHOLE)) {
+            let unit = WEIGHT_MAX / pool.endpoints.iter().map(|it| it.weight).fold(1, u16::max);
+            for endpoint in &mut Arc::make_mut(&mut pool).endpoints {
+                let Grade { kept, dial, .. } = self.grade(endpoint);
+                let scaled = dial.scale(u64::from(endpoint.weight * unit) * u64::from(kept));
+                endpoint.weight = scaled.div_ceil(WHOLE.into()) as u16;
+            }
+        }
+        pool
+    }
+}

@@ -1,0 +1,201 @@
+//! Plays a plan, and checks the DNS responses after each event.
+
+use super::super::scenario::Family;
+use super::super::wire::{Query, RESOLVER, zone_key};
+use super::judge::{Case, Counts, Exception, Promise};
+use super::plan::{Event, Plan};
+use super::servers::{Client, Truth};
+use super::world::World;
+use geo::PlaceTable;
+use gslb_data_path::answer::Worker;
+use gslb_data_path::compile::explain::{Asker, explain};
+use gslb_data_path::compile::pool_view::Kind;
+use gslb_data_path::compile::{Compiler, Group, Published, ZoneKeys};
+use gslb_data_path::outlook::Outlook;
+use gslb_model::{DnsName, SteeredName, Target};
+use gslb_state::State;
+use gslb_state::feed::Serving;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The number of queries for each name, client and address family.
+const DRAWS: usize = 16;
+
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub promise: Promise,
+    pub detail: String,
+}
+
+type Question = (DnsName, Client, bool);
+type Answers = BTreeMap<Question, Counts>;
+
+pub(super) struct Run {
+    pub world: World,
+    pub exceptions: BTreeSet<Exception>,
+    compiler: Compiler,
+    geoip: Arc<PlaceTable>,
+}
+
+fn query((name, client, is_ipv4): &Question, draw: usize) -> Query<'_> {
+    let network = [20, 22, 10][*client as usize];
+    let family = if *is_ipv4 { Family::V4 } else { Family::V6 };
+    Query {
+        name,
+        family,
+        client: [network, 0, draw as u8, 1].into(),
+        has_ecs: *client != Client::Office,
+    }
+}
+
+fn require(
+    is_kept: bool,
+    promise: Promise,
+    detail: impl FnOnce() -> String,
+) -> Result<(), Violation> {
+    if is_kept { Ok(()) } else { Err(Violation { promise, detail: detail() }) }
+}
+
+impl Run {
+    /// Returns `None` if the traffic file is invalid.
+    pub(super) fn new(plan: &Plan) -> Option<Self> {
+        let (world, mut compiler) = (World::new(plan)?, Compiler::new(1));
+        let key = plan.is_signed.then(|| ("z.example".parse().unwrap(), Some(zone_key())));
+        compiler.set_keys(Arc::new(ZoneKeys::from_iter(key)));
+        Some(Self {
+            world,
+            exceptions: BTreeSet::new(),
+            compiler,
+            geoip: Arc::new(PlaceTable::empty()),
+        })
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &Arc<SteeredName>> {
+        self.world.config.names.values().filter(|it| it.pool.as_str() != "filler")
+    }
+
+    pub(super) fn play(&mut self, events: &[Event]) -> Result<(), Violation> {
+        let first = self.check(true)?;
+        let mut last = first.clone();
+        for event in events {
+            self.world.play(event);
+            last = self.check(false)?;
+        }
+        // An observer and a restarted member compile from scratch.
+        let committed = self.world.committed();
+        let restarted = State::decode(&committed.encode()).unwrap();
+        require(restarted == *committed, Promise::Stable, || {
+            "a restart changes the state".to_owned()
+        })?;
+        let other = match self.world.emergency {
+            Some(_) => restarted,
+            None => Serving::from_state(committed).state().clone(),
+        };
+        let fresh = Compiler::new(1).compile(&self.world.served(other), &self.geoip).unwrap();
+        same(&last, &self.answers(&fresh), "on another node")?;
+        self.world.repair();
+        same(&first, &self.check(true)?, "after the repair")
+    }
+
+    fn check(&mut self, is_all_well: bool) -> Result<Answers, Violation> {
+        let state = self.world.served(self.world.committed().clone());
+        let published = self.compiler.compile(&state, &self.geoip).unwrap();
+        let (answers, places) =
+            (self.answers(&published), self.compiler.patched_geoip(&state, &self.geoip).unwrap());
+        for (question @ &(ref name, client, is_ipv4), counts) in &answers {
+            let truth = &Truth { world: &self.world, settings: &state, client };
+            let permitted = &truth.servers(&self.world.config.names[name], false);
+            for (promise, exception) in
+                (Case { truth, permitted, is_ipv4, counts, draws: DRAWS }).findings(is_all_well)
+            {
+                require(exception.is_some(), promise, || format!("{question:?} gets {counts:?}"))?;
+                self.exceptions.extend(exception);
+            }
+            if client == Client::European && !is_all_well {
+                check_predictions(&state, &places, &published, question)?;
+            }
+        }
+        Ok(answers)
+    }
+
+    /// Resolves every name for every client, and follows CNAME records as a resolver does.
+    fn answers(&self, published: &Published) -> Answers {
+        let has_ipv6 = self.world.config.pools.values().any(|it| it.families(None).v6);
+        let has_sources =
+            self.names().any(|name| name.pools.iter().any(|it| !it.sources.is_empty()));
+        let clients =
+            &[Client::European, Client::American, Client::Office][..2 + usize::from(has_sources)];
+        let (mut answers, mut worker) = (Answers::new(), Worker::new(Arc::default()));
+        for (name, client) in
+            self.names().flat_map(|name| clients.iter().map(move |it| (name, *it)))
+        {
+            for is_ipv4 in [true, false].into_iter().take(1 + usize::from(has_ipv6)) {
+                let (question, mut counts) = ((name.name.clone(), client, is_ipv4), Counts::new());
+                for query in (0..DRAWS).map(|draw| query(&question, draw)) {
+                    let mut response = query.send(&mut worker, published);
+                    while let Some(name) = &response.cname.take() {
+                        response = Query { name, ..query }.send(&mut worker, published);
+                    }
+                    let empty = response.addresses.is_empty().then_some(None);
+                    response
+                        .addresses
+                        .into_iter()
+                        .map(Some)
+                        .chain(empty)
+                        .for_each(|it| *counts.entry(it).or_default() += 1);
+                }
+                answers.insert(question, counts);
+            }
+        }
+        answers
+    }
+}
+
+fn same(one: &Answers, other: &Answers, when: &str) -> Result<(), Violation> {
+    let differing = one.iter().zip(other.values()).find(|((_, a), b)| a != b);
+    require(differing.is_none(), Promise::Stable, || format!("{when}: {differing:?}"))
+}
+
+/// Compares one response with `explain`, and with the outlook that previews and `status` read.
+fn check_predictions(
+    state: &State,
+    places: &Arc<PlaceTable>,
+    published: &Published,
+    question: &Question,
+) -> Result<(), Violation> {
+    let (query, kind) = (query(question, 0), if question.2 { Kind::V4 } else { Kind::V6 });
+    let response = query.send(&mut Worker::new(Arc::default()), published);
+    let served_kind = if response.cname.is_some() { Kind::Alias } else { kind };
+    let got = Vec::from_iter(
+        response
+            .cname
+            .map(Target::Alias)
+            .into_iter()
+            .chain(response.addresses.into_iter().map(Target::Address)),
+    );
+
+    let name = &state.config.names[query.name];
+    let group = Group::all_of(name, state.config.resolves_aliases(name)).next().unwrap();
+    let outlook = Outlook::for_group(state, group).unwrap();
+    let predicted = Vec::from_iter(
+        outlook.answer(&outlook.ranks(places.place_of(query.client).0), served_kind).targets(),
+    );
+    let is_predicted = got.iter().all(|it| predicted.contains(it));
+    require(is_predicted, Promise::Truthful, || {
+        format!("{question:?} gets {got:?}, but the outlook has {predicted:?}")
+    })?;
+
+    let asker = Asker::Subnet { client: query.client, resolver: RESOLVER };
+    let explained =
+        explain(state, places, query.name, asker, kind, published.lookup(query.name, &[])).unwrap();
+    let regions =
+        explained.regions.iter().chain(explained.fallback.iter().flat_map(|it| &it.regions));
+    let given = regions.flat_map(|it| &it.endpoints).filter(|it| it.given).map(|it| &it.target);
+    let given = Vec::from_iter(given.chain(explained.fallback.iter().flat_map(|it| &it.addresses)));
+    // Of several pools, `explain` lists the endpoints of the likeliest.
+    let is_explained = explained.pools.as_ref().is_some_and(|it| it.is_split())
+        || got.iter().all(|it| given.contains(&&it.to_string()));
+    require(is_explained, Promise::Truthful, || {
+        format!("{question:?} gets {got:?}, but `explain` has {given:?}")
+    })
+}
