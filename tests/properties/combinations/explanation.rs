@@ -26,7 +26,9 @@ pub(super) fn check(stage: &Stage<'_>, query: Query<'_>, response: &Response, ex
     let location = model::locate(query.client);
     // Fenced clients that get their own failed regions have the pool's regular answer, as long as the pool is up.
     let judged = if scenario.policy.all_down == AllDown::All { None } else { location };
-    require(explained.all_down.is_some() == model::is_all_down(scenario, judged), "all_down");
+    let is_down = model::is_all_down(scenario, judged)
+        || model::needs_ipv4_fallback(scenario, location, query.family);
+    require(explained.all_down.is_some() == is_down, "all_down");
     require(response.cached_scope().is_none_or(|scope| scope == explained.scope), "scope");
     let allowed = explained.fence.as_ref().map_or(scenario.regions.len(), |it| it.regions.len());
     require(allowed == model::allowed_regions(scenario, location).len(), "fence");

@@ -54,11 +54,16 @@ pub(super) fn expected(scenario: &Scenario, location: Location, family: Family) 
         return last_resort(scenario, location, family);
     }
     let is_healthy = |region: &usize| {
-        has_enough_healthy(scenario, *region)
-            && healthy_endpoints(scenario, *region).any(|it| !live(it, family).is_empty())
+        let own = || up_endpoints(scenario, *region).filter(|it| !live(it, family).is_empty());
+        own().all(|it| it.is_degraded && !is_avoided(scenario, it, family))
+            || (has_enough_healthy(scenario, *region) && own().any(|it| !it.is_degraded))
     };
     let healthy: Vec<usize> = serving.iter().copied().filter(is_healthy).collect();
-    let can_avoid = healthy.iter().any(|region| turned(scenario, *region) > 0.0);
+    let is_refuge = |region| {
+        up_endpoints(scenario, region).any(|it| !it.is_degraded && !live(it, family).is_empty())
+    };
+    let can_avoid =
+        healthy.iter().any(|region| turned(scenario, *region) > 0.0 && is_refuge(*region));
     let regions = region_shares(scenario, location, if can_avoid { &healthy } else { &serving });
     let mut addresses = BTreeMap::new();
     for (region, share) in &regions {
@@ -74,6 +79,20 @@ pub(super) fn is_all_down(scenario: &Scenario, location: Location) -> bool {
     !allowed_regions(scenario, location).into_iter().any(|region| is_up(scenario, region))
 }
 
+/// Returns whether a query gets the fallback because no permitted region that is up has a working IPv4 address.
+pub(super) fn needs_ipv4_fallback(scenario: &Scenario, location: Location, family: Family) -> bool {
+    family == Family::V4
+        && scenario.policy.all_down == AllDown::Fallback
+        && !has_ipv4(scenario, location)
+}
+
+fn has_ipv4(scenario: &Scenario, location: Location) -> bool {
+    let serves = |region| {
+        is_up(scenario, region) && !live_addresses(scenario, region, Family::V4).is_empty()
+    };
+    allowed_regions(scenario, location).into_iter().any(serves)
+}
+
 fn last_resort(scenario: &Scenario, location: Location, family: Family) -> Expected {
     let allowed = allowed_regions(scenario, location);
     let of_family = |address: &IpAddr| Family::of(*address) == family;
@@ -82,14 +101,14 @@ fn last_resort(scenario: &Scenario, location: Location, family: Family) -> Expec
         let addresses = endpoints.filter(|endpoint| wanted(endpoint)).flat_map(|e| &e.addresses);
         addresses.copied().filter(of_family).collect()
     };
-    let has_ipv4 = |region: &usize| {
-        is_up(scenario, *region) && !live_addresses(scenario, *region, Family::V4).is_empty()
-    };
-    if family == Family::V6 && allowed.iter().any(has_ipv4) {
+    if family == Family::V6 && has_ipv4(scenario, location) {
         return Expected::Nodata;
     }
-    if !is_all_down(scenario, location) {
-        return Expected::AnyOf(addresses(&|_| true));
+    // A region below its minimum still has working addresses, which are better than failed ones.
+    let working = allowed.iter().flat_map(|region| up_endpoints(scenario, *region));
+    let working = BTreeSet::from_iter(working.flat_map(|it| live(it, family)));
+    if !is_all_down(scenario, location) && !needs_ipv4_fallback(scenario, location, family) {
+        return Expected::AnyOf(if working.is_empty() { addresses(&|_| true) } else { working });
     }
     match scenario.policy.all_down {
         AllDown::Servfail => Expected::Servfail,
@@ -97,6 +116,7 @@ fn last_resort(scenario: &Scenario, location: Location, family: Family) -> Expec
         AllDown::Fallback => {
             Expected::AnyOf(FALLBACK.iter().map(|a| a.parse().unwrap()).filter(of_family).collect())
         }
+        AllDown::All if !working.is_empty() => Expected::AnyOf(working),
         AllDown::All => {
             let not_drained = addresses(&|endpoint| !is_drained(scenario, endpoint));
             Expected::AnyOf(if not_drained.is_empty() { addresses(&|_| true) } else { not_drained })
@@ -141,21 +161,42 @@ fn is_up(scenario: &Scenario, region: usize) -> bool {
     up_endpoints(scenario, region).count() >= needed(scenario, region)
 }
 
-/// Returns the endpoints that are up and not degraded. A degradation of most working endpoints is ignored.
-fn healthy_endpoints(scenario: &Scenario, region: usize) -> impl Iterator<Item = &Endpoint> {
+/// Returns whether a degraded endpoint loses its clients of one family. That takes half of the pool's working endpoints
+/// to be healthy, or a third of the working addresses that some of its clients may get.
+fn is_avoided(scenario: &Scenario, endpoint: &Endpoint, family: Family) -> bool {
     let working = || (0..scenario.regions.len()).flat_map(|region| up_endpoints(scenario, region));
-    let is_ignored = working().filter(|it| it.is_degraded).count() * 2 > working().count();
-    up_endpoints(scenario, region).filter(move |it| is_ignored || !it.is_degraded)
+    let has_third = |regions: &Vec<usize>| {
+        let permitted = || working().filter(|it| regions.contains(&it.region));
+        let is_healthy = |it: &&Endpoint| {
+            !it.is_degraded && is_up(scenario, it.region) && turned(scenario, it.region) > 0.0
+        };
+        let healthy = permitted().filter(is_healthy).flat_map(|it| live(it, family)).count();
+        regions.contains(&endpoint.region)
+            && healthy * 3 >= permitted().flat_map(|it| live(it, family)).count()
+    };
+    endpoint.is_degraded
+        && (working().filter(|it| it.is_degraded).count() * 2 <= working().count()
+            || has_third(&(0..scenario.regions.len()).collect())
+            || scenario.policy.fence.as_ref().is_some_and(|(_, regions)| has_third(regions)))
+}
+
+/// Returns the endpoints that are up, and avoided in neither family.
+fn kept_endpoints(scenario: &Scenario, region: usize) -> impl Iterator<Item = &Endpoint> {
+    let loses = move |it, family| !live(it, family).is_empty() && is_avoided(scenario, it, family);
+    up_endpoints(scenario, region)
+        .filter(move |it| !loses(*it, Family::V4) && !loses(*it, Family::V6))
 }
 
 fn has_enough_healthy(scenario: &Scenario, region: usize) -> bool {
-    healthy_endpoints(scenario, region).count() >= needed(scenario, region)
+    kept_endpoints(scenario, region).count() == up_endpoints(scenario, region).count()
+        || up_endpoints(scenario, region).filter(|it| !it.is_degraded).count()
+            >= needed(scenario, region)
 }
 
 /// Returns the endpoints that a region serves: the healthy ones if there are enough, otherwise all that are up.
 fn used_endpoints(scenario: &Scenario, region: usize) -> Vec<&Endpoint> {
     match has_enough_healthy(scenario, region) {
-        true => healthy_endpoints(scenario, region).collect(),
+        true => kept_endpoints(scenario, region).collect(),
         false => up_endpoints(scenario, region).collect(),
     }
 }
@@ -168,11 +209,12 @@ fn live(endpoint: &Endpoint, family: Family) -> Vec<IpAddr> {
 /// Returns the addresses of a family that a region can answer with, and their weights. The live addresses behind a host
 /// name share the weight of its endpoint. Endpoints of weight 0 are used only if there are no others.
 fn live_addresses(scenario: &Scenario, region: usize, family: Family) -> Vec<(IpAddr, f64)> {
-    let mut used = used_endpoints(scenario, region);
-    if used.iter().all(|it| live(it, family).is_empty()) {
-        used = up_endpoints(scenario, region).collect();
+    let mut used =
+        Vec::from_iter(up_endpoints(scenario, region).filter(|it| !live(it, family).is_empty()));
+    if has_enough_healthy(scenario, region) && used.iter().any(|it| !it.is_degraded) {
+        used.retain(|it| !is_avoided(scenario, it, family));
     }
-    let has_weights = used.iter().any(|it| it.weight > 0 && !live(it, family).is_empty());
+    let has_weights = used.iter().any(|it| it.weight > 0);
     let mut all = Vec::new();
     for endpoint in used.into_iter().filter(|it| it.weight > 0 || !has_weights) {
         let addresses = live(endpoint, family);
@@ -200,7 +242,8 @@ fn region_shares(scenario: &Scenario, location: Location, up: &[usize]) -> BTree
     let mut groups: BTreeMap<Vec<usize>, Vec<usize>> = BTreeMap::new();
     for region in up.iter().copied().filter(|region| !has_weights || weight(*region) > 0.0) {
         let ranks = scenario.policy.rankings.iter().map(|by| rank(scenario, by, location, region));
-        groups.entry(ranks.collect()).or_default().push(region);
+        let is_turned_off = usize::from(scenario.regions[region].runtime_weight == Some(0));
+        groups.entry([is_turned_off].into_iter().chain(ranks).collect()).or_default().push(region);
     }
     let mut shares = BTreeMap::new();
     let mut give = |group: &[usize], share: f64| {

@@ -94,7 +94,7 @@ pub struct DegradedLine {
     pub cause: DegradedCause,
     /// The time at which the degradation began, in ms since 1970.
     pub since_ms: u64,
-    /// Whether answers prefer healthy endpoints. False if more than half of the pool's working endpoints are degraded.
+    /// Whether answers prefer healthy endpoints. False if too few healthy ones could take the clients.
     pub avoided: bool,
     /// The finding of a probing node.
     pub reason: String,

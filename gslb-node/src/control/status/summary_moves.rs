@@ -121,7 +121,7 @@ impl SummaryInputs<'_> {
     /// Describes the application that fails or is drained in a region that is up for the others.
     fn exception_in(&self, status: &RegionStatus, region: &RegionId) -> Option<String> {
         let site = Cause::Site(region.clone());
-        // The status of an app has only that app's pools, so it cannot tell that a region is down.
+        // The status of an app has only that app's pools, so it does not show whether the whole region is down.
         let is_app_down = self.answers.app.is_some() && status.state == HealthState::Down;
         if !is_app_down && status.site_state != Some(HealthState::Up) {
             return None;

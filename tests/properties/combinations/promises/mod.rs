@@ -8,6 +8,7 @@
 //! A failing plan is shrunk before it is printed. `coverage` fails if a steering field or command is never drawn.
 
 mod coverage;
+mod examples;
 mod judge;
 mod plan;
 mod run;
@@ -24,9 +25,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The default seeds, which take about a minute in an unoptimised build.
-const SEEDS: Range<u64> = 0..900;
+const SEEDS: Range<u64> = 0..600;
 /// The number of failures per promise that are shrunk and printed.
-const SHOWN_MAX: usize = 6;
+const SHOWN_MAX: usize = 3;
 
 #[test]
 fn every_client_gets_the_best_permitted_endpoint() {

@@ -1,7 +1,7 @@
 //! Draws the traffic file of one service, and the events that it goes through.
 
 use super::super::scenario::{one_in, pick};
-use gslb_state::OverrideKind;
+use gslb_state::{Generation, OverrideKind};
 use gslb_tests::load::random::Random;
 use serde_json::{Value, json};
 
@@ -42,7 +42,7 @@ pub(super) enum Event {
     Shift(Scope, u16),
     Uplink(Scope, bool),
     DeleteAddresses(Scope),
-    Unfreeze(Scope),
+    Unfreeze,
     Failback,
     Undo,
     /// Leaves the checked node alone until the end. It then follows its own probes and emergency changes.
@@ -57,6 +57,7 @@ pub(super) struct Plan {
     pub is_signed: bool,
     /// Whether regions are ranked at query time, because other names take all class tables.
     pub is_ranked: bool,
+    pub generation: Generation,
 }
 
 struct Draft<'r> {
@@ -78,7 +79,7 @@ impl Plan {
         let events = (0..6).map(|_| draft.event()).collect();
         let service =
             json!({ "pools": draft.pools, "policies": draft.policies, "names": draft.names });
-        Self { service, events, is_signed, is_ranked }
+        Self { service, events, is_signed, is_ranked, generation: Generation::NEWEST }
     }
 
     pub(super) fn text(&self) -> String {
@@ -287,7 +288,7 @@ impl Draft<'_> {
             OverrideKind::ForceUp,
         ];
         let kind = Some(pick(self.random, &kinds)).filter(|_| !self.one_in(5));
-        match self.random.below(36) {
+        match self.random.below(37) {
             0 | 1 => Event::Override(region, kind),
             2 => Event::Override(one, kind),
             3..=5 => Event::Weight(region, pick(self.random, &[Some(0), Some(0), Some(1), None])),
@@ -296,12 +297,9 @@ impl Draft<'_> {
             10 => Event::Shift(pool, pick(self.random, &[0, 500, 1_000])),
             11 => Event::Uplink(site, self.one_in(4)),
             12 => Event::DeleteAddresses(pool),
-            13 => pick(
-                self.random,
-                &[&Event::StopDrills, &Event::Unfreeze(pool), &Event::Failback, &Event::Undo],
-            )
-            .clone(),
+            13 => pick(self.random, &[&Event::StopDrills, &Event::Failback, &Event::Undo]).clone(),
             14 | 15 => Event::LoseQuorum,
+            16 => Event::Unfreeze,
             _ => Event::Set(servers.clone(), pick(self.random, &modes)),
         }
     }

@@ -118,7 +118,17 @@ impl Run {
         Ok(answers)
     }
 
-    /// Resolves every name for every client, and follows CNAME records as a resolver does.
+    /// Returns how many of `draws` A responses to a European client contain each address.
+    pub(super) fn sample(&mut self, name: &str, draws: usize) -> Counts {
+        let state = self.world.served(self.world.committed().clone());
+        let (published, question) = (
+            self.compiler.compile(&state, &self.geoip).unwrap(),
+            (name.parse().unwrap(), Client::European, true),
+        );
+        resolve(&question, draws, &mut Worker::new(Arc::default()), &published)
+    }
+
+    /// Resolves every name for every client.
     fn answers(&self, published: &Published) -> Answers {
         let has_ipv6 = self.world.config.pools.values().any(|it| it.families(None).v6);
         let has_sources =
@@ -130,25 +140,37 @@ impl Run {
             self.names().flat_map(|name| clients.iter().map(move |it| (name, *it)))
         {
             for is_ipv4 in [true, false].into_iter().take(1 + usize::from(has_ipv6)) {
-                let (question, mut counts) = ((name.name.clone(), client, is_ipv4), Counts::new());
-                for query in (0..DRAWS).map(|draw| query(&question, draw)) {
-                    let mut response = query.send(&mut worker, published);
-                    while let Some(name) = &response.cname.take() {
-                        response = Query { name, ..query }.send(&mut worker, published);
-                    }
-                    let empty = response.addresses.is_empty().then_some(None);
-                    response
-                        .addresses
-                        .into_iter()
-                        .map(Some)
-                        .chain(empty)
-                        .for_each(|it| *counts.entry(it).or_default() += 1);
-                }
+                let question = (name.name.clone(), client, is_ipv4);
+                let counts = resolve(&question, DRAWS, &mut worker, published);
                 answers.insert(question, counts);
             }
         }
         answers
     }
+}
+
+/// Repeats a query, and follows CNAME records as a resolver does.
+fn resolve(
+    question: &Question,
+    draws: usize,
+    worker: &mut Worker,
+    published: &Published,
+) -> Counts {
+    let mut counts = Counts::new();
+    for query in (0..draws).map(|draw| query(question, draw)) {
+        let mut response = query.send(worker, published);
+        while let Some(name) = &response.cname.take() {
+            response = Query { name, ..query }.send(worker, published);
+        }
+        let empty = response.addresses.is_empty().then_some(None);
+        response
+            .addresses
+            .into_iter()
+            .map(Some)
+            .chain(empty)
+            .for_each(|it| *counts.entry(it).or_default() += 1);
+    }
+    counts
 }
 
 fn same(one: &Answers, other: &Answers, when: &str) -> Result<(), Violation> {

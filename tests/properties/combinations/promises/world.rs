@@ -16,8 +16,7 @@ use gslb_state::history::RevertTarget;
 use gslb_state::records::{Edit, UpdateRecords};
 use gslb_state::sites::ReportUplink;
 use gslb_state::{
-    Command, Degradation, Envelope, Generation, OverrideTarget, Proposal, Reply, Report, Revert,
-    State, Subject,
+    Command, Degradation, Envelope, OverrideTarget, Proposal, Reply, Report, Revert, State, Subject,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -84,7 +83,7 @@ impl World {
         let (modes, offline, deleted, emergency, commands) = Default::default();
         let mut world =
             Self { config, modes, offline, deleted, emergency, commands, fixture: Fixture::new(3) };
-        world.fixture.state.generation = Generation::NEWEST;
+        world.fixture.state.generation = plan.generation;
         for (node, site) in (1..=3).zip(SITES) {
             world.send(Command::SetSite(SetSite { node, site: site.to_owned() }));
         }
@@ -229,8 +228,14 @@ impl World {
                 let name = self.config.names.values().find(|it| it.uses_pool(&pool))?.name.clone();
                 Command::ShiftPool(ShiftPool { name, pool, to, reason })
             }
-            Event::Unfreeze(ref scope) => {
-                Command::AcceptBrake(AcceptBrake { pool: id(&scope.pool)?, reason })
+            Event::Unfreeze => {
+                let pool = self
+                    .config
+                    .pools
+                    .keys()
+                    .find(|id| self.committed().brakes.since(id).is_some())?
+                    .clone();
+                Command::AcceptBrake(AcceptBrake { pool, reason })
             }
             _ => {
                 let mut revisions = self.committed().inverses.iter().map(|it| it.revision);

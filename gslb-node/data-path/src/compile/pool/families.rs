@@ -84,7 +84,9 @@ impl PoolView {
     fn avoidance(&self, at: usize, kind: Kind) -> (Avoidance, bool) {
         let of_kind = self.endpoints_in(at).filter(|(e, _)| kind.matches(&e.target));
         let (in_family, is_refuge) = group_avoidance(&self.rulings, of_kind, 1);
-        (self.status.get(at).map_or(in_family, |region| region.avoidance.max(in_family)), is_refuge)
+        // A family whose degraded endpoints have no replacement does not follow the other family.
+        let region = self.status.get(at).filter(|_| is_refuge);
+        (region.map_or(in_family, |region| region.avoidance.max(in_family)), is_refuge)
     }
 
     fn passes(&self, region: usize, kind: Kind) -> bool {

@@ -40,6 +40,7 @@ const LONG_TESTS: &[&str] = &[
     "deltas_match_full_transfer_and_voter",
     "different_labels_split_no_site_in_any_format",
     "drills_are_deterministic_timely_and_sealed",
+    "every_client_gets_the_best_permitted_endpoint",
     "failback_state_is_current_after_any_three_changes",
     "first_64_sets_get_own_tables",
     "gaps_are_filled_from_complete_trail",

@@ -1,0 +1,186 @@
+//! Exact shares for small services. The judge only demands that clients move, so these tests show where they must stay.
+
+use super::plan::{Event, Mode, Plan, Scope};
+use super::run::Run;
+use gslb_state::{Feature, Generation};
+use serde_json::{Value, json};
+
+/// Returns a pool of servers such as `fra:1`. A `!` marks one without a monitor, and `europe:eu` is an alias.
+fn pool(id: &str, servers: &str) -> Value {
+    let endpoint = |text: &str| {
+        let (region, label) = text.trim_end_matches('!').split_once(':').unwrap();
+        if label.parse::<u8>().is_err() {
+            return json!({ "id": format!("{id}-{label}"), "region": region, "alias": format!("{label}.z.example") });
+        }
+        let monitor = if text.ends_with('!') { json!(false) } else { json!("http") };
+        json!({ "id": format!("e{label}"), "region": region, "address": format!("198.51.100.{label}"), "monitor": monitor })
+    };
+    let mut pool =
+        json!({ "id": id, "endpoints": Vec::from_iter(servers.split(' ').map(endpoint)) });
+    if servers.contains(char::is_numeric) {
+        pool["monitor"] = json!("http");
+    }
+    pool
+}
+
+fn name(label: &str, pools: &[(&str, u16)]) -> Value {
+    let pools =
+        Vec::from_iter(pools.iter().map(|(id, weight)| json!({ "pool": id, "weight": weight })));
+    json!({ "name": format!("{label}.z.example"), "pools": pools, "policy": "near" })
+}
+
+fn service(pools: &[Value], names: &[Value]) -> Value {
+    json!({ "pools": pools, "names": names, "policies": [{ "id": "near", "filters": [{ "kind": "proximity" }] }] })
+}
+
+fn one_pool(servers: &str) -> Value {
+    service(&[pool("a", servers)], &[name("www", &[("a", 100)])])
+}
+
+fn two_pools(first: &str, second: &str, percent: u16) -> Value {
+    service(
+        &[pool("a", first), pool("b", second)],
+        &[name("www", &[("a", 100 - percent), ("b", percent)])],
+    )
+}
+
+fn with_fallback(own: &str, fallback: &str) -> Value {
+    let mut service =
+        service(&[pool("a", own), pool("b", fallback)], &[name("www", &[("a", 100)])]);
+    service["policies"][0]["all_down"] = json!("fallback");
+    service["policies"][0]["fallback_pool"] = json!("b");
+    service
+}
+
+fn nested() -> Value {
+    let pools = [pool("a", "fra:1"), pool("b", "iad:2"), pool("top", "europe:eu overseas:us")];
+    service(
+        &pools,
+        &[name("eu", &[("a", 100)]), name("us", &[("b", 100)]), name("www", &[("top", 100)])],
+    )
+}
+
+fn site(id: &str) -> Scope {
+    Scope { site: Some(id.to_owned()), ..Scope::default() }
+}
+
+fn set_pool(id: &str, mode: Mode) -> Event {
+    Event::Set(Scope { pool: Some(id.to_owned()), ..Scope::default() }, mode)
+}
+
+/// Returns the percentage of the answers for `www` that contain each server from 1 to `N`, rounded to 5.
+fn shares_in<const N: usize>(
+    generation: Generation,
+    service: Value,
+    events: &[Event],
+) -> [usize; N] {
+    let plan = Plan { service, events: Vec::new(), is_signed: false, is_ranked: false, generation };
+    let mut run = Run::new(&plan).unwrap();
+    events.iter().for_each(|event| run.world.play(event));
+    let counts = run.sample("www.z.example", 4_000);
+    std::array::from_fn(|at| {
+        counts
+            .get(&Some([198, 51, 100, at as u8 + 1].into()))
+            .map_or(0, |it| ((it + 100) / 200 * 5).max(1))
+    })
+}
+
+fn shares<const N: usize>(service: Value, events: &[Event]) -> [usize; N] {
+    shares_in(Generation::NEWEST, service, events)
+}
+
+#[test]
+fn degradation_needs_a_healthy_third() {
+    let flaky = [Event::Set(site("fra"), Mode::Flaky)];
+    assert_eq!(shares(one_pool("fra:1 iad:2 fra:3"), &flaky), [0, 100]);
+    assert_eq!(shares(one_pool("fra:1 iad:2 fra:3 fra:4"), &flaky), [100, 0]);
+    assert_eq!(shares(two_pools("fra:1 fra:3", "iad:2", 0), &flaky), [0, 100]);
+    assert_eq!(shares(two_pools("fra:1 fra:3 fra:4", "iad:2", 0), &flaky), [100, 0]);
+}
+
+#[test]
+fn canary_loses_clients_but_gains_none() {
+    let canary = || two_pools("fra:1", "fra:2", 10);
+    assert_eq!(shares(canary(), &[set_pool("b", Mode::Flaky)]), [100, 0]);
+    assert_eq!(shares(canary(), &[set_pool("b", Mode::Errors)]), [100, 1]);
+    assert_eq!(shares(canary(), &[set_pool("a", Mode::Flaky)]), [90, 10]);
+    assert_eq!(shares(canary(), &[set_pool("a", Mode::Refusing)]), [0, 100]);
+}
+
+#[test]
+fn maintenance_page_replaces_only_a_failed_site() {
+    for service in [
+        one_pool("fra:1 iad:2!"),
+        two_pools("fra:1", "iad:2!", 0),
+        with_fallback("fra:1", "iad:2!"),
+    ] {
+        assert_eq!(shares(service.clone(), &[Event::Set(site("fra"), Mode::Flaky)]), [100, 0]);
+        assert_eq!(shares(service, &[Event::Set(site("fra"), Mode::Refusing)]), [0, 100]);
+    }
+}
+
+#[test]
+fn check_that_fails_everywhere_moves_nobody() {
+    let (everywhere, large) = ([Event::Set(Scope::default(), Mode::Missing)], "fra:1 ams:3 iad:4");
+    for (service, usual) in [
+        (two_pools(large, "fra:2", 10), [90, 10]),
+        (two_pools("fra:1", "fra:2 ams:3 iad:4", 0), [100, 0]),
+        (with_fallback(large, "sin:2!"), [100, 0]),
+        (nested(), [100, 0]),
+    ] {
+        assert_eq!(shares(service, &everywhere), usual);
+    }
+}
+
+#[test]
+fn only_the_same_check_overrules_the_brake() {
+    let mut service = two_pools("fra:1 ams:3 iad:4", "sin:2", 0);
+    assert_eq!(shares(service.clone(), &[set_pool("a", Mode::Missing)]), [0, 100]);
+    service["pools"][1]["endpoints"][0]["monitor"] = json!("other");
+    assert_eq!(shares(service.clone(), &[set_pool("a", Mode::Missing)]), [100, 0]);
+    assert_eq!(shares(service, &[set_pool("a", Mode::Refusing)]), [0, 100]);
+}
+
+#[test]
+fn partial_moves_prefer_the_pool_and_feed_no_standby() {
+    for half in [
+        Event::Weight(site("fra"), Some(50)),
+        Event::Shed(site("fra"), 500),
+        Event::Drill(site("fra"), true),
+    ] {
+        let half = &[half];
+        assert_eq!(shares(two_pools("fra:1 ams:3", "iad:2", 50), half), [25, 50, 25], "{half:?}");
+        assert_eq!(shares(two_pools("fra:1", "iad:2", 50), half), [25, 75], "{half:?}");
+        assert_eq!(shares(nested(), half), [50, 50], "{half:?}");
+        assert_eq!(shares(two_pools("fra:1", "iad:2", 0), half), [100, 0], "{half:?}");
+        assert_eq!(shares(with_fallback("fra:1", "iad:2"), half), [100, 0], "{half:?}");
+    }
+}
+
+#[test]
+fn slow_start_holds_back_clients_of_other_pools() {
+    let events = [set_pool("a", Mode::Refusing), set_pool("a", Mode::Healthy)];
+    for mut service in [two_pools("fra:1", "iad:2", 50), nested()] {
+        service["pools"][0]["slow_start"] = json!("30m");
+        assert!(matches!(shares(service, &events), [1..=15, 85..=100]));
+    }
+}
+
+#[test]
+fn healthy_traffic_moves_only_after_the_upgrade() {
+    let unfinished = Feature::SiteVotes.generation();
+    let mut flattened = service(
+        &[pool("a", "fra:1"), pool("b", "fra:2"), pool("top", "europe:eu")],
+        &[name("eu", &[("a", 100), ("b", 0)]), name("www", &[("top", 100)])],
+    );
+    flattened["pools"][2]["flatten"] = json!(true);
+    for (service, events, before, after) in [
+        (flattened, vec![], [100, 100], [100, 0]),
+        (nested(), vec![Event::Weight(site("fra"), Some(0))], [100, 0], [0, 100]),
+        (nested(), vec![Event::Drill(site("fra"), false)], [100, 0], [0, 100]),
+        (two_pools("fra:1", "iad:2", 50), vec![Event::Shed(site("fra"), 500)], [50, 50], [25, 75]),
+    ] {
+        assert_eq!(shares_in(unfinished, service.clone(), &events), before, "{events:?}");
+        assert_eq!(shares(service, &events), after, "{events:?}");
+    }
+}
