@@ -122,6 +122,8 @@ generations! {
         WholeNames: "Drills, runtime weights, load shedding, slow start and deleted addresses also move clients \
             between pools and nested names. A flattened alias omits the standbys of its steered name.",
         HeldInFeed: "Observers also leave a frozen pool for endpoints that pass the same check.",
+        ActiveSites: "A name with manual failback has one active site for all its pools. Only a failure of that site, \
+            `failback` or an accepted change of the configuration switches it.",
     ]
 }
 

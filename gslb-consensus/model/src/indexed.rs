@@ -148,6 +148,8 @@ pub struct PoliciesInUse {
     policies: BTreeMap<PoolId, Box<[PolicyId]>>,
     /// All groups of each pool that shares some group with another pool.
     groups: BTreeMap<PoolId, BTreeSet<Vec<PoolId>>>,
+    /// The links between the main pool of a name and its other pools, in both directions, with the name's policy.
+    links: BTreeMap<PoolId, BTreeSet<(PoolId, PolicyId)>>,
 }
 
 impl PoliciesInUse {
@@ -161,6 +163,10 @@ impl PoliciesInUse {
         self.policies.get(pool).into_iter().flatten()
     }
 
+    pub fn links_of(&self, pool: &PoolId) -> impl Iterator<Item = &(PoolId, PolicyId)> {
+        self.links.get(pool).into_iter().flatten()
+    }
+
     /// Returns the groups in which names use a pool, or `None` if the pool never shares a group with another pool.
     pub fn groups_of(&self, pool: &PoolId) -> Option<&BTreeSet<Vec<PoolId>>> {
         self.groups.get(pool)
@@ -169,16 +175,21 @@ impl PoliciesInUse {
 
 impl<K> Index<K, SteeredName> for PoliciesInUse {
     fn build(names: &BTreeMap<K, Arc<SteeredName>>) -> Self {
-        let mut used = BTreeSet::new();
-        for name in names.values() {
-            used.extend(name.pool_ids().filter_map(|pool| Some((pool, name.policy.as_ref()?))));
+        let (mut used, mut links) = (BTreeSet::new(), BTreeMap::<_, BTreeSet<_>>::new());
+        for (name, policy) in names.values().filter_map(|name| Some((name, name.policy.as_ref()?)))
+        {
+            used.extend(name.pool_ids().map(|pool| (pool, policy)));
+            for other in name.pool_ids().filter(|id| **id != name.pool) {
+                links.entry(name.pool.clone()).or_default().insert((other.clone(), policy.clone()));
+                links.entry(other.clone()).or_default().insert((name.pool.clone(), policy.clone()));
+            }
         }
         let used = Vec::from_iter(used);
         let by_pool = used.chunk_by(|(a, _), (b, _)| a == b).filter_map(|pairs| {
             let policies = pairs.iter().map(|(_, policy)| PolicyId::clone(policy));
             Some((pairs.first()?.0.clone(), policies.collect()))
         });
-        Self { policies: by_pool.collect(), groups: shared_groups(names.values()) }
+        Self { policies: by_pool.collect(), groups: shared_groups(names.values()), links }
     }
 }
 

@@ -45,6 +45,7 @@ impl State {
             .chain(self.drills.next_ms())
             .chain(self.next_slow_start_step_ms())
             .chain(self.next_release_ms())
+            .chain(self.active_sites.values().filter_map(|site| site.recovery_ends_ms()))
             .chain(self.settling.values().copied().min())
             .chain(self.next_kept_address_expiry())
             .chain(self.next_rollback_ms())
@@ -67,6 +68,7 @@ impl State {
         self.advance_drills();
         self.advance_slow_starts();
         self.release_brakes();
+        self.finish_recoveries();
         self.finish_settling();
         if self.release_kept_addresses() {
             self.reconcile_addresses();

@@ -2,6 +2,7 @@
 
 use super::command::change::{Change, Sender, describe_both};
 use super::{Feature, Generation, Reply, State};
+use crate::SwitchCause;
 use crate::formats::check_generation;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::de::Error as _;
@@ -85,9 +86,12 @@ impl State {
         if !self.has(Feature::NewMeanings) && to.has(Feature::NewMeanings) {
             self.keep_old_meanings();
         }
-        let recounts_votes = !self.has(Feature::SiteVotes) && to.has(Feature::SiteVotes);
+        let recounts_votes = [Feature::SiteVotes, Feature::ActiveSites]
+            .iter()
+            .any(|it| !self.has(*it) && to.has(*it));
         self.generation = to;
         self.resolve_own_hosts();
+        self.update_active_sites(Arc::clone(&self.config).pools.keys(), SwitchCause::Upgrade);
         if recounts_votes {
             self.recount_votes();
         }

@@ -103,9 +103,10 @@ pub use revision::Revision;
 pub use safety::SafetyRule;
 pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
-    AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, Override, OverrideKind,
-    OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, Shift, Shifts, SlowStart,
-    StateSource, WeightKey, Weights, shifted_groups,
+    ActiveSite, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, LinkedPools,
+    Outage, Override, OverrideKind, OverrideTarget, RegionInPool, Resume, RuntimeWeight,
+    SetLoadShedding, Shift, Shifts, SlowStart, StateSource, SwitchCause, WeightKey, Weights,
+    shifted_groups,
 };
 
 #[cfg(test)]

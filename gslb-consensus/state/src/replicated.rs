@@ -26,11 +26,11 @@ use crate::traffic::slow_start::SlowStarts;
 use crate::tsig::TsigKeys;
 use crate::webhooks::{Outboxes, Webhooks};
 use crate::{
-    Access, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation, HealthTable,
-    HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
+    Access, ActiveSite, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation,
+    HealthTable, HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
-use gslb_model::{Config, DnsName, EndpointId, RegionId};
+use gslb_model::{Config, DnsName, EndpointId, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -99,6 +99,8 @@ state! {
         /// The probe results of a node without a quorum: `false` for a failure, and `true` for an endpoint that may
         /// take over. Always empty in the committed state.
         88 own_results: Arc<BTreeMap<EndpointId, bool>>, derived;
+        /// The active site of each pool with manual failback, from format generation 17 on.
+        89 active_sites: Arc<BTreeMap<PoolId, ActiveSite>>, keep;
     }
     control {
         23 history: u32, keep;

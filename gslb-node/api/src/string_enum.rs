@@ -107,6 +107,7 @@ mod tests {
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
         assert_released(AnswerState::KNOWN, "servfail, nodata, failing, fallback, degraded, ok");
         assert_released(EmergencyState::KNOWN, "active, expired, superseded, conflicting, dropped");
+        assert_released(crate::SwitchWord::KNOWN, "failure, failback, configuration, upgrade");
         assert_released(crate::LagState::KNOWN, "pending, behind, ahead, key");
         assert_released(crate::LossVerdict::KNOWN, "yes, until, no, unknown");
         assert_released(

@@ -108,7 +108,10 @@ impl Isolation {
         let mut switching = BTreeSet::new();
         for pool in state.config.pools.values().filter(|pool| self.leaves_to_majority(pool)) {
             let mut regions = pool.regions();
-            regions.retain(|id| state.can_be_active(pool, id) != served.can_be_active(pool, id));
+            let serves = |state: &State, id| {
+                state.can_be_active(pool, id) && !state.is_held_back(&pool.id, id)
+            };
+            regions.retain(|id| serves(state, *id) != serves(&served, *id));
             let here = pool.endpoints.iter().filter(|it| regions.contains(&it.region));
             switching.extend(here.map(|it| &it.id));
         }

@@ -7,6 +7,7 @@
 //! references -> uplink -> Raft, site_warnings
 //! ```
 
+pub(crate) mod active_sites;
 pub(crate) mod addresses;
 pub(crate) mod degraded;
 mod isolation;

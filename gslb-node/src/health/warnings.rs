@@ -113,7 +113,8 @@ pub(crate) fn frozen_alarms(
         };
         format!(
             "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
-             failed in every region at once. {count} failed endpoints stay in the answers ({held}). \
+             failed in every region at once. {count} failed endpoints stay in the answers ({held}), \
+             except in names with another region that passes the same check. \
              {advice}"
         )
     });

@@ -1,14 +1,17 @@
 //! The board: this node's own health verdicts, derived from its probes.
 
+use super::scheduler::TaskId;
+use super::standbys::Standbys;
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::{Degradation, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
-use tokio::sync::watch;
+use std::sync::{Arc, Mutex, MutexGuard};
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 
 use super::failure::Evidence;
 
@@ -87,6 +90,9 @@ impl Rule {
 #[derive(Debug, Default)]
 pub struct Board {
     endpoints: Mutex<BTreeMap<EndpointId, Entry>>,
+    /// Locked after `endpoints`.
+    standbys: Mutex<Standbys>,
+    wanted: Notify,
     changes: watch::Sender<u64>,
     renewals: watch::Sender<Renewals>,
     /// Revision of the configuration that the verdicts refer to. `None` until a scheduler has set it.
@@ -117,6 +123,20 @@ struct Entry {
 impl Entry {
     fn new(rule: Rule) -> Self {
         Self { rule, probes: BTreeMap::new(), verdict: None, addresses: BTreeMap::new() }
+    }
+
+    /// Returns the tasks that have a verdict, and whether each is up.
+    fn tasks(&self, id: &EndpointId) -> Vec<(TaskId, bool)> {
+        let subjects = self
+            .addresses
+            .iter()
+            .map(|(at, all)| (Subject::at(id, *at), all))
+            .chain([(id.into(), &self.probes)]);
+        subjects
+            .flat_map(|(subject, all)| {
+                all.iter().map(move |(monitor, it)| ((subject.clone(), monitor.clone()), it.up))
+            })
+            .collect()
     }
 
     /// Applies `change` to the entry, and then combines its probes again.
@@ -178,14 +198,16 @@ impl Board {
                 (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
             })
         });
-        if strengthened.is_some() {
+        if strengthened.is_some() || !self.standbys().withheld.is_empty() {
             self.changes.send_modify(|count| *count += 1);
         }
     }
 
     /// Removes the verdict of a probe that was stopped or reconfigured.
     pub fn forget(&self, subject: impl Into<Subject>, monitor: &MonitorId) {
-        let Subject { endpoint, address } = subject.into();
+        let task = (subject.into(), monitor.clone());
+        self.standbys().passed.remove(&task);
+        let Subject { endpoint, address } = task.0;
         self.with(|endpoints| {
             let entry = endpoints.get_mut(&endpoint)?;
             let Some(address) = address else {
@@ -236,9 +258,11 @@ impl Board {
         is_wanted: impl Fn(&EndpointId, &OwnVerdict) -> bool,
     ) -> BTreeMap<EndpointId, OwnVerdict> {
         self.with(|endpoints| {
+            let withheld = &self.released(endpoints).withheld;
             let verdict = |(id, entry): (&EndpointId, &Entry)| {
                 let verdict = entry.verdict.as_ref().filter(|verdict| is_wanted(id, verdict))?;
-                Some((id.clone(), verdict.clone()))
+                (verdict.up || !withheld.contains_key(&id.into()))
+                    .then(|| (id.clone(), verdict.clone()))
             };
             endpoints.iter().filter_map(verdict).collect()
         })
@@ -252,7 +276,8 @@ impl Board {
                     Some((Subject::at(id, *address), entry.rule.verdict(probes)?))
                 })
             });
-            verdicts.collect()
+            let withheld = &self.released(endpoints).withheld;
+            verdicts.filter(|(subject, it)| it.up || !withheld.contains_key(subject)).collect()
         })
     }
 
@@ -291,6 +316,35 @@ impl Board {
     /// Returns a receiver that is notified whenever a verdict may have changed.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
+    }
+
+    pub(super) fn standbys(&self) -> MutexGuard<'_, Standbys> {
+        self.standbys.lock().ignore_poison()
+    }
+
+    fn released(&self, endpoints: &BTreeMap<EndpointId, Entry>) -> MutexGuard<'_, Standbys> {
+        let mut standbys = self.standbys();
+        standbys.release(|id| endpoints.get(id).map(|entry| entry.tasks(id)).unwrap_or_default());
+        standbys
+    }
+
+    /// Asks for an immediate probe of these endpoints.
+    pub(super) fn want(&self, endpoints: Vec<EndpointId>) {
+        self.standbys().wanted.extend(endpoints);
+        self.wanted.notify_one();
+    }
+
+    pub(super) async fn next_wanted(&self) -> BTreeSet<EndpointId> {
+        self.wanted.notified().await;
+        std::mem::take(&mut self.standbys().wanted)
+    }
+
+    pub(super) fn note_pass(&self, task: TaskId, started: Instant) {
+        let mut standbys = self.standbys();
+        standbys.passed.insert(task, started);
+        if !standbys.withheld.is_empty() {
+            self.changes.send_modify(|count| *count += 1);
+        }
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, Entry>) -> T) -> T {

@@ -36,6 +36,7 @@ mod reporter;
 #[cfg(test)]
 mod reporter_tests;
 mod scheduler;
+mod standbys;
 mod symptoms;
 mod target;
 mod task;

@@ -159,7 +159,7 @@ fn changed_endpoints<'s>(
 }
 
 /// Identifies a probe task by its endpoint or address, and its monitor.
-type TaskId = (Subject, MonitorId);
+pub(super) type TaskId = (Subject, MonitorId);
 
 /// Returns a task for each target, and one for each address that is probed individually.
 fn tasks(state: &State, targets: impl Iterator<Item = Target>) -> BTreeMap<TaskId, Target> {
@@ -241,8 +241,16 @@ impl Scheduler {
                 changed = states.changed() => if changed.is_err() { return },
                 // This cannot fail, because the board outlives the loop.
                 _ = renewals.changed() => {}
+                wanted = board.next_wanted() => self.wake(&wanted),
             }
         }
+    }
+
+    /// Makes the tasks of these endpoints probe at once, by sending them their unchanged targets.
+    fn wake(&self, endpoints: &BTreeSet<EndpointId>) {
+        let tasks =
+            self.running.iter().filter(|((subject, _), _)| endpoints.contains(&subject.endpoint));
+        tasks.for_each(|(_, running)| running.target.send_modify(|_| {}));
     }
 
     /// Stops every probe and discards its verdict and measurements, so that all probes start from scratch.

@@ -16,10 +16,12 @@ use super::jitter::Jitter;
 use super::observation::{Observation, Passed};
 use super::pace::Pace;
 use super::scheduler::Outlets;
+use super::standbys::Suspicion;
 use super::target::Target;
 use super::tls::{TlsSettings, system_bundle};
-use super::verdict::{Surroundings, Verdict};
+use super::verdict::{Phase, Surroundings, Verdict};
 use gslb_clock as clock;
+use gslb_model::{Check, EndpointId};
 
 /// The margin by which a probe may exceed its timeout. A longer delay means that this node was stalled, so the result
 /// is discarded.
@@ -57,6 +59,27 @@ impl Shared {
         Surroundings { can_degrade, has_region_stayed_up }
     }
 
+    /// Starts to probe the standbys of an endpoint that has failed a probe.
+    fn suspect(&self, target: &Target) -> Vec<Suspicion> {
+        let (state, since) = (Arc::clone(&self.state.lock().ignore_poison()), Instant::now());
+        let until = since
+            + Duration::from_millis(target.monitor.verdict_spread_ms())
+            + target.interval() * u32::from(target.monitor.fall);
+        // A heartbeat cannot be requested, so only another heartbeat monitor waits for one.
+        let is_push = |id: &EndpointId| {
+            let all = state.config.monitor_by_endpoint(id).into_iter();
+            all.flat_map(|it| state.config.leaves(it)).any(|it| it.check == Check::Push)
+        };
+        let suspicion = |mut standbys: Vec<Vec<EndpointId>>| {
+            standbys.iter_mut().for_each(|all| {
+                all.retain(|id| target.monitor.check == Check::Push || !is_push(id))
+            });
+            self.outlets.board.want(standbys.concat());
+            Suspicion { since, until, standbys }
+        };
+        state.standbys_of(&target.endpoint).into_iter().map(suspicion).collect()
+    }
+
     /// Updates the verdict with a probe result, and passes the result to the board, the measurements and the watcher.
     /// The result for a single address goes only to the board.
     fn record(
@@ -64,9 +87,15 @@ impl Shared {
         subject: &Subject,
         target: &Target,
         verdict: &mut Verdict,
+        suspicions: &mut Vec<Suspicion>,
         observation: &Observation,
     ) {
         let around = self.surroundings(subject, verdict, observation.ok);
+        if observation.ok {
+            suspicions.clear();
+        } else if verdict.phase() == Phase::Up {
+            *suspicions = self.suspect(target);
+        }
         let changed = verdict.observe(observation, &target.monitor, around, clock::now());
         let Outlets { board, measures, watcher, .. } = &self.outlets;
         let (endpoint, monitor) = (&target.endpoint, &target.monitor.id);
@@ -74,6 +103,9 @@ impl Shared {
             Some(up) => {
                 let (reason, evidence) = (verdict.reason(observation), observation.evidence);
                 let own = OwnVerdict { up, reason, evidence, degraded: verdict.degradation() };
+                if !up && !suspicions.is_empty() {
+                    board.standbys().withheld.insert(subject.clone(), std::mem::take(suspicions));
+                }
                 board.set_verdict(subject.clone(), monitor, own);
             }
             None if !observation.ok && subject.address.is_none() => {
@@ -103,6 +135,7 @@ pub(super) async fn run_probes(
     let mut due = Instant::now() + jitter.within(first);
     // The time of the next probe if there are no extra probes.
     let mut regular = due;
+    let (mut suspicions, mut is_woken) = (Vec::new(), false);
     let (mut hangs, mut has_passed, mut last) = (false, false, None::<Instant>);
     loop {
         tokio::select! {
@@ -111,10 +144,15 @@ pub(super) async fn run_probes(
                 if changed.is_err() {
                     return;
                 }
-                target = targets.borrow_and_update().clone();
-                addresses = shared.addresses(&target);
-                due = due.min(Instant::now() + jitter.shorten(verdict.pause(&target.monitor)));
-                regular = due;
+                let known = std::mem::replace(&mut target, targets.borrow_and_update().clone());
+                let next = if known == target {
+                    last.map_or(due, |last| last + target.recheck())
+                } else {
+                    addresses = shared.addresses(&target);
+                    Instant::now() + jitter.shorten(verdict.pause(&target.monitor))
+                };
+                due = due.min(next);
+                (regular, is_woken) = (due, true);
                 continue;
             }
         }
@@ -138,6 +176,12 @@ pub(super) async fn run_probes(
         }
         let counts = is_conclusive(&observation, has_passed);
         has_passed |= observation.ok;
+        let is_early = since.is_some_and(|since| since < target.interval() / 2);
+        let is_too_soon = is_early && observation.evidence == Evidence::TooSoon;
+        if is_woken && (observation.ok || !counts || is_too_soon) {
+            shared.outlets.board.note_pass((subject.clone(), target.monitor.id.clone()), started);
+            is_woken = false;
+        }
         if !counts {
             if subject.address.is_none() {
                 shared.outlets.measures.record_inconclusive(target.id(), &observation.reason);
@@ -147,13 +191,12 @@ pub(super) async fn run_probes(
         }
         // Ignore a rate limit response (HTTP 429) to a quick recheck. Even a healthy site rejects such a recheck if it
         // limits the rate per address.
-        let is_early = since.is_some_and(|since| since < target.interval() / 2);
-        if is_early && observation.evidence == Evidence::TooSoon {
+        if is_too_soon {
             verdict.respect_rate_limit();
             due = started + jitter.shorten(target.interval());
             continue;
         }
-        shared.record(&subject, &target, &mut verdict, &observation);
+        shared.record(&subject, &target, &mut verdict, &mut suspicions, &observation);
         regular = started + jitter.shorten(verdict.pause(&target.monitor));
         let is_extra = verdict.wants_extra_probe(clock::now());
         due = if is_extra {
@@ -195,6 +238,7 @@ pub(super) async fn await_heartbeats(
     let mut target = targets.borrow_and_update().clone();
     let mut heartbeat = shared.outlets.heartbeats.watch(&target.endpoint);
     let mut verdict = Verdict::new(clock::now());
+    let mut suspicions = Vec::new();
     let first = async {
         match timeout(target.interval(), heartbeat.changed()).await {
             Err(_) if is_known => Some(false),
@@ -212,7 +256,11 @@ pub(super) async fn await_heartbeats(
             Observation::failed(format!("no heartbeat within {interval}"), Duration::ZERO)
         };
         let observation = if target.monitor.invert { observation.inverted() } else { observation };
-        shared.record(&Subject::from(&target.endpoint), &target, &mut verdict, &observation);
+        let subject = Subject::from(&target.endpoint);
+        shared.record(&subject, &target, &mut verdict, &mut suspicions, &observation);
+        if observation.ok {
+            shared.outlets.board.note_pass((subject, target.monitor.id.clone()), Instant::now());
+        }
         let mut since = Instant::now();
         received = loop {
             tokio::select! {

@@ -117,3 +117,59 @@ fn region_that_lost_only_ipv4_awaits_manual_failback() {
     operator.run("failback fra --reason test --wait", &[]);
     wait_for_region(0);
 }
+
+#[test]
+fn pools_of_an_app_switch_together_and_show_their_active_site() {
+    let [public, others, standby] = traffic::servers();
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&traffic::base(traffic::ZONE));
+    let mut file = TrafficFile::default();
+    file.monitor("http", "http").interval("400ms").rise(1).fall(2).cooldown("0ms");
+    for (pool, network, [fra, iad]) in
+        [("web", "192.0.2", [&public, &others]), ("office", "10.0.0", [&others, &standby])]
+    {
+        file.pool(pool).monitor("http");
+        file.endpoint(format!("{pool}-fra"), "fra")
+            .address(format!("{network}.1"))
+            .probe(fra.address());
+        file.endpoint(format!("{pool}-iad"), "iad")
+            .address(format!("{network}.2"))
+            .probe(iad.address());
+    }
+    file.policy("manual");
+    file.filter("failover").strings("order", ["fra", "iad"]).string("resume", "manual");
+    file.name("api.shop.example.", "web").policy("manual");
+    let text = file.finish()
+        + "[[names]]\nname = \"www.shop.example\"\npolicy = \"manual\"\n\
+        pools = [{ pool = \"web\" }, { pool = \"office\", sources = [\"127.0.0.0/8\"] }]\n";
+    let (operator, dir) = (&cluster.operator, tempfile::tempdir().unwrap());
+    let path = dir.path().join("shop.toml");
+    std::fs::write(&path, text).unwrap();
+    operator.run("apply --app shop --wait -f", &[path.to_str().unwrap()]);
+    let gets = |name: &str, address: &str| {
+        cluster.wait_for_answer(&[0], &Query::new(name, "A"), |answer| answer.data() == [address]);
+    };
+
+    standby.answer_with(500);
+    operator.wait_for("health --state down", "office-iad");
+    public.answer_with(500);
+    operator.wait_for("status", "no other region works in every pool");
+    gets("api.shop.example.", "192.0.2.2");
+    gets("www.shop.example.", "10.0.0.1");
+
+    standby.answer_with(200);
+    gets("www.shop.example.", "10.0.0.2");
+    public.answer_with(200);
+    operator.wait_for("status", "fra has recovered and awaits failback");
+    operator.wait_for("status", "(active: iad)");
+    operator.wait_for("names", "api.shop.example. web iad");
+    operator.wait_for("names --json", "\"failure\"");
+    for flag in ["--plan", "--wait"] {
+        let done = operator.run("failback fra --app shop --reason test", &[flag]);
+        assert!(
+            (done.out + &done.err).contains("from iad to fra: api.shop.example, www.shop.example"),
+            "{flag}"
+        );
+    }
+    gets("www.shop.example.", "10.0.0.1");
+}

@@ -20,13 +20,19 @@ fn follows_flapping(lab: &Lab, site: Site) -> bool {
 pub(super) fn during_failure(lab: &Lab, since_ms: u64) -> String {
     let (cell, (interval_s, timeout_s)) = (lab.cell, lab.cell.monitor_s());
     let limit_ms = (interval_s + 3 * timeout_s) * 1_000 + ELECTION_MS;
+    // After all regions have failed, the active one gets time to recover.
+    let waits = cell.event == Event::PowerWhileStandbyRestarts && cell.layout != Layout::TwoOne;
+    let limit_ms = limit_ms + u64::from(waits) * (2 * interval_s + 3 * timeout_s + 1) * 1_000;
     let mut longest_ms = 0;
     for (id, site) in cell.layout.serving_nodes() {
         let Some((_, cluster)) = lab.nodes[&id].running() else { continue };
         let timeline = lab.timelines()[&id].clone();
         let (at_ms, answers) = *timeline.last().unwrap();
         assert_eq!(answers, cell.outcome().answers_at(site), "node {id}");
-        let most = switches(&timeline, |it| it.db).max(switches(&timeline, |it| it.www));
+        // A name with automatic failback may move briefly until the brake engages.
+        let of_www =
+            if cell.event.hits_only_servers() { 0 } else { switches(&timeline, |it| it.www) };
+        let most = switches(&timeline, |it| it.db).max(of_www);
         if !follows_flapping(lab, site) {
             // A report that is lost with a flapping link delays the next one, so the node may use its own verdict
             // briefly. Both sites are healthy, and `db` must not move.
@@ -81,6 +87,13 @@ pub(super) fn after_repair(lab: &Lab, since_ms: u64) {
 
         let state = lab.nodes[&id].running().unwrap().1.state();
         assert_eq!(!state.awaiting_failback.is_empty(), db == Iad, "the committed failback");
+        assert!(
+            state
+                .active_sites
+                .values()
+                .all(|it| it.regions.iter().all(|id| id.as_str() == db.name())),
+            "the active site"
+        );
         let reports_split = state.settled_failovers.values().any(|it| it.overruled.is_some());
         assert_eq!(reports_split, outcome == Outcome::Splits(Fra), "the report of a split");
     }

@@ -81,12 +81,16 @@ async fn record_answers(
     let mut last = None;
     loop {
         let state = cluster.effective_state();
+        assert!(
+            matches!(state.awaiting_failback.len(), 0 | 2),
+            "the pools of app use different sites"
+        );
         let local = subtracted(&state, &own.borrow_and_update(), lab.nodes[&id].wall_ms());
         let published = compile(&without(&state, &local));
         let answers =
             Answers { db: site_of(&published, "\x02db"), www: site_of(&published, "\x03www") };
         if last.replace(answers) != Some(answers) {
-            let own = Vec::from_iter(local.keys().map(ToString::to_string));
+            let own = Vec::from_iter(local.health.keys().map(ToString::to_string));
             lab.journal.log(format_args!(
                 "node {id}: {answers:?} at {}, own verdicts on {own:?}",
                 state.revision()

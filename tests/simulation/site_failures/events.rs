@@ -61,6 +61,20 @@ pub(super) async fn fail(lab: &Lab) -> u64 {
             sleep_ms(40_000).await;
             lab.set_faults(LINK.into_iter().chain([Fault::Server(Fra)]));
         }
+        Event::BrokenCheck => lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]),
+        Event::Promotion => {
+            lab.set_faults([Fault::Server(Fra)]);
+            lab.until("the failover", || !lab.cluster_at(Iad).state().awaiting_failback.is_empty())
+                .await;
+            // The probes of the standby must not delay the failover by more than one `recheck`.
+            assert!(
+                lab.journal.ms() - start_ms <= (lab.cell.monitor_s().0 + 3) * 1_000,
+                "the failover is late"
+            );
+            lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]);
+            lab.until("the brake", || !lab.cluster_at(Iad).state().held.is_empty()).await;
+            lab.set_faults([Fault::Server(Fra)]);
+        }
         Event::Uplink => lab.set_faults([Fault::Uplink(Fra)]),
         Event::ActiveIsolated => isolate(lab, Fra),
         Event::StandbyIsolated => isolate(lab, Iad),

@@ -145,7 +145,17 @@ fn config(cell: Cell) -> Config {
         interval = "{interval}s"
         timeout = "{timeout}s"
         cooldown = "5s"
-        hold = "20s""#
+        hold = "20s"
+        [[pools]]
+        id = "office"
+        endpoints = [
+            {{ id = "office-fra", region = "fra", address = "10.0.0.1" }},
+            {{ id = "office-iad", region = "iad", address = "10.0.0.2" }},
+        ]
+        [[names]]
+        name = "app.shop.example"
+        pools = [{{ pool = "db" }}, {{ pool = "office", sources = ["10.0.0.0/8"] }}]
+        policy = "db""#
     );
     let names = [("db", "manual", 80), ("www", "auto", 81)].map(|(name, resume, host)| {
         format!(

@@ -75,9 +75,17 @@ pub(super) enum Event {
     /// Only clients and references can reach the site.
     ActiveIsolated,
     StandbyIsolated,
+    /// The check fails at both sites.
+    BrokenCheck,
+    /// The standby's server fails for some seconds right after it has taken over.
+    Promotion,
 }
 
 impl Event {
+    pub(super) const fn hits_only_servers(self) -> bool {
+        matches!(self, Self::BrokenCheck | Self::Promotion)
+    }
+
     pub(super) const fn cuts_one_link(self) -> bool {
         matches!(self, Self::Link | Self::OneWayLoss | Self::FlappingLink | Self::LinkThenServer)
     }
@@ -137,6 +145,7 @@ impl Cell {
                     Event::PowerAndTakeover
                 }
         });
+        cells.retain(|cell| !cell.event.hits_only_servers() || cell.leader == Fra);
         cells
     }
 
@@ -148,7 +157,9 @@ impl Cell {
                 Link | OneWayLoss | FlappingLink | ActiveIsolated | StandbyIsolated,
                 Layout::TwoOne,
             ) => Outcome::Splits(Fra),
-            (Link | OneWayLoss | FlappingLink | Event::StandbyPower, _) => Outcome::Stays,
+            (Link | OneWayLoss | FlappingLink | Event::StandbyPower | Event::BrokenCheck, _) => {
+                Outcome::Stays
+            }
             (ActiveIsolated, _) => Outcome::Splits(Iad),
             (StandbyIsolated, _) => Outcome::ManualStays,
             _ => Outcome::FailsOver,
@@ -158,7 +169,7 @@ impl Cell {
     pub(super) const fn site_without_quorum(self) -> Option<Site> {
         match (self.event, self.layout) {
             (Event::OneWayLoss, _) if matches!(self.leader, Fra) => None,
-            (Event::Uplink, _) => None,
+            (Event::Uplink | Event::BrokenCheck | Event::Promotion, _) => None,
             (Event::StandbyIsolated, _) | (_, Layout::TwoOne) => Some(Iad),
             (Event::ActiveIsolated, _) => Some(Fra),
             _ => None,

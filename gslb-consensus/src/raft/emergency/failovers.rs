@@ -95,7 +95,10 @@ impl Memory {
             .iter()
             .filter(|it| !it.1)
             .filter_map(|it| state.config.endpoint(&it.0.endpoint));
-        down.any(|(pool, endpoint)| pool.id == key.0 && endpoint.region == key.1)
+        let linked = state.linked_pools(&key.0).pools;
+        down.any(|(pool, endpoint)| {
+            endpoint.region == key.1 && linked.iter().any(|it| it.id == pool.id)
+        })
     }
 
     pub(super) fn all(&self) -> Vec<LocalFailover> {
@@ -306,12 +309,12 @@ impl Exchange<'_> {
         });
         let peers = peers.map(|(id, (_, report))| (*id, report.serving_since_ms));
         let own = (self.core.identity.node_id, self.core.failovers().serving_since_ms);
-        let region = state
-            .config
-            .pools
-            .get(&failover.key.0)
-            .map(|pool| state.region_in(pool, &failover.key.1));
-        region.is_some_and(|region| region.healthy > 0)
+        let pools = state.linked_pools(&failover.key.0).pools;
+        let regions = pools
+            .iter()
+            .map(|pool| state.region_in(pool, &failover.key.1))
+            .filter(|it| it.declared > 0);
+        regions.map(|it| it.healthy).min() > Some(0)
             && peers.chain([own]).any(|(id, since_ms)| {
                 state.site_of(id) != state.site_of(origin)
                     && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)

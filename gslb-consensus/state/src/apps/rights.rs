@@ -15,7 +15,10 @@ impl State {
             |pool: &Option<PoolId>, region: &RegionId| Some((pool.clone()?, region.clone()));
         let pools = match command {
             Command::StartDrill(start) => in_pool(&start.pool, &start.region).map(|it| vec![it]),
-            Command::Resume(resume) => in_pool(&resume.pool, &resume.region).map(|it| vec![it]),
+            Command::Resume(resume) => resume
+                .pools(self)
+                .filter(|all| !all.is_empty())
+                .map(|all| all.into_iter().map(|id| (id, resume.region.clone())).collect()),
             Command::OverrideAddresses(_) if self.has(Feature::Apps) => {
                 return self.scope_of_targets(&command.override_targets(self));
             }

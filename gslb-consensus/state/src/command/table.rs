@@ -267,6 +267,7 @@ impl Command {
         let of_kind = Generation::of_kind(self.kind());
         match self {
             Self::PutConfig(put) => of_kind.max(required_generation(&put.config)),
+            Self::Resume(resume) if resume.app.is_some() => Feature::ActiveSites.generation(),
             _ if self.write(&mut Vec::new()).is_err() => {
                 of_kind.max(Feature::ExtensibleFormats.generation())
             }

@@ -288,7 +288,7 @@ impl State {
     /// change therefore neither restarts a region's ramp nor changes which regions await a failback.
     pub(super) fn reconcile_as_of(&mut self, pools: &[Arc<Pool>], since_ms: u64, now_ms: u64) {
         let cluster_ms = std::mem::replace(&mut self.time_ms, since_ms);
-        pools.iter().for_each(|pool| self.reconcile_pool(pool));
+        self.reconcile_each(&Vec::from_iter(pools));
         self.time_ms = now_ms;
         self.advance_slow_starts();
         self.time_ms = cluster_ms;

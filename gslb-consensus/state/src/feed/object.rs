@@ -18,8 +18,8 @@ use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
 use crate::takeover::Takeovers;
 use crate::{
-    Drill, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget, SlowStart, State,
-    Structure, Traffic,
+    ActiveSite, Drill, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget, SlowStart,
+    State, Structure, Traffic,
 };
 use gslb_model::host_name::HostName;
 use gslb_model::latency::Measured;
@@ -115,6 +115,8 @@ pub enum Object {
     KeptAddresses(EndpointId, KeptAddresses),
     /// A failure that a mass-failure brake holds back. Requires feed version 8.
     Held(EndpointId, HeldFailure),
+    /// Requires feed version 8.
+    ActiveSite(PoolId, ActiveSite),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -158,6 +160,7 @@ pub enum Key {
     OwnHost(DnsName),
     KeptAddresses(EndpointId),
     Held(EndpointId),
+    ActiveSite(PoolId),
 }
 
 impl Object {
@@ -185,6 +188,7 @@ impl Object {
             Self::SlowStart(pool, region, _) => Key::SlowStart(pool.clone(), region.clone()),
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
+            Self::ActiveSite(id, _) => Key::ActiveSite(id.clone()),
             Self::Held(id, _) => Key::Held(id.clone()),
             Self::Settling(id, _) => Key::Settling(id.clone()),
             Self::Offline(id) => Key::Offline(id.clone()),
@@ -283,6 +287,9 @@ impl Object {
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
+            Key::ActiveSite(id) => {
+                Some(Self::ActiveSite(id.clone(), state.active_sites.get(id)?.clone()))
+            }
             Key::Held(id) => Some(Self::Held(id.clone(), *state.held.get(id)?)),
             Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
@@ -367,6 +374,7 @@ impl Object {
             }
             Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
+            Self::ActiveSite(id, site) => put(&mut state.active_sites, id, site),
             Self::Held(id, failure) => put(&mut state.held, id, failure),
             Self::Settling(id, ends_ms) => put(&mut state.settling, id, ends_ms),
             Self::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).insert(id)),
@@ -437,6 +445,7 @@ impl Object {
             Key::OldSettings => state.legacy = Arc::default(),
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
+            Key::ActiveSite(id) => remove(&mut state.active_sites, id),
             Key::Held(id) => remove(&mut state.held, id),
             Key::Settling(id) => remove(&mut state.settling, id),
             Key::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).remove(id)),
@@ -525,7 +534,14 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         brakes: _,
         // `stored_held` returns this field once observers can read it.
         held: _,
+        active_sites,
     } = new.traffic();
+    diff_arc_maps(
+        &old.active_sites,
+        active_sites,
+        |id, it| Object::ActiveSite(id.clone(), it.clone()),
+        emit,
+    );
     diff_arc_maps(
         &old.stored_held(),
         &new.stored_held(),

@@ -88,6 +88,9 @@ impl State {
     /// Drops the records that this state's generation lacks, and that a restored cluster does not need.
     fn drop_bookkeeping(&mut self) {
         Arc::make_mut(&mut self.inverses).retain_known_in(self.generation);
+        if !self.has(Feature::ActiveSites) {
+            self.active_sites = Arc::default();
+        }
         if !self.has(Feature::SiteVotes) {
             self.mark_votes(|_| Some(false));
             self.settled_failovers = Arc::default();

@@ -2,7 +2,7 @@
 
 use super::Brake;
 use crate::command::change::{Change, Sender, describe_both};
-use crate::{Generation, Reply, State};
+use crate::{Generation, Reply, State, SwitchCause};
 use gslb_model::{Pool, PoolId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -43,7 +43,9 @@ impl Change for AcceptBrake {
         }
         if pool.monitor.is_some() {
             state.accept_votes(pool);
+            state.update_held(pool);
             state.update_failback(pool);
+            state.update_active_sites([id], SwitchCause::Failure);
             state.update_slow_starts(pool);
         }
         Ok(None)

@@ -26,7 +26,7 @@
 //! sites confirm it. In a cluster with one site, all nodes that probe the endpoint must confirm it. An endpoint with
 //! `monitor = false` counts as a fallback.
 
-use crate::{Feature, State};
+use crate::{Feature, State, SwitchCause};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -128,13 +128,17 @@ impl State {
             return true;
         }
         let known = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
+        let ends_ms = known.unwrap_or(self.time_ms.saturating_add(self.recovery_ms(pool)));
+        self.set_brake_release(&pool.id, Some(ends_ms));
+        ends_ms <= self.time_ms
+    }
+
+    /// Returns the time within which endpoints with a common failure recover, in ms.
+    pub(crate) fn recovery_ms(&self, pool: &Pool) -> u64 {
         // Allow one more probe interval, because an endpoint in its cooldown (the minimum down time) is probed only at
         // the normal interval.
         let interval_ms = self.config.monitors_in(pool).map(|monitor| monitor.interval_ms).max();
-        let takes_ms = self.window_ms(pool).saturating_add(interval_ms.unwrap_or_default());
-        let ends_ms = known.unwrap_or(self.time_ms.saturating_add(takes_ms));
-        self.set_brake_release(&pool.id, Some(ends_ms));
-        ends_ms <= self.time_ms
+        self.window_ms(pool).saturating_add(interval_ms.unwrap_or_default())
     }
 
     fn set_brake_release(&mut self, pool: &PoolId, ends_ms: Option<u64>) {
@@ -159,6 +163,7 @@ impl State {
         for pool in due.iter().filter_map(|id| config.pools.get(id)) {
             self.recompute_pool_health(pool, Vec::new());
         }
+        self.update_active_sites(&due, SwitchCause::Failure);
     }
 
     /// Returns the length of the time window in which failures count as simultaneous, in ms.
@@ -187,7 +192,9 @@ impl State {
         changes.extend(restored);
         Arc::make_mut(&mut self.brakes).pools.insert(pool.id.clone(), brake);
         self.forget_outages(&pool.id);
-        self.cancel_failovers_since(&pool.id, since_ms);
+        if !self.has(Feature::ActiveSites) {
+            self.cancel_failovers_since(&pool.id, since_ms);
+        }
         changes
     }
 

@@ -11,14 +11,18 @@
 //! Every node computes the same assignment from the replicated state. When a node goes silent, only its endpoints are
 //! reassigned. A node that starts or resumes reporting takes over a fair share.
 
-use crate::State;
+use crate::{Feature, State};
 use gslb_model::{EndpointId, Monitor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The nodes that can probe, each with its site. Nodes that report no site share one unnamed site.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ProbingNodes(BTreeMap<u64, String>);
+pub struct ProbingNodes {
+    sites: BTreeMap<u64, String>,
+    /// The endpoints under manual failback. They are assigned by monitor, so that a node also probes the standbys.
+    together: BTreeSet<EndpointId>,
+}
 
 impl ProbingNodes {
     /// Returns the members that are reporting. A newly added member may not be running yet.
@@ -34,18 +38,34 @@ impl ProbingNodes {
         };
         let site = |id: &u64| state.sites.get(id).cloned().unwrap_or_default();
         let members = state.serving_members().map(|(id, _)| id);
-        Self(members.filter(reports).map(|id| (id, site(&id))).collect())
+        let is_limited = state.has(Feature::ActiveSites)
+            && state.config.monitors.values().any(|it| it.vantages.is_some());
+        let pools = state
+            .config
+            .pools
+            .values()
+            .take_while(|_| is_limited)
+            .filter(|it| state.has_manual_failback(&it.id));
+        let behind = pools.flat_map(|pool| {
+            pool.regions().into_iter().flat_map(|id| state.endpoints_behind(pool, id))
+        });
+        Self {
+            sites: members.filter(reports).map(|id| (id, site(&id))).collect(),
+            together: behind.map(|(_, it)| it.id.clone()).collect(),
+        }
     }
 
     /// Returns the nodes assigned to an endpoint, or `None` if all nodes probe it.
     pub fn assigned(&self, endpoint: &EndpointId, monitor: &Monitor) -> Option<BTreeSet<u64>> {
         let wanted = usize::from(monitor.vantages?);
-        if wanted >= self.0.len() {
+        if wanted >= self.sites.len() {
             return None;
         }
         let mut by_site: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
-        for (node, site) in &self.0 {
-            by_site.entry(site).or_default().push((score(endpoint, *node), *node));
+        let key =
+            if self.together.contains(endpoint) { monitor.id.as_str() } else { endpoint.as_str() };
+        for (node, site) in &self.sites {
+            by_site.entry(site).or_default().push((score(key, *node), *node));
         }
         let mut ranked: Vec<(usize, std::cmp::Reverse<u64>, u64)> = Vec::new();
         for nodes in by_site.values_mut() {
@@ -62,10 +82,10 @@ impl ProbingNodes {
     }
 }
 
-/// Returns the rendezvous hash of an endpoint and a node, which is the same on every node.
-fn score(endpoint: &EndpointId, node: u64) -> u64 {
-    // Hash the endpoint ID with FNV-1a, then mix that hash and the node ID with the finalizer of SplitMix64.
-    let name = endpoint.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
+/// Returns the rendezvous hash of a key and a node, which is the same on every node.
+fn score(key: &str, node: u64) -> u64 {
+    // Hash the key with FNV-1a, then mix that hash and the node ID with the finalizer of SplitMix64.
+    let name = key.bytes().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
     mixed(name ^ mixed(node.wrapping_add(0x9e37_79b9_7f4a_7c15)))
@@ -125,7 +145,10 @@ mod tests {
     }
 
     fn probing_nodes(sites: &[(u64, &str)]) -> ProbingNodes {
-        ProbingNodes(sites.iter().map(|(node, site)| (*node, (*site).to_owned())).collect())
+        ProbingNodes {
+            sites: sites.iter().map(|(node, site)| (*node, (*site).to_owned())).collect(),
+            together: BTreeSet::new(),
+        }
     }
 
     fn endpoint(number: usize) -> EndpointId {

@@ -3,7 +3,7 @@
 use super::degraded::{Degradation, Degraded};
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
-use crate::{Feature, HealthTransition, State};
+use crate::{Feature, HealthTransition, State, SwitchCause};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
@@ -202,9 +202,11 @@ impl State {
                 by_pool.entry(&pool.id).or_insert_with(|| (pool, Vec::new())).1.push(id.clone());
             }
         }
+        let pools = Vec::from_iter(by_pool.keys().copied());
         for (pool, endpoints) in by_pool.into_values() {
             self.recompute_pool_health(pool, endpoints);
         }
+        self.update_active_sites(pools, SwitchCause::Failure);
         self.record_held_transitions(touched);
         self.recompute_addresses(touched);
     }

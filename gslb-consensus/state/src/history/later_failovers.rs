@@ -3,7 +3,7 @@
 //! The regions that await failback are stored by pool and region. The restored configuration can have other IDs or
 //! another failover order, under which these entries would let clients return to a site with stale data.
 
-use crate::{Feature, State};
+use crate::{Feature, State, SwitchCause};
 use gslb_model::{Endpoint, Failover, Pool, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,17 +11,19 @@ use std::sync::Arc;
 impl State {
     /// Returns whether a pool of a name has failed over or back since `since_ms`.
     pub fn has_switched_since(&self, name: &SteeredName, since_ms: u64) -> bool {
+        let site = self.active_sites.get(&name.pool).filter(|site| site.since_ms >= since_ms);
         let mut keys = self.config.pools_of(name).flat_map(|pool| keys(pool));
-        keys.any(|key| {
-            let settled_ms = self.settled_failovers.get(&key).map(|settled| settled.at_ms);
-            self.awaiting_failback.get(&key).copied().max(settled_ms) >= Some(since_ms)
-        })
+        site.is_some_and(|site| site.cause == SwitchCause::Failure)
+            || keys.any(|key| {
+                let settled_ms = self.settled_failovers.get(&key).map(|settled| settled.at_ms);
+                self.awaiting_failback.get(&key).copied().max(settled_ms) >= Some(since_ms)
+            })
     }
 
     /// Makes regions await failback, so that the names that failed over since `since_ms` keep the active regions that
     /// they have in `before`.
     pub(crate) fn keep_failovers_since(&mut self, before: &Self, since_ms: u64) {
-        if !self.has(Feature::KeptFailovers) || before.awaiting_failback.is_empty() {
+        if !self.has(Feature::KeptFailovers) || before.active_sites.is_empty() {
             return;
         }
         let (mut waiting, mut in_use) = (BTreeMap::new(), BTreeSet::new());
@@ -34,8 +36,14 @@ impl State {
                 let active = counterparts(old_pool, pool, |region| active.contains(&region));
                 let key = |region: &RegionId| (pool.id.clone(), region.clone());
                 in_use.extend(active.iter().copied().map(key));
-                let last_ms =
-                    keys(old_pool).filter_map(|key| before.awaiting_failback.get(&key)).max();
+                let failed = before
+                    .active_sites
+                    .get(&old_pool.id)
+                    .filter(|it| it.cause == SwitchCause::Failure);
+                let last_ms = keys(old_pool)
+                    .filter_map(|key| before.awaiting_failback.get(&key))
+                    .chain(failed.map(|it| &it.since_ms))
+                    .max();
                 if let Some(at_ms) =
                     last_ms.filter(|at_ms| **at_ms >= since_ms && !active.is_empty())
                 {

@@ -172,7 +172,7 @@ impl State {
         failed.map(|(_, endpoint)| endpoint.id.clone()).collect()
     }
 
-    fn has_nested_names(&self) -> bool {
+    pub(crate) fn has_nested_names(&self) -> bool {
         self.own_hosts.values().any(|found| matches!(found, HostName::Steered(_)))
     }
 
@@ -256,12 +256,11 @@ impl State {
         if !self.has_nested_names() {
             return;
         }
-        for pool in Arc::clone(&self.config).pools.values() {
-            if (pool.slow_start_ms > 0 || self.has_manual_failback(&pool.id))
+        let config = Arc::clone(&self.config);
+        let outer = config.pools.values().filter(|pool| {
+            (pool.slow_start_ms > 0 || self.has_manual_failback(&pool.id))
                 && pool.endpoints.iter().any(|endpoint| self.steered_target(endpoint).is_some())
-            {
-                self.reconcile_pool(pool);
-            }
-        }
+        });
+        self.reconcile_each(&Vec::from_iter(outer));
     }
 }

@@ -75,6 +75,7 @@ impl State {
         healthy.drills = Arc::default();
         healthy.load_shedding = Arc::default();
         healthy.awaiting_failback = Arc::default();
+        healthy.active_sites = Arc::default();
         healthy.slow_starts = Arc::default();
         healthy.server_shares = Arc::default();
         healthy

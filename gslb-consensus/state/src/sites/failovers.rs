@@ -1,7 +1,7 @@
 //! Failovers with manual failback that a node has made without a quorum.
 
 use crate::command::change::{Change, Scope, Sender};
-use crate::{AwaitingFailback, Feature, Generation, Reply, State, Subject};
+use crate::{AwaitingFailback, Feature, Generation, Reply, State, Subject, SwitchCause};
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,6 +71,7 @@ impl Change for RecordFailovers {
             }
             state.settle_failovers(&failover.key, failover.at_ms.max(state.time_ms), overruled);
         }
+        state.update_active_sites(self.kept.iter().map(|it| &it.key.0), SwitchCause::Failure);
         state.reconcile_pools(&Scope::Cluster);
         Ok(None)
     }
@@ -99,7 +100,8 @@ impl State {
     /// Returns the regions that must await failback, given that this state includes the node's `own` verdicts. A drained
     /// region counts too, because a failure that coincides with the loss of the quorum is not planned.
     pub fn awaiting_with(&self, own: &BTreeMap<Subject, bool>) -> Arc<AwaitingFailback> {
-        let mut after = self.clone();
+        // Cluster time stands still without a quorum, so nothing may wait for a recovery.
+        let mut after = Self { active_sites: Arc::default(), ..self.clone() };
         let judged = BTreeSet::from_iter(own.keys().map(|subject| &subject.endpoint));
         for pool in self.config.pools.values().filter(|pool| self.has_manual_failback(&pool.id)) {
             let verdicts = pool
@@ -108,7 +110,9 @@ impl State {
                 .filter_map(|it| Some((&it.region, *own.get(&Subject::from(&it.id))?)));
             let dead = verdicts.filter(|(region, up)| !up && !self.can_be_active(pool, region));
             if pool.endpoints.iter().any(|it| judged.contains(&it.id)) {
-                after.update_failback_with(pool, &dead.map(|(region, _)| region).collect());
+                let dead = dead.map(|(region, _)| region).collect();
+                after.update_failback_with(pool, &dead);
+                after.update_active_site(&pool.id, &dead, SwitchCause::Failure);
             }
         }
         after.awaiting_failback

@@ -17,6 +17,7 @@ impl State {
         let regions = self.regions_in(pool);
         pool.endpoints.iter().partition(|endpoint| {
             self.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                && !self.is_held_back(&pool.id, &endpoint.region)
                 && regions
                     .get(&endpoint.region)
                     .is_some_and(|it| it.is_up() && it.weight > 0 && !it.awaits_failback)

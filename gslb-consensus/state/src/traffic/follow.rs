@@ -6,7 +6,7 @@
 //! ```
 
 use crate::command::change::Scope;
-use crate::{Command, Feature, State};
+use crate::{Command, Feature, State, SwitchCause};
 use gslb_model::Pool;
 use std::sync::Arc;
 
@@ -31,22 +31,24 @@ impl State {
             if !self.has(Feature::ScopedReconciliation) { &Scope::Cluster } else { touched };
         let config = Arc::clone(&self.config);
         self.prune_slow_starts();
-        for pool in touched.pools(&config) {
-            self.reconcile_pool(pool);
-        }
+        self.reconcile_each(&touched.pools(&config));
     }
 
-    /// Updates the derived state of one pool.
-    pub(crate) fn reconcile_pool(&mut self, pool: &Pool) {
-        self.release_needed(pool);
-        self.update_failback_by_policies(pool);
-        self.update_slow_starts(pool);
+    pub(crate) fn reconcile_each(&mut self, pools: &[&Arc<Pool>]) {
+        for pool in pools {
+            self.release_needed(pool);
+            self.update_failback_by_policies(pool);
+            self.update_slow_starts(pool);
+        }
+        self.update_active_sites(pools.iter().map(|pool| &pool.id), SwitchCause::Configuration);
     }
 
     /// Returns whether the derived state is fully up to date, which must be true after every command.
     pub fn is_up_to_date(&self) -> bool {
         let mut all = self.clone();
         all.reconcile_pools(&Scope::Cluster);
-        all.awaiting_failback == self.awaiting_failback && all.slow_starts == self.slow_starts
+        all.awaiting_failback == self.awaiting_failback
+            && all.active_sites == self.active_sites
+            && all.slow_starts == self.slow_starts
     }
 }

@@ -9,8 +9,10 @@
 //! A region fails over only to regions that come later in the policy's order. A standby that fails briefly while the
 //! first choice is serving has not failed over, and stays available. A waiting region serves temporarily if an operator
 //! or a drill takes out all other regions. It waits again once one of them returns.
+//!
+//! From format generation 17 on, `active_site` decides which regions wait, instead of `update_failback_by_order`.
 
-use crate::{EndpointState, Feature, State};
+use crate::{EndpointState, Feature, State, SwitchCause};
 use gslb_model::{Config, Endpoint, EndpointId, Failover, Pool, PoolId, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,8 +40,11 @@ impl State {
     /// Returns whether an operator may fail back to a region. Its IPv4 addresses must not all be failing, even if no
     /// other region has a healthy one.
     pub fn has_recovered(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.can_be_active(pool, region)
-            && self.best_ipv4_state(pool, region) != Some(EndpointState::Sick)
+        self.can_be_active(pool, region) && !self.has_lost_ipv4(pool, region)
+    }
+
+    pub(super) fn has_lost_ipv4(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.best_ipv4_state(pool, region) == Some(EndpointState::Sick)
     }
 
     /// Returns whether an operator or a drill has taken out endpoints of a region, and its other endpoints are up.
@@ -85,15 +90,17 @@ impl State {
         }
         let config = Arc::clone(&self.config);
         let pools = endpoints.iter().filter_map(|id| config.endpoint(id));
-        for pool in BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool))).values() {
-            self.update_failback_by_policies(pool);
-        }
+        let pools = BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool)));
+        pools.values().for_each(|pool| self.update_failback_by_policies(pool));
+        self.update_active_sites(pools.into_keys(), SwitchCause::Failure);
     }
 
     /// Updates a pool's failback state after a health change. A region that is down is marked as awaiting failback if
     /// another region is up to take its traffic.
     pub(crate) fn update_failback(&mut self, pool: &Pool) {
-        if self.has_manual_failback(&pool.id) {
+        if self.has_manual_failback(&pool.id)
+            || (!self.active_sites.is_empty() && self.has_nested_names())
+        {
             self.update_failed_while_out(pool);
         }
         self.update_failback_by_policies(pool);
@@ -117,6 +124,9 @@ impl State {
 
     /// Like `update_failback_by_policies`, but the regions in `dead` count as failed even while they are drained.
     pub(crate) fn update_failback_with(&mut self, pool: &Pool, dead: &BTreeSet<&RegionId>) {
+        if self.has(Feature::ActiveSites) {
+            return;
+        }
         let config = Arc::clone(&self.config);
         for failover in manual_failovers(&config, &pool.id) {
             self.update_failback_by_order(pool, failover, dead);
@@ -131,6 +141,7 @@ impl State {
             let is_spared = match health {
                 Some(health) if !health.up && health.since_ms == now_ms => {
                     self.endpoint_state(pool, endpoint).0 > EndpointState::Sick
+                        || (self.has(Feature::ActiveSites) && self.follows_drain(pool, endpoint))
                 }
                 Some(health) if !health.up => continue,
                 _ => false,
@@ -153,7 +164,8 @@ impl State {
         failover: &Failover,
         dead: &BTreeSet<&RegionId>,
     ) {
-        let (tiers, named) = (tiers_in(pool, failover), BTreeSet::from_iter(failover.regions()));
+        let (tiers, named) =
+            (tiers_of(&pool.regions(), failover), BTreeSet::from_iter(failover.regions()));
 
         let serving = self.first_up(pool, &tiers, |region| !self.awaits_failback(&pool.id, region));
         // If all regions that are up await failback, the first of them in the failover order must take the traffic.
@@ -178,17 +190,6 @@ impl State {
                 waiting.remove(&key);
             }
         }
-    }
-
-    /// Returns the regions of the first tier that await no failback. Drains are ignored, because they end.
-    pub(crate) fn active_regions<'p>(
-        &self,
-        pool: &'p Pool,
-        failover: &Failover,
-    ) -> Vec<&'p RegionId> {
-        let mut tiers = tiers_in(pool, failover);
-        tiers.iter_mut().for_each(|tier| tier.retain(|id| !self.awaits_failback(&pool.id, id)));
-        tiers.into_iter().find(|tier| !tier.is_empty()).unwrap_or_default()
     }
 
     /// Returns the index of the first failover tier that has an eligible region that is up. Regions of weight 0 count
@@ -222,7 +223,7 @@ impl State {
     /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. An endpoint
     /// that failed while it was drained, for example during a restart, does not count as failed. This holds even if the
     /// drain ends before the endpoint recovers. If the nodes of its site have failed too, the failure was not planned.
-    fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
+    pub(super) fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         // If a region's IPv4 addresses are all out, its clients have already moved, so IPv6 failures do not count.
         let is_ipv4_out = self.is_ipv4_out(pool, region);
@@ -259,15 +260,18 @@ impl State {
             Arc::make_mut(&mut self.awaiting_failback)
                 .retain(|(pool, region), _| waits(pool, region));
         }
+        Arc::make_mut(&mut self.active_sites).retain(|pool, _| before.has_manual_failback(pool));
         if !self.failed_while_out.is_empty() {
             Arc::make_mut(&mut self.failed_while_out).retain(|id| config.endpoint(id).is_some());
         }
     }
 }
 
-/// Returns the regions of a pool by failover tier. Regions that the policy does not list come last.
-fn tiers_in<'p>(pool: &'p Pool, failover: &Failover) -> Vec<Vec<&'p RegionId>> {
-    let here = pool.regions();
+/// Groups regions by failover tier. Regions that the policy does not list come last.
+pub(super) fn tiers_of<'p>(
+    here: &BTreeSet<&'p RegionId>,
+    failover: &Failover,
+) -> Vec<Vec<&'p RegionId>> {
     let select =
         |is_in: &dyn Fn(&RegionId) -> bool| here.iter().copied().filter(|id| is_in(id)).collect();
     let listed = failover.tiers.iter().map(|tier| select(&|id| tier.regions.contains(id)));
@@ -280,7 +284,7 @@ fn waiting_regions<'c>(config: &'c Config, pool: &PoolId) -> BTreeSet<&'c Region
 }
 
 /// Returns the failover filters with manual failback among the policies used with the pool.
-fn manual_failovers<'c>(
+pub(super) fn manual_failovers<'c>(
     config: &'c Config,
     pool: &PoolId,
 ) -> impl Iterator<Item = &'c Failover> + use<'c> {

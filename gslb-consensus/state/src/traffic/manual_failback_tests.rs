@@ -11,7 +11,7 @@ use crate::{Command, Generation, OverrideKind, Proposal, RefusalCode, Reply, Rep
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
-fn traffic_file() -> String {
+pub(super) fn traffic_file() -> String {
     let mut file = TrafficFile::default();
     file.zone("g.example").records(
         "@ 60 SOA ns1 hostmaster 10 3600 600 86400 60\n\
@@ -48,7 +48,7 @@ fn all_up() -> Bench {
 
 impl Bench {
     /// Sends the given verdicts in one report from the only node.
-    fn votes(&mut self, votes: &[(&str, bool)]) {
+    pub(super) fn votes(&mut self, votes: &[(&str, bool)]) {
         let changes = votes.iter().map(|(id, up)| (id.parse().unwrap(), *up, String::new()));
         let (changes, seq) = (changes.collect(), self.state.index + 1);
         self.done(Command::ReportHealth(Report { node: 1, incarnation: 1, seq, changes }));
@@ -60,14 +60,14 @@ impl Bench {
         left.map(|((_, region), at)| (region.as_str(), *at)).collect()
     }
 
-    fn waiting(&self) -> Vec<&str> {
+    pub(super) fn waiting(&self) -> Vec<&str> {
         self.waiting_since().into_iter().map(|(region, _)| region).collect()
     }
 }
 
-fn resume(region: &str, pool: Option<&str>) -> Command {
+pub(super) fn resume(region: &str, pool: Option<&str>) -> Command {
     let (region, pool) = (region.parse().unwrap(), pool.map(|pool| pool.parse().unwrap()));
-    Command::Resume(Resume { region, pool, reason: "INC-1".to_owned() })
+    Command::Resume(Resume { app: None, region, pool, reason: "INC-1".to_owned() })
 }
 
 #[test]
@@ -124,8 +124,11 @@ fn no_failover_without_an_alternative() {
     let mut bench = all_up();
     bench.votes(&[("f1", false), ("i1", false), ("s1", false)]);
     assert!(bench.waiting().is_empty());
-    // Region `iad` recovers first and takes the traffic, so the preferred region `fra` now awaits failback.
+    // Region `iad` recovers first, and takes the traffic once `fra` has had its time to recover.
     bench.votes(&[("i1", true)]);
+    bench.pass(25_000);
+    assert!(bench.waiting().is_empty());
+    bench.pass(5_000);
     assert_eq!(bench.waiting(), ["fra"]);
 }
 
@@ -336,7 +339,7 @@ fn config_change_drops_obsolete_failback_entries() {
 #[test]
 fn the_bytes_of_the_command_are_golden() {
     let pool = Some("web".parse().unwrap());
-    let resume = Resume { region: "fra".parse().unwrap(), pool, reason: "x".to_owned() };
+    let resume = Resume { app: None, region: "fra".parse().unwrap(), pool, reason: "x".to_owned() };
     let command = Command::Resume(resume);
     assert_eq!(command.generation(), Generation::SECOND);
     golden(command, 90, b"\x03fra\x01\x03web\x01x");

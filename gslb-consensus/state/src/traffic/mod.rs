@@ -1,7 +1,9 @@
 //! Traffic controls for regions (weights, shifts, overrides, manual failback, slow start and load shedding), and the effective
 //! endpoint state that results from them.
 
+mod active_site;
 pub(crate) mod endpoint_state;
+mod linked_pools;
 pub(crate) mod load_shedding;
 pub(crate) mod manual_failback;
 pub(crate) mod overrides;
@@ -24,6 +26,8 @@ mod stack;
 mod weight_expiry;
 
 #[cfg(test)]
+mod active_site_tests;
+#[cfg(test)]
 mod manual_failback_tests;
 #[cfg(test)]
 mod shift_tests;
@@ -34,10 +38,12 @@ mod slow_start_tests;
 #[cfg(test)]
 mod weight_expiry_tests;
 
+pub use active_site::{ActiveSite, Outage, SwitchCause};
 pub use by_address::{AddressAction, AddressMatch, AddressRange, OverrideAddresses, SavedOverride};
 pub use by_app::OverrideApp;
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};
+pub use linked_pools::LinkedPools;
 pub use manual_failback::AwaitingFailback;
 pub use overrides::{Override, OverrideKind, OverrideTarget};
 pub use reductions::Cause;

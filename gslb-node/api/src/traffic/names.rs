@@ -100,6 +100,9 @@ pub struct NameLine {
     /// The regions of the pool that no client gets, for example because they are down.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unused_regions: Vec<String>,
+    /// The active site. Absent unless the name has manual failback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub active: Option<ActiveLine>,
     #[serde(flatten)]
     pub status: AnswerStatus,
 }
@@ -108,6 +111,27 @@ impl NameLine {
     /// Returns the IDs of all pools of the name. An ID can occur twice.
     pub fn pool_ids(&self) -> impl Iterator<Item = &String> {
         self.pools.iter().map(|entry| &entry.pool).chain([&self.pool])
+    }
+}
+
+/// The active site of a name with manual failback.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActiveLine {
+    /// The active regions. A drain, drill or weight can divert their clients.
+    pub regions: Vec<String>,
+    /// The time of the last switch, in ms since 1970; null if it is not committed or not recorded.
+    pub since_ms: Option<u64>,
+    /// The cause of the last switch: `failure`, `failback`, `configuration` or `upgrade`; null like `since_ms`.
+    pub cause: Option<SwitchWord>,
+}
+
+string_enum! {
+    /// The cause of a switch. See [`ActiveLine::cause`].
+    pub enum SwitchWord {
+        Failure = "failure",
+        Failback = "failback",
+        Configuration = "configuration",
+        Upgrade = "upgrade",
     }
 }
 

@@ -4,8 +4,8 @@
 
 use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
-use gslb_model::{DnsName, Endpoint, Failover, PoolId, RegionId, Target};
-use gslb_state::{Dial, EndpointState, State};
+use gslb_model::{DnsName, Endpoint, Failover, PoolId, RegionId, SteeredName, Target};
+use gslb_state::{Dial, EndpointState, Feature, State};
 use std::collections::{BTreeMap, HashMap};
 
 #[derive(Debug, Default)]
@@ -46,7 +46,27 @@ pub fn lost_settings(old: &State, new: &State) -> LostSettings {
         }
         found.switching.extend(switch(&before, &after).map(|region| (name.clone(), region)));
     }
+    found.switching.extend(
+        new.config
+            .names
+            .values()
+            .filter_map(|name| Some((name.name.clone(), new_site(old, new, name)?))),
+    );
     found
+}
+
+/// Returns the new active region of a name. Unlike the answers, it also shows a switch during a drain.
+fn new_site(old: &State, new: &State, name: &SteeredName) -> Option<RegionId> {
+    let [before, after] = [old, new].map(|state| {
+        let name = state.config.names.get(&name.name)?;
+        let (regions, pool) = (state.active_regions_of(name)?, state.config.pools.get(&name.pool)?);
+        Some(Vec::from_iter(pool.endpoints.iter().filter(|it| regions.contains(&&it.region))))
+    });
+    let (before, after) = before.zip(after).filter(|_| old.has(Feature::ActiveSites))?;
+    let stays = |new: &&Endpoint| {
+        before.iter().any(|old| old.region == new.region || old.target == new.target)
+    };
+    after.first().filter(|_| !after.iter().any(stays)).map(|it| it.region.clone())
 }
 
 /// The runtime settings of an endpoint. A greater value gets more clients.

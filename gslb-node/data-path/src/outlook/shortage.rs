@@ -18,6 +18,8 @@ pub struct AllDownNames<'s> {
     /// The affected names. Never empty.
     pub names: Vec<&'s SteeredName>,
     pub all_down_answer: AllDownAnswer,
+    /// A clause that describes what the clients get.
+    pub effect: &'static str,
 }
 
 /// The clients of some names that a `fence` rule restricts to regions that are not up, while other regions are up.
@@ -62,7 +64,13 @@ pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
             return None;
         }
         let policy = policy.and_then(|id| state.config.policies.get(id)).map(AsRef::as_ref);
-        Some(AllDownNames { pool, policy, names, all_down_answer })
+        let has_working =
+            down.iter().any(|(_, it)| it.view.status.iter().any(|region| region.passes));
+        let effect = match all_down_answer {
+            AllDownAnswer::All if has_working => "clients get the endpoints that still work",
+            other => other.description(),
+        };
+        Some(AllDownNames { pool, policy, names, all_down_answer, effect })
     });
     down.collect()
 }

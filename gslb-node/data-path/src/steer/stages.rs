@@ -116,15 +116,16 @@ impl Stages {
     }
 
     /// Returns a copy of `health` in which the regions that await manual failback are down. This applies even if no
-    /// tier has enough endpoints up. If the client would be left without a region that is up, returns `health`
-    /// unchanged.
+    /// tier has enough endpoints up. Returns `health` unchanged if such a region is in a better state than all others.
     pub(super) fn without_awaiting_failback<'s>(
         &self,
         tiers: &Tiers,
         health: Health<'s>,
     ) -> Health<'s> {
-        let others = health.with_down(self.waiting(health.status));
-        if tiers.regions().intersection(others.up).is_empty() { health } else { others }
+        let others = health.with_out(self.waiting(health.status));
+        let is_as_good = !tiers.regions().intersection(others.up).is_empty()
+            || choose(tiers, others).basis == choose(tiers, health).basis;
+        if is_as_good { others } else { health }
     }
 
     fn cascade(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {

@@ -122,7 +122,13 @@ pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
     for (at, (offer, _)) in
         pools.iter().enumerate().filter(|(_, it)| it.0.standing == Standing::Degraded)
     {
-        let refuges = among(&|(it, _)| it.standing == Standing::Healthy && it.is_refuge);
+        let is_refuge = |it: &(Offer, f64)| it.0.standing == Standing::Healthy && it.0.is_refuge;
+        let most = pools
+            .iter()
+            .filter(|it| is_refuge(it))
+            .map(|(it, share)| (it.kept, *share > 0.0))
+            .max();
+        let refuges = among(&|it| is_refuge(it) && Some((it.0.kept, it.1 > 0.0)) == most);
         let trial = if offer.avoidance == Avoidance::Trial { TRIAL_PER_MILLE } else { 0 };
         // Traffic beyond the capacity of a refuge stays in the degraded pool.
         let taken = refuges.iter().zip(pools).map(|(part, (it, _))| part * fraction(it.kept));

@@ -152,9 +152,13 @@ impl ChangeForm {
                 emergency,
                 ..ClearRequest::default()
             }),
-            "resume" => {
-                ChangeRequest::Resume(ResumeRequest { region, pool: None, reason, override_safety })
-            }
+            "resume" => ChangeRequest::Resume(ResumeRequest {
+                region,
+                app: None,
+                pool: None,
+                reason,
+                override_safety,
+            }),
             "drill" => ChangeRequest::Drill(DrillRequest {
                 region,
                 pool: None,

@@ -66,7 +66,7 @@ fn print(reply: &FinishUpgradeReply, o: Output) {
     reply.changes.iter().for_each(|change| o.paragraph(Tone::Plain, &format!("- {change}")));
     match &reply.answers {
         Some(answers) => print_answers(answers, o),
-        None => o.line("answers: no name changes"),
+        None => o.line("answers: no name gains or loses records"),
     }
     if reply.left_behind.is_empty() {
         o.line("left behind: no node");

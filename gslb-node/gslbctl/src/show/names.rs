@@ -88,10 +88,18 @@ impl Names {
         let once = async |output: Output| {
             let reply = fetch_names(&client, &params).await?;
             output.show(&reply, |o| {
-                let mut table = table(&["NAME", "POOL"]).if_empty("no matching steered names");
+                let has_active = reply.names.iter().any(|line| line.active.is_some());
+                let mut table =
+                    table(if has_active { &["NAME", "POOL", "ACTIVE"] } else { &["NAME", "POOL"] })
+                        .if_empty("no matching steered names");
                 for line in &reply.names {
                     let first = [Cell::from(&line.name), Cell::from(format_pools(line))];
-                    table.cells(first.into_iter().chain(status_cells(&line.status)));
+                    let active = has_active.then(|| {
+                        Cell::from(
+                            line.active.as_ref().map_or("-".to_owned(), |it| it.regions.join(" ")),
+                        )
+                    });
+                    table.cells(first.into_iter().chain(active).chain(status_cells(&line.status)));
                 }
                 print_table(o, &table, reply.complete);
                 print_staleness(o, reply.revision, &reply.read);

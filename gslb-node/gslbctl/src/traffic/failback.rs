@@ -5,7 +5,7 @@ use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, ResumeRequest};
-use gslb_model::{PoolId, RegionId};
+use gslb_model::{AppId, PoolId, RegionId};
 
 /// Send traffic back to a region that has recovered (manual failback).
 #[derive(Debug, Args)]
@@ -23,9 +23,12 @@ Examples:
 pub struct Failback {
     /// The region.
     region: RegionId,
-    /// Fail back only in this pool.
+    /// Fail back only in this pool, and in the other pools of its names.
     #[arg(long)]
     pool: Option<PoolId>,
+    /// Fail back only in the pools of this app.
+    #[arg(long, conflicts_with = "pool")]
+    app: Option<AppId>,
     /// The reason, for the audit trail.
     #[arg(long)]
     reason: String,
@@ -38,9 +41,10 @@ pub struct Failback {
 
 impl Failback {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { region, pool, reason, override_safety, how } = self;
+        let Self { region, pool, app, reason, override_safety, how } = self;
         let target = region.to_string();
-        let change = ChangeRequest::Resume(ResumeRequest { region, pool, reason, override_safety });
+        let change =
+            ChangeRequest::Resume(ResumeRequest { region, pool, app, reason, override_safety });
         match session.change(&change, &how).await {
             Err(error) if error.is_not_found() => {
                 Err(with_hints(error, &active_settings(&session.client()?, &target).await))

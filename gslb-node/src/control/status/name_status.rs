@@ -2,6 +2,7 @@
 
 use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
+use crate::health::active_sites::active_line;
 use gslb_api::{AnswerState, AnswerStatus, NameLine, NamePool, PoolLine};
 use gslb_data_path::compile::pool_shares;
 use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
@@ -123,6 +124,7 @@ impl Inputs<'_> {
         let measured = self.measured_shares.get(&steered.name);
         NameLine {
             name: steered.name.clone(),
+            active: active_line(self.state, steered),
             pool: steered.pool.to_string(),
             app: self.state.apps.owners.names.get(&steered.name).cloned(),
             pools: self.name_pools(steered),

@@ -241,8 +241,7 @@ impl SummaryInputs<'_> {
 
     fn all_down(&self) -> Option<Problem<'_>> {
         let down = all_down_names(&self.answers.state);
-        let gets: BTreeSet<&str> =
-            down.iter().map(|group| group.all_down_answer.description()).collect();
+        let gets: BTreeSet<&str> = down.iter().map(|group| group.effect).collect();
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
         let names = down.iter().flat_map(|group| group.names.iter().copied());
         let names = busiest_first(names.map(|name| &name.name), &self.answers.rates);
@@ -261,7 +260,10 @@ impl SummaryInputs<'_> {
         });
         let taken_out: Vec<String> = taken_out
             .take(LISTED_REGIONS_MAX)
-            .map(|region| format!("{} is {}", region.id, region.state))
+            .map(|region| match &region.state {
+                HealthState::Drill => format!("{} is in a drill", region.id),
+                state => format!("{} is {state}", region.id),
+            })
             .collect();
         let taken_out = if taken_out.is_empty() {
             String::new()

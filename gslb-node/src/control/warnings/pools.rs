@@ -3,6 +3,7 @@
 use crate::context::text::format_span;
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
+use crate::health::active_sites;
 use gslb_data_path::compile::pool_view::{Kind, PoolView};
 use gslb_data_path::outlook::shortage::{
     BypassedPool, ShortTier, all_down_names, bypassed_pools, short_tiers,
@@ -41,6 +42,11 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
         let instead = match healthy.is_empty() {
             true if view.denies_failed_ipv6 && kind == Kind::V6 => {
                 "are empty (NODATA), so clients use IPv4"
+            }
+            true if state.config.has_fallback(&pool.id)
+                || state.config.names.index().groups_of(&pool.id).is_some() =>
+            {
+                "use another pool or the fallback, where the name has one that works"
             }
             true => "still contain these endpoints, because no other region has one that is up",
             false if follows_ipv4 && kind == Kind::V6 => {
@@ -85,7 +91,7 @@ pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
             |policy| format!("policy {}: all_down = {:?}", policy.id, policy.all_down.keyword()),
         );
         let names = format_names(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
-        let (pool, answer) = (down.pool, down.all_down_answer.description());
+        let (pool, answer) = (down.pool, down.effect);
         format!("no region of pool {pool} is up; for {names} {answer} ({policy_text})")
     });
     warnings.collect()
@@ -111,17 +117,24 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let declared = state.config.pools.get(pool)?;
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let prefix = format!("region {region} of pool {pool} failed over {since} ago");
-        Some(match state.has_recovered(declared, region) {
-            true => format!(
-                "{prefix} and has recovered; to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""
+        let (condition, advice) = match state.has_recovered(declared, region) {
+            true => (
+                "has recovered",
+                format!("to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""),
             ),
             false if state.is_only_taken_out(declared, region) => {
-                format!("{prefix} and is taken out; once that ends, fail back with gslbctl failback")
+                ("is taken out", "once that ends, fail back with gslbctl failback".to_owned())
             }
-            false => format!("{prefix} and is still down; after it recovers, fail back with gslbctl failback"),
-        })
+            false => {
+                ("is still down", "after it recovers, fail back with gslbctl failback".to_owned())
+            }
+        };
+        Some(format!(
+            "{prefix} and {condition}; {advice}{}",
+            active_sites::active_remark(state, pool)
+        ))
     });
-    warnings.collect()
+    warnings.chain(active_sites::warnings(state, now_ms)).collect()
 }
 
 #[cfg(test)]

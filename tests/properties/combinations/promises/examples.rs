@@ -74,9 +74,17 @@ fn shares_in<const N: usize>(
     service: Value,
     events: &[Event],
 ) -> [usize; N] {
+    measure(&mut played(generation, service, events))
+}
+
+fn played(generation: Generation, service: Value, events: &[Event]) -> Run {
     let plan = Plan { service, events: Vec::new(), is_signed: false, is_ranked: false, generation };
     let mut run = Run::new(&plan).unwrap();
     events.iter().for_each(|event| run.world.play(event));
+    run
+}
+
+fn measure<const N: usize>(run: &mut Run) -> [usize; N] {
     let counts = run.sample("www.z.example", 4_000);
     std::array::from_fn(|at| {
         counts
@@ -182,5 +190,37 @@ fn healthy_traffic_moves_only_after_the_upgrade() {
     ] {
         assert_eq!(shares_in(unfinished, service.clone(), &events), before, "{events:?}");
         assert_eq!(shares(service, &events), after, "{events:?}");
+    }
+}
+
+#[test]
+fn isolated_node_needs_a_pass_of_the_same_check() {
+    let events = [Event::LoseQuorum, set_pool("a", Mode::Missing)];
+    let mut service = two_pools("fra:1 iad:3", "sin:2", 0);
+    for (monitor, expected) in
+        [(json!("http"), [0, 100]), (json!("other"), [100, 0]), (json!(false), [100, 0])]
+    {
+        service["pools"][1]["endpoints"][0]["monitor"] = monitor;
+        assert_eq!(shares(service.clone(), &events), expected);
+    }
+}
+
+#[test]
+fn active_site_gets_time_to_recover_from_a_failure_of_all_regions() {
+    let mut service = one_pool("fra:1 iad:2");
+    service["policies"][0]["filters"][0] =
+        json!({ "kind": "failover", "order": ["fra", "iad"], "resume": "manual" });
+    let failures = ["fra", "iad"].map(|id| Event::Set(site(id), Mode::Refusing));
+    for (last, expected) in [
+        (Event::Set(site("iad"), Mode::Healthy), [0, 100]),
+        (Event::StopDrills, [100, 0]),
+        (Event::LoseQuorum, [100, 0]),
+    ] {
+        let mut run = played(Generation::NEWEST, service.clone(), &failures);
+        assert_eq!(measure(&mut run), [0, 100]);
+        run.world.start(&Event::Set(site("fra"), Mode::Healthy));
+        assert_eq!(measure(&mut run), [0, 100]);
+        run.world.play(&last);
+        assert_eq!(measure(&mut run), expected, "{last:?}");
     }
 }

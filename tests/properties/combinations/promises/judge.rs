@@ -166,7 +166,10 @@ impl<'c> Case<'c> {
         let is_manual = [served, other].iter().any(|it| it.any(|step| step.is_manual()));
         let is_unsound =
             !other.is_regular() || is_mostly_dead || is_idle || other.mode >= Mode::Missing;
-        (is_unsound || is_manual || self.is_frozen(served)).then_some(Exception::NoQuorum)
+        let can_brake = served.path.last().is_some_and(|it| it.pool.regions().len() > 1);
+        let is_unproven = other.check().is_none() || (can_brake && other.check() != served.check());
+        (is_unproven || is_unsound || is_manual || self.is_frozen(served))
+            .then_some(Exception::NoQuorum)
     }
 
     fn degradation(

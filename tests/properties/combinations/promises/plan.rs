@@ -148,10 +148,10 @@ impl Draft<'_> {
         let sites = self.some(within);
         let mut entries = vec![json!({ "pool": self.pool(&sites), "weight": 90 })];
         for _ in 0..pick(self.random, &[0, 0, 0, 1, 1, 2]) {
-            let sites = self.some(within);
+            let sites = if self.one_in(3) { sites.clone() } else { self.some(within) };
             let mut entry =
                 json!({ "pool": self.pool(&sites), "weight": pick(self.random, &[0, 10, 90]) });
-            self.sometimes(5, &mut entry, &json!({ "sources": [OFFICE] }));
+            self.sometimes(3, &mut entry, &json!({ "sources": [OFFICE] }));
             entries.push(entry);
         }
         self.name(json!({ "pools": entries }), &sites)
@@ -258,7 +258,7 @@ impl Draft<'_> {
                 self.sometimes(3, &mut tiers, &json!({ "spill": "proportion", "trickle": 100 }));
                 tiers
             }
-            10 => json!({ "kind": "failover", "order": regions, "resume": "manual" }),
+            10 | 11 => json!({ "kind": "failover", "order": regions, "resume": "manual" }),
             _ => json!({ "kind": "failover", "order": regions }),
         }];
         if self.one_in(5) {

@@ -2,6 +2,7 @@
 
 use super::super::scenario::Family;
 use super::super::wire::{Query, RESOLVER, zone_key};
+use super::active_site;
 use super::judge::{Case, Counts, Exception, Promise};
 use super::plan::{Event, Plan};
 use super::servers::{Client, Truth};
@@ -78,7 +79,12 @@ impl Run {
         let first = self.check(true)?;
         let mut last = first.clone();
         for event in events {
-            self.world.play(event);
+            for step in [World::start, |world: &mut World, _: &Event| world.settle()] {
+                let before = active_site::sites(&self.world);
+                step(&mut self.world, event);
+                let broken = active_site::broken_rule(&self.world, &before, event);
+                require(broken.is_none(), Promise::Standby, || broken.unwrap_or_default())?;
+            }
             last = self.check(false)?;
         }
         // An observer and a restarted member compile from scratch.
@@ -111,6 +117,11 @@ impl Run {
                 require(exception.is_some(), promise, || format!("{question:?} gets {counts:?}"))?;
                 self.exceptions.extend(exception);
             }
+            require(
+                active_site::is_followed(truth, name, is_ipv4, permitted, counts),
+                Promise::Standby,
+                || format!("{question:?} gets {counts:?}, outside the active site"),
+            )?;
             if client == Client::European && !is_all_well {
                 check_predictions(&state, &places, &published, question)?;
             }

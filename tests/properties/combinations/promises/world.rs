@@ -120,10 +120,18 @@ impl World {
     }
 
     pub(super) fn play(&mut self, event: &Event) {
+        self.start(event);
+        self.settle();
+    }
+
+    pub(super) fn start(&mut self, event: &Event) {
         if let Some(command) = self.command_for(event) {
             self.send(command);
         }
         self.report();
+    }
+
+    pub(super) fn settle(&mut self) {
         self.pass(SETTLING_MS);
     }
 
@@ -177,6 +185,7 @@ impl World {
                     BTreeMap::clone(&self.committed().awaiting_failback).into_keys()
                 {
                     self.send(Command::Resume(Resume {
+                        app: None,
                         region,
                         pool: Some(pool),
                         reason: reason.clone(),

@@ -197,13 +197,13 @@ fn commit_does_not_change_which_regions_await_a_failback() {
     majority.vote(1, true, &["fra-1", "fra-2"]);
     assert_eq!(majority.state.awaiting_failback.len(), 1);
 
-    // The drain leaves only the waiting region, which therefore keeps the traffic after the drain has ended.
+    // The drain leaves only the waiting region, which serves only while the drain lasts.
     let mut node = CutOff::new(&majority, 3);
     for command in [drain("iad"), clear(region("iad"))] {
         let change = node.submit(command);
         assert_eq!(commit(&mut majority, &change), Outcome::Applied);
-        assert!(majority.state.awaiting_failback.is_empty());
-        assert!(node.view().state.awaiting_failback.is_empty());
+        assert_eq!(majority.state.awaiting_failback.len(), 1);
+        assert_eq!(node.view().state.awaiting_failback, majority.state.awaiting_failback);
     }
 }
 

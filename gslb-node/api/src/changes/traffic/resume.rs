@@ -1,7 +1,7 @@
 //! Fails back to a recovered region.
 
 use crate::changes::{RequestContext, Result};
-use gslb_model::{PoolId, RegionId};
+use gslb_model::{AppId, PoolId, RegionId};
 use gslb_state::{Command, Proposal, Resume};
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +11,12 @@ use serde::{Deserialize, Serialize};
 pub struct ResumeRequest {
     /// The ID of the region.
     pub region: RegionId,
-    /// Limits the failback to this pool.
+    /// Limits the failback to this pool, and to those that switch with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
+    /// Limits the failback to the pools of this app. Ignored if `pool` is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
@@ -25,9 +28,10 @@ pub struct ResumeRequest {
 
 impl ResumeRequest {
     pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
-        let Self { region, pool, reason, override_safety } = self;
+        let Self { region, pool, app, reason, override_safety } = self;
         let override_safety = override_safety.then(|| reason.clone());
-        let resume = Command::Resume(Resume { region, pool, reason });
+        let resume =
+            Command::Resume(Resume { region, app: app.filter(|_| pool.is_none()), pool, reason });
         Ok(Proposal { override_safety, ..resume.into() })
     }
 }

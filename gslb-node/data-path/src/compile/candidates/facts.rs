@@ -41,6 +41,7 @@ pub(super) struct Candidate<'s> {
     pub(super) passes: bool,
     /// The time of a failure in a pool with one region, which the brake cannot judge.
     pub(super) unbraked_failure_ms: Option<u64>,
+    pub(super) can_brake: bool,
     pub(super) own_result: Option<bool>,
     pub(super) doubt: Option<Doubt>,
     /// A reason to move clients away from a working endpoint, with the share that it leaves in per mille.
@@ -76,6 +77,7 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
         state.steered_target(it).is_some()
             || state.health.agreed.get(&it.id).is_some_and(|health| health.degraded.is_some())
             || doubt(state, it).is_some()
+            || state.is_held_back(&pool.id, &it.region)
             || withdrawal(state, pool, it).is_some()
     })
 }
@@ -152,6 +154,7 @@ pub(super) fn endpoints<'s>(
             check,
             passes: health.is_some_and(|it| it.up) && !state.held.contains_key(&entry.id),
             unbraked_failure_ms: health.filter(|it| has_no_brake && !it.up).map(|it| it.since_ms),
+            can_brake: regions.len() > 1 && pool.brake.percent() < 100,
             own_result: state.own_results.get(&entry.id).copied(),
             doubt: doubt(state, entry).filter(|_| !is_forced_up),
             withdrawal,

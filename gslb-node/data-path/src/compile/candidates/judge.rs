@@ -1,12 +1,12 @@
 //! Decides which doubtful candidates a name can do without. This is the only place that keeps one as a last resort.
 
 use super::facts::{Candidate, Doubt, Role};
-use crate::compile::pool::rulings::{Grade, Ruling, Rulings};
+use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId};
-use gslb_state::{Dial, EndpointState, StateSource};
+use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The regions that some clients may get. `None` stands for the clients without a fence.
@@ -32,6 +32,19 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>) {
             family.into_iter().partition(|it| it.role == Role::Fallback);
         audiences.iter().for_each(|audience| avoid_degraded(&mut own, *audience));
         avoid_degraded(&mut fallback, None);
+    }
+}
+
+/// Treats the standbys as failed while the active site has time to recover from a failure of all regions.
+pub(super) fn hold_back_standbys(candidates: &mut [Candidate<'_>], state: &State) {
+    for it in candidates
+        .iter_mut()
+        .filter(|it| it.role != Role::Fallback && it.grade.state == EndpointState::Up)
+    {
+        if state.is_held_back(&it.pool.id, &it.entry.region) {
+            it.grade =
+                Grade { state: EndpointState::Sick, cause: Some(StateSource::Probes), ..it.grade };
+        }
     }
 }
 
@@ -70,9 +83,8 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
     let has_addresses = matches!(all_down, AllDown::Fallback(_)) && all_down.pool().is_none();
     let has_other =
         working().any(|it| it.is_offered && (it.role != Role::Short || *all_down == AllDown::All));
-    let has_reachable = family
-        .iter()
-        .any(|it| it.can_take_over() && (it.own_result == Some(true) || it.check.is_none()));
+    let reachable = family.iter().filter(|it| it.can_take_over() && it.own_result == Some(true));
+    let own_checks = BTreeSet::from_iter(reachable.filter_map(|it| it.check));
     let passing = || working().filter(|it| it.passes);
     let checks = BTreeSet::from_iter(passing().map(|it| it.check));
     let homes = BTreeSet::from_iter(passing().map(|it| it.home));
@@ -82,7 +94,12 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
         let (is_removed, cause) = match it.doubt {
             None => continue,
             Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
-            Some(Doubt::OwnProbes) => (has_reachable && !is_manual, StateSource::Probes),
+            Some(Doubt::OwnProbes) => {
+                // One node cannot confirm a failure, so only the same check overrules the brake that a quorum would apply.
+                let is_real =
+                    own_checks.iter().any(|check| !it.can_brake || it.check == Some(check));
+                (is_real && !is_manual, StateSource::Probes)
+            }
             Some(Doubt::Brake(held)) => {
                 let is_real = held.is_confirmed || checks.contains(&it.check);
                 (
@@ -189,7 +206,19 @@ impl Candidate<'_> {
         let is_reserve = self.grade.is_reserve && self.grade.state == EndpointState::Up;
         let is_healthy = self.works() && self.check.is_some() && self.degraded == Avoidance::None;
         let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
-        Grade { state, is_reserve, is_refuge: self.grade.is_refuge && is_healthy, ..self.grade }
+        let service = match self.doubt {
+            Some(Doubt::Brake(_) | Doubt::OwnProbes) => Service::Failing,
+            _ if self.role == Role::Fallback => Service::Fallback,
+            _ if self.degraded != Avoidance::None => Service::Degraded,
+            _ => Service::Healthy,
+        };
+        Grade {
+            state,
+            is_reserve,
+            service,
+            is_refuge: self.grade.is_refuge && is_healthy,
+            ..self.grade
+        }
     }
 }
 
@@ -210,6 +239,7 @@ fn joined(grades: &[Grade], is_resolved: bool) -> Grade {
     Grade {
         avoidance,
         is_refuge: has_refuge && avoidance == Avoidance::None,
+        service: equal().map(|it| it.service).fold(best.service, Ord::max),
         kept: equal().map(|it| it.kept).fold(0, u16::max),
         dial: equal().map(|it| it.dial).fold(Dial::ZERO, Ord::max),
         ..*best

@@ -20,7 +20,7 @@ use super::pool::rulings::Rulings;
 use super::pool_view::PoolView;
 use super::{AnswerSource, Group};
 use facts::Candidate;
-use gslb_model::{DnsName, Policy, Pool, PoolId};
+use gslb_model::{DnsName, Failover, Policy, Pool, PoolId};
 use gslb_state::State;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -121,6 +121,9 @@ impl<'s> Decision<'s, '_> {
                 }
             }
             judge::judge(&mut candidates, policy);
+            if policy.and_then(Policy::failover).is_some_and(Failover::is_manual) {
+                judge::hold_back_standbys(&mut candidates, self.state);
+            }
         }
         candidates
     }

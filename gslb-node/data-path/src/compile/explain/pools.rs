@@ -2,14 +2,15 @@
 
 use super::client::{Asker, Lookup, classify};
 use crate::compile::client_hash::StickyClient;
+use crate::compile::pool::rulings::Service;
 use crate::compile::pool_choice::{Sources, candidate};
-use crate::compile::pool_view::Kind;
+use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AnswerSource, Contender, Group};
 use crate::steer::{Standing, pool_parts};
 use geo::PlaceTable;
 use gslb_api::{ExplainedPool, ExplainedPools, PoolStanding};
 use gslb_model::SteeredName;
-use gslb_state::State;
+use gslb_state::{EndpointState, State};
 use std::sync::Arc;
 
 pub(super) struct Question<'q> {
@@ -68,7 +69,7 @@ impl Question<'_> {
             pool: pool.source.view.pool.id.to_string(),
             usual_share,
             share: if is_sticky { f64::from(std::ptr::eq(pool, best)) } else { part },
-            standing: standing(offer.standing),
+            standing: standing(offer.standing, &pool.source.view),
         });
         let mut sources = name.pools.iter().flat_map(|entry| &entry.sources);
         let source =
@@ -85,9 +86,14 @@ impl Question<'_> {
     }
 }
 
-fn standing(standing: Standing) -> PoolStanding {
+fn standing(standing: Standing, view: &PoolView) -> PoolStanding {
+    let up = view.rulings.0.values().filter(|it| it.whole.state == EndpointState::Up);
     match standing {
-        Standing::Healthy => PoolStanding::Healthy,
+        Standing::Healthy => match up.map(|it| it.whole.service).min() {
+            Some(Service::Failing) => PoolStanding::Failing,
+            Some(Service::Degraded) => PoolStanding::Degraded,
+            _ => PoolStanding::Healthy,
+        },
         Standing::Degraded => PoolStanding::Degraded,
         Standing::TurnedOff => PoolStanding::TurnedOff,
         Standing::Fallback | Standing::Short | Standing::Failing => PoolStanding::Failing,

@@ -5,6 +5,7 @@ use crate::compile::decision::answer_source::{Decider, Outcome};
 use crate::compile::decision::class_answers::ClassAnswers;
 use crate::compile::decision::client_hash::StickyClient;
 use crate::compile::pool::pool_view::{Kind, PoolView};
+use crate::compile::pool::rulings::Service;
 use crate::steer::blend::WHOLE;
 use crate::steer::{Avoidance, Part, Ranks, RegionStatus, Serving, shares};
 use gslb_api::released_text::FAILING;
@@ -200,9 +201,14 @@ pub(super) fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Ve
         let endpoints = view.endpoints_in(n).map(|(e, _)| {
             let (endpoint_state, reason) = state_in_name(state, view, e);
             let exclusion = state.exclusion(&view.pool, e);
-            let fails = checks.result(&view.pool, e) == CheckResult::Failing;
+            let grade = view.rulings.grade(e);
+            let fails = checks.result(&view.pool, e) == CheckResult::Failing
+                || grade.service == Service::Failing;
             let state_name = match endpoint_state {
                 EndpointState::Up if fails => FAILING.to_owned(),
+                _ if grade.is_reserve && grade.service != Service::Failing => {
+                    EndpointState::Up.to_string()
+                }
                 other => other.to_string(),
             };
             ExplainedEndpoint {

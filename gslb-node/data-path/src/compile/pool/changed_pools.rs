@@ -30,6 +30,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         settling,
         held,
         own_results,
+        active_sites,
     } = new.traffic();
     if !has_same_structure(old, new) || old.drills.running != drills.running {
         return None;
@@ -57,6 +58,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let pairs = pairs.chain(differing(&old.slow_starts, slow_starts));
     let pairs = pairs.chain(differing(&old.awaiting_failback, awaiting_failback));
     pools.extend(pairs.map(|(pool, _)| pool.clone()));
+    pools.extend(differing(&old.active_sites, active_sites).into_iter().cloned());
 
     for target in differing(&old.overrides, overrides) {
         match target {
@@ -166,6 +168,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         settling: _,
         held: _,
         own_results: _,
+        active_sites: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.slow_starts, slow_starts, is_removed);

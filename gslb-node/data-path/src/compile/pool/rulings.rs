@@ -9,6 +9,15 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+/// The service that clients get from an endpoint that a name keeps, from best to worst. Only reports read it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Service {
+    Healthy,
+    Degraded,
+    Fallback,
+    Failing,
+}
+
 /// The treatment of an endpoint, or of one address behind it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Grade {
@@ -23,6 +32,7 @@ pub(crate) struct Grade {
     /// The share of its traffic that the endpoint keeps in per mille, and its traffic dial.
     pub(crate) kept: u16,
     pub(crate) dial: Dial,
+    pub(crate) service: Service,
 }
 
 impl Grade {
@@ -34,6 +44,7 @@ impl Grade {
         is_reserve: false,
         kept: WHOLE,
         dial: Dial::WHOLE,
+        service: Service::Healthy,
     };
 }
 

@@ -171,7 +171,9 @@ fn changes_in_pool<'p>(
     let view = state.regions_in(pool);
     let is_sound = |(region, counts): &(&&RegionId, &LocalCounts)| {
         view.get(*region).is_some_and(|summary| {
-            let takes_traffic = summary.weight > 0 && !summary.awaits_failback;
+            let takes_traffic = summary.weight > 0
+                && !summary.awaits_failback
+                && !state.is_held_back(&pool.id, region);
             takes_traffic
                 && counts.remaining >= summary.needs
                 && counts.up > 0
@@ -187,8 +189,10 @@ fn changes_in_pool<'p>(
     }
     let rescuable = state.rescuable(pool, own, now_ms);
     results.extend(rescuable.iter().map(|it| (it.id.clone(), true)));
-    let rescued =
-        rescuable.iter().filter(|it| state.endpoint_state(pool, it).0 != EndpointState::Up);
+    let rescued = rescuable.iter().filter(|it| {
+        state.endpoint_state(pool, it).0 != EndpointState::Up
+            || state.is_held_back(&pool.id, &it.region)
+    });
     removed.extend(rescued.map(|it| (&it.id, true)));
     if rescuable.is_empty() { Vec::new() } else { removed }
 }

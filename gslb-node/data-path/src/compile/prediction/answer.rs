@@ -2,8 +2,9 @@
 
 use crate::compile::AllDownAnswer;
 use crate::compile::pool_view::Kind;
-use gslb_model::{Endpoint, Pool, Target};
+use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use gslb_state::{CheckResult, Checks};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 #[derive(Clone, Debug)]
@@ -19,6 +20,8 @@ pub struct Answer<'o> {
     pub all_down: Option<AllDownAnswer>,
     /// Whether the query fails: by `all_down`, or because only regions outside the fence have this address family.
     pub is_servfail: bool,
+    /// The quality of the endpoints whose own checks do not show it, such as aliases to steered names.
+    pub(super) rated: BTreeMap<(&'o EndpointId, &'o Target), AnswerQuality>,
 }
 
 /// The kinds of answers, from best to worst.
@@ -38,12 +41,20 @@ impl<'o> Answer<'o> {
     /// Combines the answers of several pools, each with its fraction of the queries.
     pub(super) fn mixed(kind: Kind, parts: impl Iterator<Item = (Self, f64)>) -> Self {
         let (pools, endpoints, addresses) = (Vec::new(), Vec::new(), Vec::new());
-        let mut all =
-            Self { kind, pools, endpoints, addresses, all_down: None, is_servfail: false };
+        let mut all = Self {
+            kind,
+            pools,
+            endpoints,
+            addresses,
+            all_down: None,
+            is_servfail: false,
+            rated: BTreeMap::new(),
+        };
         let mut answered = 0.0;
         for (answer, part) in parts {
             answered += if answer.endpoints.is_empty() { 0.0 } else { part };
             all.pools.extend(answer.pools);
+            all.rated.extend(answer.rated);
             all.endpoints
                 .extend(answer.endpoints.into_iter().map(|(it, share)| (it, share * part)));
             all.all_down = all.all_down.or(answer.all_down);
@@ -72,7 +83,11 @@ impl<'o> Answer<'o> {
 
     /// Returns the quality and share of each endpoint, or else of the whole answer.
     pub fn qualities(&self, checks: &Checks) -> Vec<(AnswerQuality, f64)> {
-        let rate = |(pool, endpoint, share)| match checks.result(pool, endpoint) {
+        let rate = |(pool, endpoint, share): (_, &Endpoint, _)| match checks.result(pool, endpoint)
+        {
+            _ if let Some(known) = self.rated.get(&(&endpoint.id, &endpoint.target)) => {
+                (*known, share)
+            }
             CheckResult::Failing => (AnswerQuality::Failing, share),
             _ if self.all_down == Some(AllDownAnswer::Fallback) => (AnswerQuality::Fallback, share),
             CheckResult::Passing => (AnswerQuality::Healthy, share),

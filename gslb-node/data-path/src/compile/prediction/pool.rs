@@ -1,6 +1,8 @@
 //! Predicts the answers for the names of one pool and policy, using the same steering code as real answers.
 
 use super::Answer;
+use super::answer::AnswerQuality;
+use crate::compile::pool::rulings::Service;
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider, Outcome};
 use crate::steer::{Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
@@ -118,7 +120,25 @@ impl PoolOutlook {
             _ => kind == Kind::V6 && view.denies_failed_ipv6,
         };
         let is_servfail = is_empty && !is_denied;
-        Answer { kind, pools: vec![&view.pool], endpoints, addresses, all_down, is_servfail }
+        let rated = endpoints.iter().filter_map(|&(it, _)| {
+            let grade = view.rulings.grade(it);
+            let quality = match grade.service {
+                Service::Failing => AnswerQuality::Failing,
+                _ if !grade.is_reserve => return None,
+                Service::Fallback => AnswerQuality::Fallback,
+                Service::Healthy | Service::Degraded => AnswerQuality::Healthy,
+            };
+            Some(((&it.id, &it.target), quality))
+        });
+        Answer {
+            kind,
+            pools: vec![&view.pool],
+            rated: rated.collect(),
+            endpoints,
+            addresses,
+            all_down,
+            is_servfail,
+        }
     }
 
     fn decision(&self, ranks: &Ranks) -> Rc<Decision> {

@@ -1,0 +1,234 @@
+//! The active site of the names with manual failback. One decision covers all linked pools.
+//!
+//! ```text
+//! active --[fails, and another region works in every pool]--> that region is active; the earlier ones await failback
+//!    `--[all regions fail]--> Total --[another region recovers first]--> Recovering --[time is up]--^
+//! ```
+//!
+//! The answers read the decision from `State::awaiting_failback`, which has the same regions for each linked pool.
+//! A node reports a failure of the active site only after it has probed the standbys again.
+
+use super::linked_pools::{LinkedPools, Regions, Waiting, has_region};
+use crate::{Feature, State};
+use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActiveSite {
+    /// The active regions under all failover orders of the linked pools.
+    pub regions: BTreeSet<RegionId>,
+    /// The time of the last change of `regions`, in ms of cluster time.
+    pub since_ms: u64,
+    pub cause: SwitchCause,
+    /// Set after all regions of this pool have failed.
+    pub outage: Option<Outage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SwitchCause {
+    Configuration,
+    Failure,
+    Failback,
+    Upgrade,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outage {
+    Total,
+    /// Another region has recovered, but gets no clients before this cluster time.
+    Recovering {
+        until_ms: u64,
+    },
+}
+
+impl ActiveSite {
+    pub fn recovery_ends_ms(&self) -> Option<u64> {
+        if let Some(Outage::Recovering { until_ms }) = self.outage { Some(until_ms) } else { None }
+    }
+}
+
+impl State {
+    /// Returns the active regions of a name, or `None` if it has no manual failback.
+    pub fn active_regions_of(&self, name: &SteeredName) -> Option<Vec<&RegionId>> {
+        let order = self
+            .config
+            .policies
+            .get(name.policy.as_ref()?)?
+            .failover()
+            .filter(|it| it.is_manual())?;
+        Some(self.active_regions(self.config.pools.get(&name.pool)?, order))
+    }
+
+    /// Returns the active regions of a pool. Drains are ignored, because they end.
+    pub(crate) fn active_regions<'s>(&'s self, pool: &'s Pool, order: &Failover) -> Regions<'s> {
+        let alone = LinkedPools { state: self, pools: vec![pool] };
+        alone.active(order, &alone.waiting_in(pool)).1
+    }
+
+    /// Returns whether a region gets no clients of names with manual failback, while their active site may recover.
+    pub fn is_held_back(&self, pool: &PoolId, region: &RegionId) -> bool {
+        let site = self.active_sites.get(pool).filter(|site| site.recovery_ends_ms().is_some());
+        site.is_some_and(|site| !site.regions.contains(region)) && !self.has_rescued(pool, region)
+    }
+
+    pub(crate) fn finish_recoveries(&mut self) {
+        let (sites, now_ms) = (Arc::clone(&self.active_sites), self.time_ms);
+        let due =
+            sites.iter().filter(|(_, site)| site.recovery_ends_ms().is_some_and(|at| at <= now_ms));
+        self.update_active_sites(due.map(|(id, _)| id), SwitchCause::Failure);
+    }
+
+    /// Decides the active sites of these pools. `cause` is recorded if the caller has already changed a site.
+    pub(crate) fn update_active_sites<'p>(
+        &mut self,
+        pools: impl IntoIterator<Item = &'p PoolId>,
+        cause: SwitchCause,
+    ) {
+        let mut done = BTreeSet::new();
+        for pool in pools {
+            if !done.contains(pool) {
+                done.extend(self.update_active_site(pool, &BTreeSet::new(), cause));
+            }
+        }
+    }
+
+    /// Decides one active site, and returns its pools. The regions in `dead` count as failed even while drained.
+    pub(crate) fn update_active_site(
+        &mut self,
+        pool: &PoolId,
+        dead: &BTreeSet<&RegionId>,
+        cause: SwitchCause,
+    ) -> Vec<PoolId> {
+        if !self.has(Feature::ActiveSites) || !self.has_manual_failback(pool) {
+            return Vec::new();
+        }
+        let linked = self.linked_pools(pool);
+        let mut waiting = linked.waiting();
+        let before = linked.all_active(&waiting);
+        let outages = Vec::from_iter(linked.pools.iter().map(|pool| self.outage_of(pool, &before)));
+        if outages.iter().all(Option::is_none) {
+            linked
+                .orders()
+                .into_iter()
+                .for_each(|order| linked.fail_over(order, dead, &mut waiting));
+        }
+        let regions = linked.all_active(&waiting);
+        let same = linked
+            .pools
+            .iter()
+            .filter_map(|it| self.active_sites.get(&it.id))
+            .find(|it| it.regions == regions);
+        let (since_ms, cause) = match (same, waiting.values().max()) {
+            (Some(known), _) => (known.since_ms, known.cause),
+            _ if regions != before => (self.time_ms, SwitchCause::Failure),
+            (_, Some(at_ms)) if cause == SwitchCause::Upgrade => (*at_ms, SwitchCause::Failure),
+            _ => (self.time_ms, cause),
+        };
+        let (mut flags, mut sites) = (Vec::new(), Vec::new());
+        for (pool, outage) in linked.pools.iter().zip(outages) {
+            sites.push((
+                pool.id.clone(),
+                ActiveSite { regions: regions.clone(), since_ms, cause, outage },
+            ));
+            let own = pool.regions().into_iter().filter(|id| self.can_await_failback(&pool.id, id));
+            flags.extend(own.map(|id| ((pool.id.clone(), id.clone()), waiting.get(id).copied())));
+        }
+        for (key, at_ms) in flags {
+            match at_ms {
+                _ if at_ms.is_some() == self.awaiting_failback.contains_key(&key) => None,
+                Some(at_ms) => Arc::make_mut(&mut self.awaiting_failback).insert(key, at_ms),
+                None => Arc::make_mut(&mut self.awaiting_failback).remove(&key),
+            };
+        }
+        if sites.iter().any(|(id, site)| self.active_sites.get(id) != Some(site)) {
+            Arc::make_mut(&mut self.active_sites).extend(sites.clone());
+        }
+        sites.into_iter().map(|(id, _)| id).collect()
+    }
+
+    fn outage_of(&self, pool: &Pool, active: &BTreeSet<RegionId>) -> Option<Outage> {
+        let is_failing = |id| {
+            self.is_held_up(pool, id)
+                || self.has_failed_in(pool, id)
+                || (self.can_be_active(pool, id) && self.has_lost_ipv4(pool, id))
+        };
+        if pool.regions().len() > 1 && pool.regions().into_iter().all(is_failing) {
+            return Some(Outage::Total);
+        }
+        let until_ms = match self.active_sites.get(&pool.id)?.outage? {
+            Outage::Recovering { until_ms } => until_ms,
+            Outage::Total => {
+                let behind = active.iter().flat_map(|id| self.endpoints_behind(pool, id));
+                self.time_ms.saturating_add(behind.map(|(pool, _)| self.recovery_ms(pool)).max()?)
+            }
+        };
+        let is_waiting = until_ms > self.time_ms
+            && active.iter().any(|id| self.has_failed_in(pool, id))
+            && !pool.endpoints.iter().any(|it| self.is_forced_up(pool, it));
+        is_waiting.then_some(Outage::Recovering { until_ms })
+    }
+}
+
+impl<'s> LinkedPools<'s> {
+    /// Returns the regions that wait in any pool. If the pools disagree, the last of their active sites wins.
+    fn waiting(&self) -> Waiting<'s> {
+        let each = BTreeSet::from_iter(self.pools.iter().map(|pool| self.waiting_in(pool)));
+        let mut all = Waiting::from_iter(each.iter().flat_map(Waiting::clone));
+        for order in self.orders().into_iter().filter(|_| each.len() > 1) {
+            let (_, last) =
+                each.iter().map(|own| self.active(order, own)).max().unwrap_or_default();
+            let is_shared = |id| self.pools.iter().all(|pool| has_region(pool, id));
+            if last.iter().all(|id| all.contains_key(id) && is_shared(id)) {
+                all.retain(|id, _| !last.contains(id));
+            }
+        }
+        all
+    }
+
+    fn all_active(&self, waiting: &Waiting<'_>) -> BTreeSet<RegionId> {
+        self.orders().into_iter().flat_map(|order| self.active(order, waiting).1).cloned().collect()
+    }
+
+    /// Lets the failed regions wait, if another region can take their clients.
+    fn fail_over(&self, order: &Failover, dead: &BTreeSet<&RegionId>, waiting: &mut Waiting<'s>) {
+        let (state, tiers, (_, active)) =
+            (self.state, self.tiers(order), self.active(order, waiting));
+        let has_failed = |id: &RegionId| {
+            dead.contains(id) || self.pools.iter().any(|pool| state.has_failed_in(pool, id))
+        };
+        let must_switch = active.iter().all(|id| has_failed(id));
+        // A pool without the new region would keep its clients on the old one.
+        let stays = |pool: &Pool, id| {
+            !has_region(pool, id) && active.iter().any(|it| state.can_be_active(pool, it))
+        };
+        let takes = |id| {
+            self.works(id)
+                && (active.contains(&id) || !self.pools.iter().any(|pool| stays(pool, id)))
+        };
+        let is_turned_off =
+            |id| self.pools.iter().any(|pool| state.has_runtime_weight_0(&pool.id, id));
+        let ranked =
+            tiers.iter().enumerate().flat_map(|(at, tier)| tier.iter().map(move |id| (at, *id)));
+        let options = ranked
+            .clone()
+            .filter(|(_, id)| takes(id))
+            .map(|(at, id)| (waiting.contains_key(id), is_turned_off(id), at));
+        let Some((returns, _, next)) =
+            options.min().filter(|(returns, ..)| must_switch || !returns)
+        else {
+            return;
+        };
+        let in_use = self.all_active(waiting);
+        for (at, id) in ranked.filter(|(at, id)| *at <= next && order.regions().any(|it| it == *id))
+        {
+            // A region that was passed over must not take the clients when its drain ends.
+            if has_failed(id) || (must_switch && at < next && !in_use.contains(id)) {
+                waiting.entry(id).or_insert(state.time_ms);
+            } else if returns && at == next && takes(id) {
+                waiting.remove(id);
+            }
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! The pools that switch sites together, because names with manual failback link them, and the facts about their regions.
+
+use super::manual_failback::{manual_failovers, tiers_of};
+use crate::{EndpointState, Feature, OverrideTarget, State};
+use gslb_model::{Endpoint, EndpointId, Failover, Pool, PoolId, RegionId};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) type Regions<'s> = Vec<&'s RegionId>;
+
+/// The regions that await failback, each with the time of its failover.
+pub(super) type Waiting<'s> = BTreeMap<&'s RegionId, u64>;
+
+pub struct LinkedPools<'s> {
+    pub(super) state: &'s State,
+    pub pools: Vec<&'s Pool>,
+}
+
+impl State {
+    /// Returns a pool together with those that switch with it.
+    pub fn linked_pools(&self, pool: &PoolId) -> LinkedPools<'_> {
+        let config = &*self.config;
+        let is_manual = |id| {
+            config.policies.get(id).and_then(|it| it.failover()).is_some_and(Failover::is_manual)
+        };
+        let (mut found, mut open) = (BTreeSet::from([pool]), vec![pool]);
+        while let Some(id) = open.pop().filter(|_| self.has(Feature::ActiveSites)) {
+            let linked = config.names.index().links_of(id).filter(|(_, policy)| is_manual(policy));
+            open.extend(linked.map(|(id, _)| id).filter(|id| found.insert(id)));
+        }
+        LinkedPools {
+            state: self,
+            pools: found.into_iter().filter_map(|id| Some(&**config.pools.get(id)?)).collect(),
+        }
+    }
+
+    /// Returns the endpoints of a region, and those of the steered names behind them.
+    pub(crate) fn endpoints_behind<'s>(
+        &'s self,
+        pool: &'s Pool,
+        region: &RegionId,
+    ) -> Vec<(&'s Pool, &'s Endpoint)> {
+        let mut open = Vec::from_iter(
+            pool.endpoints.iter().filter(|it| it.region == *region).map(|it| (pool, it)),
+        );
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::from([&pool.id]));
+        while let Some((pool, endpoint)) = open.pop() {
+            found.push((pool, endpoint));
+            let name = self.steered_target(endpoint).and_then(|name| self.config.names.get(name));
+            let ids =
+                name.into_iter().flat_map(|name| name.public_pools()).filter(|id| seen.insert(id));
+            for inner in ids.filter_map(|id| self.config.pools.get(id)) {
+                open.extend(inner.endpoints.iter().map(|it| (&**inner, it)));
+            }
+        }
+        found
+    }
+
+    /// Returns whether a region is down because of a failure, and not because of a later drain or drill.
+    pub fn has_failed_in(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.is_region_lost(pool, region)
+            && (self.has_lost_site_of(region)
+                || !self.was_drained_last(self.endpoints_behind(pool, region)))
+    }
+
+    /// Returns whether an alias fails its probes because the steered name behind it is drained.
+    pub(super) fn follows_drain(&self, pool: &Pool, alias: &Endpoint) -> bool {
+        let others = || {
+            self.endpoints_behind(pool, &alias.region)
+                .into_iter()
+                .filter(|(of, _)| of.id != pool.id)
+        };
+        self.nested_failure(pool, alias).is_some() && self.was_drained_last(others().collect())
+    }
+
+    /// Returns whether an operator or a drill took out one of these endpoints after the last failure among the others.
+    fn was_drained_last(&self, endpoints: Vec<(&Pool, &Endpoint)>) -> bool {
+        let event = |(pool, it): (&Pool, &Endpoint)| {
+            let down_ms = self.health.agreed.get(&it.id).filter(|it| !it.up).map(|it| it.since_ms);
+            let overrides = OverrideTarget::covering(pool, it)
+                .filter_map(|(at, _)| Some(self.overrides.get(&at)?.since_ms));
+            let drills =
+                it.regions().filter_map(|id| Some(self.drill_on(&pool.id, id)?.started_ms));
+            match self.state_without_nesting(pool, it).0 {
+                EndpointState::Up => self.excluded_addresses.get(&it.id).map(|_| (u64::MAX, true)),
+                EndpointState::Sick => {
+                    Some((down_ms.unwrap_or(u64::MAX), !self.failed_while_out.contains(&it.id)))
+                }
+                _ => Some((overrides.chain(drills).min()?, false)),
+            }
+        };
+        endpoints.into_iter().filter_map(event).max().is_some_and(|(_, is_failure)| !is_failure)
+    }
+
+    /// Returns whether the brake holds back a failure in a region.
+    pub(super) fn is_held_up(&self, pool: &Pool, region: &RegionId) -> bool {
+        !self.held.is_empty()
+            && self
+                .endpoints_behind(pool, region)
+                .iter()
+                .any(|(_, it)| self.held.contains_key(&it.id))
+    }
+
+    /// Returns the standbys of each active site to which an endpoint belongs. Each list has the endpoints of one region
+    /// after another, in the order in which the regions would take over.
+    pub fn standbys_of(&self, id: &EndpointId) -> Vec<Vec<Vec<EndpointId>>> {
+        let aliases = self
+            .config
+            .endpoints_with_host_names()
+            .filter(|(_, it)| self.steered_target(it).is_some());
+        let entries = self
+            .config
+            .endpoint(id)
+            .into_iter()
+            .chain(aliases)
+            .take_while(|_| !self.active_sites.is_empty());
+        let sites = entries.filter(|(pool, entry)| {
+            self.active_sites.get(&pool.id).is_some_and(|site| site.regions.contains(&entry.region))
+                && self.endpoints_behind(pool, &entry.region).iter().any(|(_, it)| it.id == *id)
+        });
+        let mut found = Vec::new();
+        for (pool, failing) in
+            BTreeSet::from_iter(sites.map(|(pool, entry)| (&pool.id, &entry.region)))
+        {
+            let linked = self.linked_pools(pool);
+            let endpoints = |region| {
+                let all = linked.pools.iter().flat_map(|pool| self.endpoints_behind(pool, region));
+                all.map(|(_, it)| it.id.clone()).filter(|id| !self.is_probe_paused(id)).collect()
+            };
+            for order in linked.orders() {
+                let mut regions = linked.tiers(order).concat();
+                regions.retain(|id| *id != failing && linked.works(id));
+                regions.sort_by_key(|id| self.awaits_failback(pool, id));
+                found.push(regions.into_iter().map(endpoints).collect());
+            }
+        }
+        found
+    }
+}
+
+pub(super) fn has_region(pool: &Pool, region: &RegionId) -> bool {
+    pool.endpoints.iter().any(|it| it.region == *region)
+}
+
+impl<'s> LinkedPools<'s> {
+    pub(super) fn orders(&self) -> Vec<&'s Failover> {
+        let mut all = Vec::from_iter(
+            self.pools.iter().flat_map(|it| manual_failovers(&self.state.config, &it.id)),
+        );
+        all.dedup();
+        all
+    }
+
+    /// Returns the regions by failover tier. Regions with a declared weight of 0 follow all others.
+    pub(super) fn tiers(&self, order: &Failover) -> Vec<Regions<'s>> {
+        let has_weight = |id: &&RegionId| {
+            self.state.config.regions.get(*id).is_some_and(|it| it.weight > 0)
+                && self.pools.iter().all(|pool| pool.weights.get(*id) != Some(&0))
+        };
+        let (first, last) = self.pools.iter().flat_map(|it| it.regions()).partition(has_weight);
+        [tiers_of(&first, order), tiers_of(&last, order)].concat()
+    }
+
+    pub(super) fn waiting_in(&self, pool: &'s Pool) -> Waiting<'s> {
+        let since = |id: &'s RegionId| {
+            Some((id, *self.state.awaiting_failback.get(&(pool.id.clone(), id.clone()))?))
+        };
+        pool.regions().into_iter().filter_map(since).collect()
+    }
+
+    /// Returns the position and the regions of the first tier that does not wait. A region that the order omits cannot
+    /// wait, so it counts only while it works.
+    pub(super) fn active(&self, order: &Failover, waiting: &Waiting<'_>) -> (usize, Regions<'s>) {
+        let mut tiers = self.tiers(order);
+        let counts = |id: &&RegionId| {
+            !waiting.contains_key(id) && (order.regions().any(|it| it == *id) || self.works(id))
+        };
+        tiers.iter_mut().for_each(|tier| tier.retain(counts));
+        tiers.into_iter().enumerate().find(|(_, tier)| !tier.is_empty()).unwrap_or_default()
+    }
+
+    /// Returns whether a region can serve the clients of every pool in which it has endpoints.
+    pub(super) fn works(&self, region: &RegionId) -> bool {
+        let mut pools = self.pools.iter().filter(|pool| has_region(pool, region));
+        pools.all(|pool| {
+            self.state.can_be_active(pool, region) && !self.state.is_held_up(pool, region)
+        })
+    }
+}
