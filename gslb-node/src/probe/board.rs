@@ -7,11 +7,10 @@ use gslb_model::{Check, EndpointId, MonitorId};
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::{Degradation, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
-use tokio::time::Instant;
 
 use super::failure::Evidence;
 
@@ -125,18 +124,9 @@ impl Entry {
         Self { rule, probes: BTreeMap::new(), verdict: None, addresses: BTreeMap::new() }
     }
 
-    /// Returns the tasks that have a verdict, and whether each is up.
-    fn tasks(&self, id: &EndpointId) -> Vec<(TaskId, bool)> {
-        let subjects = self
-            .addresses
-            .iter()
-            .map(|(at, all)| (Subject::at(id, *at), all))
-            .chain([(id.into(), &self.probes)]);
-        subjects
-            .flat_map(|(subject, all)| {
-                all.iter().map(move |(monitor, it)| ((subject.clone(), monitor.clone()), it.up))
-            })
-            .collect()
+    fn is_down(&self, (subject, monitor): &TaskId) -> bool {
+        let probes = subject.address.map_or(Some(&self.probes), |at| self.addresses.get(&at));
+        probes.and_then(|all| all.get(monitor)).is_some_and(|it| !it.up)
     }
 
     /// Applies `change` to the entry, and then combines its probes again.
@@ -206,7 +196,7 @@ impl Board {
     /// Removes the verdict of a probe that was stopped or reconfigured.
     pub fn forget(&self, subject: impl Into<Subject>, monitor: &MonitorId) {
         let task = (subject.into(), monitor.clone());
-        self.standbys().passed.remove(&task);
+        self.update_standbys(|it| it.forget(&task));
         let Subject { endpoint, address } = task.0;
         self.with(|endpoints| {
             let entry = endpoints.get_mut(&endpoint)?;
@@ -324,24 +314,26 @@ impl Board {
 
     fn released(&self, endpoints: &BTreeMap<EndpointId, Entry>) -> MutexGuard<'_, Standbys> {
         let mut standbys = self.standbys();
-        standbys.release(|id| endpoints.get(id).map(|entry| entry.tasks(id)).unwrap_or_default());
+        standbys.release(|task| {
+            endpoints.get(&task.0.endpoint).is_some_and(|entry| entry.is_down(task))
+        });
         standbys
     }
 
     /// Asks for an immediate probe of these endpoints.
     pub(super) fn want(&self, endpoints: Vec<EndpointId>) {
-        self.standbys().wanted.extend(endpoints);
+        self.standbys().want(endpoints);
         self.wanted.notify_one();
     }
 
-    pub(super) async fn next_wanted(&self) -> BTreeSet<EndpointId> {
+    pub(super) async fn until_wanted(&self) {
         self.wanted.notified().await;
-        std::mem::take(&mut self.standbys().wanted)
     }
 
-    pub(super) fn note_pass(&self, task: TaskId, started: Instant) {
+    /// Applies `change`, and notifies the watchers if that may release a verdict.
+    pub(super) fn update_standbys(&self, change: impl FnOnce(&mut Standbys)) {
         let mut standbys = self.standbys();
-        standbys.passed.insert(task, started);
+        change(&mut standbys);
         if !standbys.withheld.is_empty() {
             self.changes.send_modify(|count| *count += 1);
         }

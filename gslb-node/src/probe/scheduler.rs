@@ -241,16 +241,15 @@ impl Scheduler {
                 changed = states.changed() => if changed.is_err() { return },
                 // This cannot fail, because the board outlives the loop.
                 _ = renewals.changed() => {}
-                wanted = board.next_wanted() => self.wake(&wanted),
+                () = board.until_wanted() => self.wake_standbys(),
             }
         }
     }
 
-    /// Makes the tasks of these endpoints probe at once, by sending them their unchanged targets.
-    fn wake(&self, endpoints: &BTreeSet<EndpointId>) {
-        let tasks =
-            self.running.iter().filter(|((subject, _), _)| endpoints.contains(&subject.endpoint));
-        tasks.for_each(|(_, running)| running.target.send_modify(|_| {}));
+    /// Makes the tasks of the wanted standbys probe at once, by sending them their unchanged targets.
+    fn wake_standbys(&self) {
+        let wake = |running: &Running| running.target.send_modify(|_| {});
+        self.shared.outlets.board.update_standbys(|it| it.wake(&self.running, wake));
     }
 
     /// Stops every probe and discards its verdict and measurements, so that all probes start from scratch.

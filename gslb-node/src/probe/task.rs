@@ -5,7 +5,7 @@ use gslb_state::{Feature, State, Subject};
 use gslb_sync::IgnorePoison;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::addresses::Addresses;
@@ -59,6 +59,18 @@ impl Shared {
         Surroundings { can_degrade, has_region_stayed_up }
     }
 
+    async fn wait_for_turn(&self, of_address: &Pace, hangs: bool) -> Option<SemaphorePermit<'_>> {
+        of_address.wait_for_slot().await;
+        self.pace.wait_for_slot().await;
+        let permits = if hangs { &self.hung } else { &self.permits };
+        permits.acquire().await.ok()
+    }
+
+    fn note_pass(&self, subject: &Subject, target: &Target, started: Instant) {
+        let task = (subject.clone(), target.monitor.id.clone());
+        self.outlets.board.update_standbys(|it| it.note_pass(&task, started));
+    }
+
     /// Starts to probe the standbys of an endpoint that has failed a probe.
     fn suspect(&self, target: &Target) -> Vec<Suspicion> {
         let (state, since) = (Arc::clone(&self.state.lock().ignore_poison()), Instant::now());
@@ -93,7 +105,7 @@ impl Shared {
         let around = self.surroundings(subject, verdict, observation.ok);
         if observation.ok {
             suspicions.clear();
-        } else if verdict.phase() == Phase::Up {
+        } else if matches!(verdict.phase(), Phase::Up | Phase::Unknown(0)) {
             *suspicions = self.suspect(target);
         }
         let changed = verdict.observe(observation, &target.monitor, around, clock::now());
@@ -129,8 +141,7 @@ pub(super) async fn run_probes(
     let mut target = targets.borrow_and_update().clone();
     let mut jitter = Jitter::new(shared.seed, &subject.to_string());
     let mut verdict = Verdict::new(clock::now());
-    let mut addresses = shared.addresses(&target);
-    let mut bundle = system_bundle();
+    let (mut addresses, mut bundle) = (shared.addresses(&target), system_bundle());
     let first = target.interval().min(Duration::from_millis(FIRST_PROBE_MAX_DELAY_MS));
     let mut due = Instant::now() + jitter.within(first);
     // The time of the next probe if there are no extra probes.
@@ -161,10 +172,7 @@ pub(super) async fn run_probes(
             due = regular.min(Instant::now() + target.recheck());
             continue;
         }
-        pace.wait_for_slot().await;
-        shared.pace.wait_for_slot().await;
-        let permits = if hangs { &shared.hung } else { &shared.permits };
-        let Ok(permit) = permits.acquire().await else { return };
+        let Some(permit) = shared.wait_for_turn(&pace, hangs).await else { return };
         let started = Instant::now();
         let since = last.replace(started).map(|last| started - last);
         let observation = addresses.probe().await;
@@ -176,34 +184,27 @@ pub(super) async fn run_probes(
         }
         let counts = is_conclusive(&observation, has_passed);
         has_passed |= observation.ok;
-        let is_early = since.is_some_and(|since| since < target.interval() / 2);
-        let is_too_soon = is_early && observation.evidence == Evidence::TooSoon;
-        if is_woken && (observation.ok || !counts || is_too_soon) {
-            shared.outlets.board.note_pass((subject.clone(), target.monitor.id.clone()), started);
-            is_woken = false;
-        }
-        if !counts {
-            if subject.address.is_none() {
-                shared.outlets.measures.record_inconclusive(target.id(), &observation.reason);
-            }
-            due = started + jitter.shorten(target.interval());
-            continue;
-        }
         // Ignore a rate limit response (HTTP 429) to a quick recheck. Even a healthy site rejects such a recheck if it
         // limits the rate per address.
-        if is_too_soon {
-            verdict.respect_rate_limit();
+        let is_early = since.is_some_and(|since| since < target.interval() / 2);
+        let is_too_soon = is_early && observation.evidence == Evidence::TooSoon;
+        if (observation.ok || !counts || is_too_soon) && std::mem::take(&mut is_woken) {
+            shared.note_pass(&subject, &target, started);
+        }
+        if !counts || is_too_soon {
+            if is_too_soon {
+                verdict.respect_rate_limit();
+            } else if subject.address.is_none() {
+                shared.outlets.measures.record_inconclusive(target.id(), &observation.reason);
+            }
             due = started + jitter.shorten(target.interval());
             continue;
         }
         shared.record(&subject, &target, &mut verdict, &mut suspicions, &observation);
         regular = started + jitter.shorten(verdict.pause(&target.monitor));
         let is_extra = verdict.wants_extra_probe(clock::now());
-        due = if is_extra {
-            regular.min(started + jitter.shorten(target.recheck()))
-        } else {
-            regular
-        };
+        let extra = is_extra.then(|| started + jitter.shorten(target.recheck()));
+        due = extra.map_or(regular, |at| at.min(regular));
         // After a failure, reload the system's CA bundle if it has changed. The new bundle may contain the CA that the
         // probe lacked.
         if !observation.ok && bundle != system_bundle() {
@@ -259,7 +260,7 @@ pub(super) async fn await_heartbeats(
         let subject = Subject::from(&target.endpoint);
         shared.record(&subject, &target, &mut verdict, &mut suspicions, &observation);
         if observation.ok {
-            shared.outlets.board.note_pass((subject, target.monitor.id.clone()), Instant::now());
+            shared.note_pass(&subject, &target, Instant::now());
         }
         let mut since = Instant::now();
         received = loop {

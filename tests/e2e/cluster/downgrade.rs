@@ -288,7 +288,9 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     restart(&mut lab.edge, &new);
     lab.assert_works(Generation::NEWEST);
     assert_eq!(lab.settings(), settings);
-    assert_eq!(lab.backup_formats(), [backup, 4]);
+    // From 0.5 on, a client stores the backup of a newer version without listing it.
+    let listed = Some(backup).filter(|_| release == "0.4");
+    assert_eq!(lab.backup_formats(), [Value::from(listed), 4.into()]);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);
     lab.new_ctl.retry("apply --wait -f", &[&lab.file_with_uplink()]);

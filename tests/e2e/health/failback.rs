@@ -162,7 +162,7 @@ fn pools_of_an_app_switch_together_and_show_their_active_site() {
     public.answer_with(200);
     operator.wait_for("status", "fra has recovered and awaits failback");
     operator.wait_for("status", "(active: iad)");
-    operator.wait_for("names", "api.shop.example. web iad");
+    operator.wait_for("names www", "office (by source)  iad ");
     operator.wait_for("names --json", "\"failure\"");
     for flag in ["--plan", "--wait"] {
         let done = operator.run("failback fra --app shop --reason test", &[flag]);

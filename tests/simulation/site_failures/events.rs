@@ -62,6 +62,10 @@ pub(super) async fn fail(lab: &Lab) -> u64 {
             lab.set_faults(LINK.into_iter().chain([Fault::Server(Fra)]));
         }
         Event::BrokenCheck => lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]),
+        Event::BrokenMonitor => {
+            lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]);
+            lab.apply("/typo").await;
+        }
         Event::Promotion => {
             lab.set_faults([Fault::Server(Fra)]);
             lab.until("the failover", || !lab.cluster_at(Iad).state().awaiting_failback.is_empty())

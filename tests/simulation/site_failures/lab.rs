@@ -92,6 +92,11 @@ impl Lab {
         assert!(matches!(reply, Ok(Reply::Done { .. })), "{reply:?}");
     }
 
+    /// Applies the traffic file with this path in its monitor.
+    pub(super) async fn apply(&self, path: &str) {
+        self.commit(Command::PutConfig(PutConfig::new(Arc::new(config(self.cell, path))))).await;
+    }
+
     pub(super) async fn until(&self, what: &str, is_done: impl Fn() -> bool) {
         let deadline_ms = self.journal.ms() + 120_000;
         while !is_done() {
@@ -124,7 +129,7 @@ impl Lab {
                 && voters.min(first.state().sites.len()) == self.nodes.len()
         })
         .await;
-        self.commit(Command::PutConfig(PutConfig::new(Arc::new(config(self.cell))))).await;
+        self.apply("/").await;
         if self.cell.leader != Site::Fra {
             first.transfer_leader(layout.nodes_at(self.cell.leader).next().unwrap()).await.unwrap();
         }
@@ -133,7 +138,7 @@ impl Lab {
     }
 }
 
-fn config(cell: Cell) -> Config {
+fn config(cell: Cell, path: &str) -> Config {
     let (interval, timeout) = cell.monitor_s();
     let head = format!(
         r#"
@@ -142,6 +147,7 @@ fn config(cell: Cell) -> Config {
         [[monitors]]
         id = "http"
         kind = "http"
+        path = "{path}"
         interval = "{interval}s"
         timeout = "{timeout}s"
         cooldown = "5s"

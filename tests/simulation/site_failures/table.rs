@@ -77,13 +77,15 @@ pub(super) enum Event {
     StandbyIsolated,
     /// The check fails at both sites.
     BrokenCheck,
+    /// A new monitor fails at both sites from its first probe.
+    BrokenMonitor,
     /// The standby's server fails for some seconds right after it has taken over.
     Promotion,
 }
 
 impl Event {
     pub(super) const fn hits_only_servers(self) -> bool {
-        matches!(self, Self::BrokenCheck | Self::Promotion)
+        matches!(self, Self::BrokenCheck | Self::BrokenMonitor | Self::Promotion)
     }
 
     pub(super) const fn cuts_one_link(self) -> bool {
@@ -157,9 +159,15 @@ impl Cell {
                 Link | OneWayLoss | FlappingLink | ActiveIsolated | StandbyIsolated,
                 Layout::TwoOne,
             ) => Outcome::Splits(Fra),
-            (Link | OneWayLoss | FlappingLink | Event::StandbyPower | Event::BrokenCheck, _) => {
-                Outcome::Stays
-            }
+            (
+                Link
+                | OneWayLoss
+                | FlappingLink
+                | Event::StandbyPower
+                | Event::BrokenCheck
+                | Event::BrokenMonitor,
+                _,
+            ) => Outcome::Stays,
             (ActiveIsolated, _) => Outcome::Splits(Iad),
             (StandbyIsolated, _) => Outcome::ManualStays,
             _ => Outcome::FailsOver,
@@ -169,7 +177,8 @@ impl Cell {
     pub(super) const fn site_without_quorum(self) -> Option<Site> {
         match (self.event, self.layout) {
             (Event::OneWayLoss, _) if matches!(self.leader, Fra) => None,
-            (Event::Uplink | Event::BrokenCheck | Event::Promotion, _) => None,
+            (Event::Uplink, _) => None,
+            _ if self.event.hits_only_servers() => None,
             (Event::StandbyIsolated, _) | (_, Layout::TwoOne) => Some(Iad),
             (Event::ActiveIsolated, _) => Some(Fra),
             _ => None,

@@ -238,7 +238,7 @@ impl Object {
     }
 
     pub(super) fn find(state: &State, key: &Key) -> Option<Self> {
-        let config = &state.config;
+        let (config, shares) = (&state.config, &state.server_shares);
         match key {
             Key::Zone(name) => config.zones.get(name).cloned().map(Self::Zone),
             Key::Serial(name) => state.serials.get(name).map(|s| Self::Serial(name.clone(), *s)),
@@ -294,23 +294,18 @@ impl Object {
             Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
-            Key::ServerShare(id) => {
-                state.server_shares.get(id).map(|share| Self::ServerShare(id.clone(), *share))
-            }
+            Key::ServerShare(id) => Some(Self::ServerShare(id.clone(), *shares.get(id)?)),
             Key::SingleRecords(zone, name) => {
                 let records = state.dynamic_records.get(&(zone.clone(), name.clone()))?;
                 Some(Self::SingleRecords(zone.clone(), name.clone(), Arc::clone(records)))
             }
-            Key::SecondaryZone(apex) => state
-                .secondary_zones
-                .get(apex)
-                .map(|secondary| Self::secondary_zone(apex, secondary)),
+            Key::SecondaryZone(at) => {
+                Some(Self::secondary_zone(at, state.secondary_zones.get(at)?))
+            }
             Key::Host(_) | Key::OwnHost(_) | Key::KeptAddresses(_) | Key::ExcludedAddresses(_) => {
                 Self::find_addresses(state, key)
             }
-            Key::SignedZone(zone) => {
-                state.dnssec.get(zone).map(|signed| Self::signed_zone(zone, signed))
-            }
+            Key::SignedZone(zone) => Some(Self::signed_zone(zone, state.dnssec.get(zone)?)),
         }
     }
 
@@ -341,9 +336,7 @@ impl Object {
             Self::Policy(policy) => drop(config(state).policies.insert(policy.id.clone(), policy)),
             Self::Name(name) => drop(config(state).names.insert(name.name.clone(), name)),
             Self::Places(places) => config(state).places = places,
-            Self::Serial(zone, serial) => {
-                Arc::make_mut(&mut state.serials).insert(zone, serial);
-            }
+            Self::Serial(zone, at) => _ = Arc::make_mut(&mut state.serials).insert(zone, at),
             Self::Weight(region, pool, weight) => {
                 let key = (pool, region);
                 let is_dial = state.weights.is_dial(&key);

@@ -100,8 +100,13 @@ impl State {
     /// Returns the regions that must await failback, given that this state includes the node's `own` verdicts. A drained
     /// region counts too, because a failure that coincides with the loss of the quorum is not planned.
     pub fn awaiting_with(&self, own: &BTreeMap<Subject, bool>) -> Arc<AwaitingFailback> {
-        // Cluster time stands still without a quorum, so nothing may wait for a recovery.
+        // Cluster time does not advance without a quorum, so nothing may wait for a recovery.
         let mut after = Self { active_sites: Arc::default(), ..self.clone() };
+        // A drain that has ended for a rescued endpoint has also ended in the linked pools.
+        if let Some(now_ms) = self.rescued.values().max().filter(|_| self.has(Feature::ActiveSites))
+        {
+            after.drop_expired(*now_ms);
+        }
         let judged = BTreeSet::from_iter(own.keys().map(|subject| &subject.endpoint));
         for pool in self.config.pools.values().filter(|pool| self.has_manual_failback(&pool.id)) {
             let verdicts = pool

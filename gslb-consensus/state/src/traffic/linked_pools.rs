@@ -143,10 +143,12 @@ pub(super) fn has_region(pool: &Pool, region: &RegionId) -> bool {
 
 impl<'s> LinkedPools<'s> {
     pub(super) fn orders(&self) -> Vec<&'s Failover> {
-        let mut all = Vec::from_iter(
-            self.pools.iter().flat_map(|it| manual_failovers(&self.state.config, &it.id)),
-        );
-        all.dedup();
+        let mut all = Vec::new();
+        for order in self.pools.iter().flat_map(|it| manual_failovers(&self.state.config, &it.id)) {
+            if !all.contains(&order) {
+                all.push(order);
+            }
+        }
         all
     }
 

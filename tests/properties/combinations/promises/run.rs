@@ -225,7 +225,7 @@ fn check_predictions(
         explained.regions.iter().chain(explained.fallback.iter().flat_map(|it| &it.regions));
     let given = regions.flat_map(|it| &it.endpoints).filter(|it| it.given).map(|it| &it.target);
     let given = Vec::from_iter(given.chain(explained.fallback.iter().flat_map(|it| &it.addresses)));
-    // Of several pools, `explain` lists the endpoints of the likeliest.
+    // If several pools answer, `explain` lists only the endpoints of the most likely one.
     let is_explained = explained.pools.as_ref().is_some_and(|it| it.is_split())
         || got.iter().all(|it| given.contains(&&it.to_string()));
     require(is_explained, Promise::Truthful, || {

@@ -77,12 +77,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let is_rescaled = has_weights(old) != has_weights(new);
     if is_rescaled || !regions.is_empty() {
         let touched = config.pools.values().filter(|pool| {
-            (is_rescaled && !pool.weights.is_empty())
-                || pool
-                    .endpoints
-                    .iter()
-                    .flat_map(|endpoint| endpoint.regions())
-                    .any(|id| regions.contains(id))
+            let mut own = pool.endpoints.iter().flat_map(|endpoint| endpoint.regions());
+            (is_rescaled && !pool.weights.is_empty()) || own.any(|id| regions.contains(id))
         });
         pools.extend(touched.map(|pool| pool.id.clone()));
     }
