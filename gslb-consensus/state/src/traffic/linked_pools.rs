@@ -57,9 +57,23 @@ impl State {
 
     /// Returns whether a region is down because of a failure, and not because of a later drain or drill.
     pub fn has_failed_in(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.is_region_lost(pool, region)
-            && (self.has_lost_site_of(region)
-                || !self.was_drained_last(self.endpoints_behind(pool, region)))
+        self.is_cut_off(pool, region)
+            || (self.is_region_lost(pool, region)
+                && (self.has_lost_site_of(region)
+                    || !self.was_drained_last(self.endpoints_behind(pool, region))))
+    }
+
+    /// Returns whether a region is up only because its endpoints have no replacement for their lost uplink.
+    fn is_cut_off(&self, pool: &Pool, region: &RegionId) -> bool {
+        let is_reachable = |(pool, it): (&Pool, &Endpoint)| {
+            self.is_forced_up(pool, it)
+                || (self.steered_target(it).is_none()
+                    && !self.is_offline(it)
+                    && self.state_without_nesting(pool, it).0 == EndpointState::Up)
+        };
+        !self.offline_regions.is_empty()
+            && self.can_be_active(pool, region)
+            && !self.endpoints_behind(pool, region).into_iter().any(is_reachable)
     }
 
     /// Returns whether an alias fails its probes because the steered name behind it is drained.
@@ -184,7 +198,9 @@ impl<'s> LinkedPools<'s> {
     pub(super) fn works(&self, region: &RegionId) -> bool {
         let mut pools = self.pools.iter().filter(|pool| has_region(pool, region));
         pools.all(|pool| {
-            self.state.can_be_active(pool, region) && !self.state.is_held_up(pool, region)
+            self.state.can_be_active(pool, region)
+                && !self.state.is_held_up(pool, region)
+                && !self.state.is_cut_off(pool, region)
         })
     }
 }

@@ -101,7 +101,7 @@ impl<'c> Case<'c> {
             Some((Promise::Moved, general))
         } else if served.is_turned_off {
             (!other.any(is_standby)).then_some((Promise::Moved, general.or(manual)))
-        } else if other.is_degraded() || other.needs_degraded || other.kept < 1_000 {
+        } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
             None
         } else if served.is_degraded() {
             Some((Promise::Healthy, self.degradation(served, other, count).or(general).or(manual)))
