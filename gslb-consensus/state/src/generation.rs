@@ -2,7 +2,7 @@
 
 use super::command::change::{Change, Sender, describe_both};
 use super::{Feature, Generation, Reply, State};
-use crate::SwitchCause;
+
 use crate::formats::check_generation;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::de::Error as _;
@@ -91,7 +91,7 @@ impl State {
             .any(|it| !self.has(*it) && to.has(*it));
         self.generation = to;
         self.resolve_own_hosts();
-        self.update_active_sites(Arc::clone(&self.config).pools.keys(), SwitchCause::Upgrade);
+        self.derive_active_sites();
         if recounts_votes {
             self.recount_votes();
         }

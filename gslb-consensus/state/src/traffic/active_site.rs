@@ -73,6 +73,26 @@ impl State {
         site.is_some_and(|site| !site.regions.contains(region)) && !self.has_rescued(pool, region)
     }
 
+    /// Derives the active sites from the regions that await failback. If a standby is already down in a pool that has not
+    /// failed over, that failure must not return the clients of the other pools.
+    pub(crate) fn derive_active_sites(&mut self) {
+        let config = Arc::clone(&self.config);
+        for pool in config.pools.values() {
+            let linked = self.linked_pools(&pool.id);
+            if linked.pools.len() > 1 {
+                let [own, common] =
+                    [linked.waiting_in(pool), linked.waiting()].map(|it| linked.all_active(&it));
+                let new = pool
+                    .endpoints
+                    .iter()
+                    .filter(|it| common.contains(&it.region) && !own.contains(&it.region));
+                let down = new.map(|it| it.id.clone()).filter(|id| !self.health.is_up(id));
+                Arc::make_mut(&mut self.failed_while_out).extend(down);
+            }
+        }
+        self.update_active_sites(config.pools.keys(), SwitchCause::Upgrade);
+    }
+
     pub(crate) fn finish_recoveries(&mut self) {
         let (sites, now_ms) = (Arc::clone(&self.active_sites), self.time_ms);
         let due =

@@ -131,7 +131,7 @@ policy = "order"
 #[test]
 fn upgrade_chooses_the_standby() {
     let mut bench = linked(Generation::SIXTEENTH);
-    bench.set("f1", false);
+    bench.set("f1 i2", false);
     let failed_ms = bench.state.time_ms;
     bench.set("f1", true);
     assert!(bench.waiting() == ["fra"] && bench.state.active_sites.is_empty());

@@ -65,15 +65,24 @@ impl State {
 
     /// Returns whether a region is up only because its endpoints have no replacement for their lost uplink.
     fn is_cut_off(&self, pool: &Pool, region: &RegionId) -> bool {
-        let is_reachable = |(pool, it): (&Pool, &Endpoint)| {
+        !self.offline_regions.is_empty() && self.depends_on(pool, region, |it| self.is_offline(it))
+    }
+
+    /// Returns whether a region is up, but only with endpoints that have a fault.
+    fn depends_on(
+        &self,
+        pool: &Pool,
+        region: &RegionId,
+        has_fault: impl Fn(&Endpoint) -> bool,
+    ) -> bool {
+        let works = |(pool, it): (&Pool, &Endpoint)| {
             self.is_forced_up(pool, it)
                 || (self.steered_target(it).is_none()
-                    && !self.is_offline(it)
+                    && !has_fault(it)
                     && self.state_without_nesting(pool, it).0 == EndpointState::Up)
         };
-        !self.offline_regions.is_empty()
-            && self.can_be_active(pool, region)
-            && !self.endpoints_behind(pool, region).into_iter().any(is_reachable)
+        self.can_be_active(pool, region)
+            && !self.endpoints_behind(pool, region).into_iter().any(works)
     }
 
     /// Returns whether an alias fails its probes because the steered name behind it is drained.
@@ -105,13 +114,9 @@ impl State {
         endpoints.into_iter().filter_map(event).max().is_some_and(|(_, is_failure)| !is_failure)
     }
 
-    /// Returns whether the brake holds back a failure in a region.
+    /// Returns whether a region is up only because the brake holds back its failures.
     pub(super) fn is_held_up(&self, pool: &Pool, region: &RegionId) -> bool {
-        !self.held.is_empty()
-            && self
-                .endpoints_behind(pool, region)
-                .iter()
-                .any(|(_, it)| self.held.contains_key(&it.id))
+        !self.held.is_empty() && self.depends_on(pool, region, |it| self.held.contains_key(&it.id))
     }
 
     /// Returns the standbys of each active site to which an endpoint belongs. Each list has the endpoints of one region
@@ -170,7 +175,10 @@ impl<'s> LinkedPools<'s> {
     pub(super) fn tiers(&self, order: &Failover) -> Vec<Regions<'s>> {
         let has_weight = |id: &&RegionId| {
             self.state.config.regions.get(*id).is_some_and(|it| it.weight > 0)
-                && self.pools.iter().all(|pool| pool.weights.get(*id) != Some(&0))
+                && self
+                    .pools
+                    .iter()
+                    .any(|pool| has_region(pool, id) && pool.weights.get(*id) != Some(&0))
         };
         let (first, last) = self.pools.iter().flat_map(|it| it.regions()).partition(has_weight);
         [tiers_of(&first, order), tiers_of(&last, order)].concat()

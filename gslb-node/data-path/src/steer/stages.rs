@@ -130,6 +130,11 @@ impl Stages {
 
     fn cascade(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {
         let mut remaining = health.with_down(self.waiting(health.status));
+        let turned_on =
+            remaining.with_down(RegionSet::filter(health.status, |it| it.is_turned_off));
+        if !tiers.regions().intersection(turned_on.up).is_empty() {
+            remaining = turned_on;
+        }
         let (mut left, mut trickle) = (UNIT, self.trickle);
         let has_weight = !choose(tiers, remaining).is_last_resort;
         while left > 0 {

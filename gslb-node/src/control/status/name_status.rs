@@ -399,4 +399,33 @@ mod tests {
             assert_eq!((status.answers.len(), status.more_answers), (ANSWERS_LISTED_MAX, more));
         }
     }
+
+    #[test]
+    fn alias_to_a_name_on_its_fallback_is_not_failing() {
+        let mut file = TrafficFile::extending(traffic_file());
+        file.monitor("m", "icmp");
+        file.pool("inner").monitor("m");
+        file.endpoint("server", "fra").address("192.0.2.8");
+        file.pool("outer").value("flatten", true);
+        file.endpoint("alias", "fra").alias("inner.g.example");
+        file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.9"]);
+        file.name("inner.g.example", "inner").policy("sorry");
+        file.name("outer.g.example", "outer");
+        let put = gslb_state::command::PutConfig::new(declared(&file.finish()).config);
+        let empty = State { generation: gslb_state::Generation::NEWEST, ..State::default() };
+        let mut state = empty.dry_run(Command::PutConfig(put)).unwrap();
+        Arc::make_mut(&mut state.health)
+            .agreed
+            .insert("server".parse().unwrap(), Health::new(false, 1));
+        let outer = statuses_in(&state, None)
+            .names
+            .into_iter()
+            .find(|it| it.pool == "outer")
+            .unwrap()
+            .status;
+        assert_eq!(
+            (outer.state, outer.answers),
+            (AnswerState::Fallback, vec!["192.0.2.9".to_owned()])
+        );
+    }
 }

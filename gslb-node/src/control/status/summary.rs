@@ -244,7 +244,11 @@ impl SummaryInputs<'_> {
         let gets: BTreeSet<&str> = down.iter().map(|group| group.effect).collect();
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
         let names = down.iter().flat_map(|group| group.names.iter().copied());
-        let names = busiest_first(names.map(|name| &name.name), &self.answers.rates);
+        let mut seen = BTreeSet::new();
+        let names = busiest_first(
+            names.map(|it| &it.name).filter(|it| seen.insert(*it)),
+            &self.answers.rates,
+        );
         let pools: BTreeSet<&PoolId> = down.iter().map(|it| it.pool).collect();
         let pools = pools.into_iter().filter_map(|id| self.answers.state.config.pools.get(id));
         let affected: BTreeSet<&str> =

@@ -116,7 +116,8 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
         let declared = state.config.pools.get(pool)?;
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
-        let prefix = format!("region {region} of pool {pool} failed over {since} ago");
+        let active = active_sites::active_remark(state, pool);
+        let prefix = format!("region {region} of pool {pool} failed over {since} ago{active}");
         let (condition, advice) = match state.has_recovered(declared, region) {
             true => (
                 "has recovered",
@@ -129,10 +130,7 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
                 ("is still down", "after it recovers, fail back with gslbctl failback".to_owned())
             }
         };
-        Some(format!(
-            "{prefix} and {condition}; {advice}{}",
-            active_sites::active_remark(state, pool)
-        ))
+        Some(format!("{prefix} and {condition}; {advice}"))
     });
     warnings.chain(active_sites::warnings(state, now_ms)).collect()
 }

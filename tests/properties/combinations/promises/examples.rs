@@ -224,3 +224,15 @@ fn active_site_gets_time_to_recover_from_a_failure_of_all_regions() {
         assert_eq!(measure(&mut run), expected, "{last:?}");
     }
 }
+
+#[test]
+fn failed_fallback_replaces_no_working_server() {
+    let mut service = with_fallback("fra:1 fra:3", "iad:2");
+    service["pools"][0]["min_healthy"] = json!(2);
+    let events = [
+        Event::Set(Scope { endpoint: Some("e3".to_owned()), ..Scope::default() }, Mode::Refusing),
+        set_pool("b", Mode::Refusing),
+    ];
+    assert_eq!(shares(service.clone(), &events[..1]), [0, 100, 0]);
+    assert_eq!(shares(service, &events), [100, 0, 0]);
+}

@@ -55,13 +55,13 @@ impl<'c> Case<'c> {
             if address.is_some() && served.is_none() {
                 found.push((Promise::Boundaries, None));
             }
-            for other in self.family().filter(|it| it.works()) {
+            for other in self.family().filter(|it| it.works() && !it.fails_outer_check) {
                 if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
                     found.push((Promise::Answered, self.is_stale(other).or(self.alias(other))));
                 }
                 found.extend(served.and_then(|served| self.compare(served, other, *count)));
                 if is_all_well && served.is_some_and(|it| is_standby_of(it, other)) {
-                    found.push((Promise::Standby, None));
+                    found.push((Promise::Standby, self.alias(other)));
                 }
             }
         }
@@ -104,11 +104,23 @@ impl<'c> Case<'c> {
         } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
             None
         } else if served.is_degraded() {
+            // A partial move stays within its pool, where a degraded region may be the only one left.
+            let pool = |it: &Server<'c>| it.path.last().map(|step| &step.pool.id);
+            if pool(served) != pool(other)
+                && self.family().any(|it| {
+                    pool(it) == pool(served) && it.works() && !it.is_degraded() && it.kept < 1_000
+                })
+            {
+                return None;
+            }
             Some((Promise::Healthy, self.degradation(served, other, count).or(general).or(manual)))
         } else {
             let keeps_most = served.kept <= 10 && count * 4 > self.draws * 3;
-            (keeps_most && !other.any(is_standby) && self.splits(served, other))
-                .then_some((Promise::Moved, general.or(manual)))
+            (keeps_most
+                && !other.any(is_standby)
+                && !served.any(is_standby)
+                && self.splits(served, other))
+            .then_some((Promise::Moved, general.or(manual)))
         }
     }
 
@@ -129,6 +141,28 @@ impl<'c> Case<'c> {
             || served.any(|step| step.policy.is_some_and(Policy::answers_all)))
     }
 
+    /// Returns the servers behind the same alias as `server`, including itself.
+    fn behind_same_alias(&self, server: &Server<'c>) -> impl Iterator<Item = &Server<'c>> {
+        let alias = |it: &Server<'c>| it.path.iter().rev().nth(1).map(|step| &step.endpoint.id);
+        self.family().filter(move |it| {
+            it.address == server.address || (alias(it).is_some() && alias(it) == alias(server))
+        })
+    }
+
+    /// Returns whether clients that move towards a server could get one without a monitor.
+    fn is_unmonitored(&self, server: &Server<'c>) -> bool {
+        self.behind_same_alias(server)
+            .any(|it| it.check().is_none() && (it.is_regular() || it.address == server.address))
+    }
+
+    /// Returns whether the steered name in front of a server lacks the capacity to avoid its degraded servers.
+    fn inner_keeps_degraded(&self, server: &Server<'c>) -> bool {
+        let working = || self.behind_same_alias(server).filter(|it| it.is_regular());
+        let healthy = || working().filter(|it| !it.is_degraded());
+        working().any(Server::is_degraded)
+            && (healthy().count() * 3 < working().count() || healthy().any(|it| it.kept < 1_000))
+    }
+
     fn is_frozen(&self, server: &Server<'c>) -> bool {
         server.any(|step| self.truth.settings.brakes.since(&step.pool.id).is_some())
     }
@@ -141,7 +175,13 @@ impl<'c> Case<'c> {
         let is_overruled =
             other.check() == served.check() && other.mode < Mode::Missing && !region_passes;
         let manual = served.any(|step| step.is_manual()).then_some(Exception::ManualFailback);
-        (!is_overruled).then_some(Exception::Brake).or(manual)
+        let is_shared = served.any(|step| step.is_cname)
+            && self.behind_same_alias(served).all(|it| it.address != other.address)
+            && self.behind_same_alias(served).any(|it| it.check() != served.check());
+        (!is_overruled)
+            .then_some(Exception::Brake)
+            .or(manual)
+            .or(is_shared.then_some(Exception::Alias))
     }
 
     /// Covers a server that has recovered after the quorum was lost, and that therefore may still count as failed.
@@ -164,10 +204,14 @@ impl<'c> Case<'c> {
         let is_idle = other.is_turned_off
             || other.any(|it| it.pool.weights.get(&it.endpoint.region) == Some(&0));
         let is_manual = [served, other].iter().any(|it| it.any(|step| step.is_manual()));
-        let is_unsound =
-            !other.is_regular() || is_mostly_dead || is_idle || other.mode >= Mode::Missing;
+        let is_unsound = !other.is_regular()
+            || is_mostly_dead
+            || is_idle
+            || other.mode >= Mode::Missing
+            || self.behind_same_alias(other).any(|it| it.is_forced_up);
         let can_brake = served.path.last().is_some_and(|it| it.pool.regions().len() > 1);
-        let is_unproven = other.check().is_none() || (can_brake && other.check() != served.check());
+        let is_unproven =
+            self.is_unmonitored(other) || (can_brake && other.check() != served.check());
         (is_unproven || is_unsound || is_manual || self.is_frozen(served))
             .then_some(Exception::NoQuorum)
     }
@@ -197,9 +241,10 @@ impl<'c> Case<'c> {
             (
                 Exception::Overload,
                 healthy.count() * 3 < working.count()
-                    || other.check().is_none()
+                    || self.is_unmonitored(other)
                     || other.any(is_canary),
             ),
+            (Exception::Alias, other.any(|step| step.is_cname) && self.inner_keeps_degraded(other)),
             (Exception::Trial, served.mode == Mode::Errors && count * 2 < self.draws),
             (
                 Exception::HostName,
@@ -216,7 +261,8 @@ impl<'c> Case<'c> {
             step.policy.is_some_and(Policy::has_fence)
                 || step.name.pools.iter().any(|it| !it.sources.is_empty())
         };
-        let is_nested = other.path.len() != 1 && self.permitted.iter().any(|it| it.path.len() > 1);
+        let is_nested = (other.path.len() != 1 || other.is_fallback())
+            && self.permitted.iter().any(|it| it.path.len() > 1);
         let differs = |it: &Server<'_>| {
             it.path.windows(2).any(|two| {
                 !self.truth.world.config.resolves_aliases(two[0].name)

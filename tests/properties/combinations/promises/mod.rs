@@ -28,7 +28,7 @@ use std::ops::Range;
 /// The default seeds, which take about a minute in an unoptimised build.
 const SEEDS: Range<u64> = 0..600;
 /// The number of failures per promise that are shrunk and printed.
-const SHOWN_MAX: usize = 3;
+const SHOWN_MAX: usize = 5;
 
 #[test]
 fn every_client_gets_the_best_permitted_endpoint() {

@@ -39,6 +39,7 @@ pub(super) struct Server<'w> {
     pub mode: Mode,
     pub is_offline: bool,
     pub is_forced_up: bool,
+    pub fails_outer_check: bool,
     pub is_drained: bool,
     pub is_drilled: bool,
     pub is_deleted: bool,
@@ -54,30 +55,20 @@ pub(super) struct Server<'w> {
 
 impl<'w> Server<'w> {
     fn new(address: IpAddr) -> Self {
-        let [
-            is_offline,
-            is_forced_up,
-            is_drained,
-            is_drilled,
-            is_deleted,
-            is_turned_off,
-            is_short,
-            needs_degraded,
-        ] = [false; 8];
-        let (path, mode, kept) = (Vec::new(), Mode::Healthy, 1_000);
         Self {
             address,
-            path,
-            mode,
-            is_offline,
-            is_forced_up,
-            is_drained,
-            is_drilled,
-            is_deleted,
-            is_turned_off,
-            kept,
-            is_short,
-            needs_degraded,
+            path: Vec::new(),
+            mode: Mode::Healthy,
+            is_offline: false,
+            is_forced_up: false,
+            fails_outer_check: false,
+            is_drained: false,
+            is_drilled: false,
+            is_deleted: false,
+            is_turned_off: false,
+            kept: 1_000,
+            is_short: false,
+            needs_degraded: false,
         }
     }
 
@@ -186,6 +177,10 @@ impl<'w> Truth<'w> {
                 .iter_mut()
                 .filter(|it| !it.path.is_empty())
                 .for_each(|it| it.path.insert(0, step));
+            // An alias with a monitor of its own is not forced up together with the servers behind it.
+            inner.iter_mut().for_each(|it| {
+                it.fails_outer_check |= pool.is_monitored(endpoint) && it.mode >= Mode::Missing
+            });
             return inner;
         }
         let in_pool = |region: &RegionId| (pool.id.clone(), region.clone());

@@ -216,7 +216,7 @@ impl Candidate<'_> {
             state,
             is_reserve,
             service,
-            is_refuge: self.grade.is_refuge && is_healthy,
+            is_refuge: self.grade.is_refuge && is_healthy && self.grade.dial != Dial::ZERO,
             ..self.grade
         }
     }

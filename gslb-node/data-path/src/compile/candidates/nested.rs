@@ -8,7 +8,7 @@ use crate::compile::prediction::Outlook;
 use crate::steer::{Avoidance, TRIAL_PER_MILLE};
 use gslb_model::limits::NESTED_ALIASES_MAX;
 use gslb_model::{DnsName, Endpoint, Policy, Target};
-use gslb_state::{EndpointState, Feature, StateSource};
+use gslb_state::{Dial, EndpointState, Feature, StateSource};
 use std::collections::BTreeMap;
 
 impl<'s> Decision<'s, '_> {
@@ -96,6 +96,11 @@ impl<'s> Decision<'s, '_> {
             let is_trial = it.grade.avoidance == Avoidance::Trial
                 && share < Some(f64::from(TRIAL_PER_MILLE + 1) / 1e3);
             it.is_offered &= is_offered && (flattens || !is_trial);
+        }
+        // The dial of an alias covers both families, so it cannot move the clients of only one.
+        if flattens && candidates.iter().any(|it| it.is_offered && !it.is_turned_off) {
+            let turned_off = candidates.iter_mut().filter(|it| it.grade.dial == Dial::ZERO);
+            turned_off.for_each(|it| it.withdrawal = Some((StateSource::SiteWeight, 0)));
         }
         let fixed = Candidate {
             grade: Grade::UP,

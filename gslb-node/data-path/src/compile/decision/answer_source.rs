@@ -68,6 +68,7 @@ impl AnswerSource {
         if self.view.is_up() {
             return (from_pool, None);
         }
+        let works = |view: &PoolView| view.status.iter().any(|it| it.up || it.passes);
         let all_down = |outcome, all_down_answer| (outcome, Some(all_down_answer));
         match policy.map_or(&AllDown::All, |policy| &policy.all_down) {
             AllDown::All | AllDown::LastGood if self.view.lacks_addresses() => {
@@ -86,10 +87,10 @@ impl AnswerSource {
                 all_down(Outcome::Addresses(addresses), AllDownAnswer::Fallback)
             }
             AllDown::Fallback(Fallback::Pool(_)) => match &self.fallback {
-                Some(view) => {
+                Some(view) if works(view) || !works(&self.view) => {
                     all_down(Outcome::Regions(Decider::new(view, None)), AllDownAnswer::Fallback)
                 }
-                None => all_down(from_pool, AllDownAnswer::All),
+                _ => all_down(from_pool, AllDownAnswer::All),
             },
             AllDown::Nodata => all_down(Outcome::Nodata, AllDownAnswer::Nodata),
             AllDown::Servfail => all_down(Outcome::Servfail, AllDownAnswer::Servfail),
