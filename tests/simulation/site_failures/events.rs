@@ -66,19 +66,7 @@ pub(super) async fn fail(lab: &Lab) -> u64 {
             lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]);
             lab.apply("/typo").await;
         }
-        Event::Promotion => {
-            lab.set_faults([Fault::Server(Fra)]);
-            lab.until("the failover", || !lab.cluster_at(Iad).state().awaiting_failback.is_empty())
-                .await;
-            // The probes of the standby must not delay the failover by more than one `recheck`.
-            assert!(
-                lab.journal.ms() - start_ms <= (lab.cell.monitor_s().0 + 3) * 1_000,
-                "the failover is late"
-            );
-            lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]);
-            lab.until("the brake", || !lab.cluster_at(Iad).state().held.is_empty()).await;
-            lab.set_faults([Fault::Server(Fra)]);
-        }
+        Event::Promotion => promote(lab).await,
         Event::Uplink => lab.set_faults([Fault::Uplink(Fra)]),
         Event::ActiveIsolated => isolate(lab, Fra),
         Event::StandbyIsolated => isolate(lab, Iad),
@@ -98,6 +86,20 @@ pub(super) async fn repair(lab: &Lab) {
     lab.set_faults([]);
     start(lab, Iad).await;
     start(lab, Fra).await;
+}
+
+async fn promote(lab: &Lab) {
+    let (start_ms, cluster) = (lab.journal.ms(), lab.cluster_at(Iad));
+    lab.set_faults([Fault::Server(Fra)]);
+    lab.until("the failover", || !cluster.state().awaiting_failback.is_empty()).await;
+    // The probes of the standby must not delay the failover by more than one `recheck`.
+    assert!(
+        lab.journal.ms() - start_ms <= (lab.cell.monitor_s().0 + 3) * 1_000,
+        "the failover is late"
+    );
+    lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]);
+    lab.until("the brake", || !cluster.state().held.is_empty()).await;
+    lab.set_faults([Fault::Server(Fra)]);
 }
 
 fn isolate(lab: &Lab, site: Site) {

@@ -120,13 +120,13 @@ fn imported_config_answers_like_gdnsd() {
     let cities: Vec<String> = CITIES.map(|n| format!("198.18.{n}.0/24")).collect();
     let same = |pair: &Pair| {
         pair.same_for(&cities, &["near", "last"], &["A"]);
-        pair.same_for(&cities[..1], &["pair", "half", "any", "www-fra"], &["A"]);
+        pair.same_for(&cities[..1], &["pair", "any", "www-fra"], &["A"]);
     };
 
     pair.expect("www", FRANKFURT, &["<fra>", "<fra2>"]);
     same(&pair);
     pair.same_everywhere(&["@", "a.eu.shop"], &["A", "AAAA"]);
-    pair.same_everywhere(&["www", "kept", "second"], &["A"]);
+    pair.same_everywhere(&["www", "kept", "second", "half"], &["A"]);
     pair.same_for(&["10.200.1.0/24"], &["www"], &["A"]);
     let others = ["@", "slow", "fixed", "other", "zero", "long.shop", "mixed", "missing"];
     pair.same_for(&cities[..1], &others, &["A", "AAAA", "MX", "TXT"]);
@@ -136,6 +136,8 @@ fn imported_config_answers_like_gdnsd() {
 
     pair.set_down(&["iad", "fra2", "h2", "h3"]);
     pair.expect("any", FRANKFURT, &["<fra>"]);
+    // Below its `up_thresh`, gdnsd also returns the failed addresses.
+    pair.expect_each("half", FRANKFURT, &["<h1>", "<h2>", "<h3>"], &["<h1>"]);
     same(&pair);
     pair.same_everywhere(&["www", "kept"], &["A"]);
     pair.same_shares("drawn", "A", 2);
@@ -150,5 +152,5 @@ fn imported_config_answers_like_gdnsd() {
     // The import reports this difference: clients leave the regions of their rule when all of those are down.
     pair.expect_each("kept", PARIS, &["<fra>"], &["<sin>"]);
     same(&pair);
-    pair.same_everywhere(&["www"], &["A"]);
+    pair.same_everywhere(&["www", "half"], &["A"]);
 }
