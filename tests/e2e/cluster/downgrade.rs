@@ -289,7 +289,7 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     lab.assert_works(Generation::NEWEST);
     assert_eq!(lab.settings(), settings);
     // From 0.5 on, a client stores the backup of a newer version without listing it.
-    let listed = Some(backup).filter(|_| release == "0.4");
+    let listed = Some(backup).filter(|_| !generation.has(Feature::ExtensibleFormats));
     assert_eq!(lab.backup_formats(), [Value::from(listed), 4.into()]);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);

@@ -215,9 +215,7 @@ impl<'s> LinkedPools<'s> {
     fn fail_over(&self, order: &Failover, dead: &BTreeSet<&RegionId>, waiting: &mut Waiting<'s>) {
         let (state, tiers, (_, active)) =
             (self.state, self.tiers(order), self.active(order, waiting));
-        let has_failed = |id: &RegionId| {
-            dead.contains(id) || self.pools.iter().any(|pool| state.has_failed_in(pool, id))
-        };
+        let has_failed = |id: &RegionId| dead.contains(id) || self.has_failed(id);
         let must_switch = active.iter().all(|id| has_failed(id));
         // A pool without the new region would keep its clients on the old one.
         let stays = |pool: &Pool, id| {

@@ -99,6 +99,11 @@ fn end_of_a_drain_switches_nothing() {
     bench.set("f1", false);
     bench.done(clear(region("iad")));
     assert_eq!((bench.active().0, bench.waiting().len()), ("sin", 4));
+
+    // The order omits `sin`, which still stays active during its own drain.
+    bench.set("f1", true);
+    bench.done(drain(region("sin")));
+    assert_eq!((bench.active().0, bench.waiting().len()), ("sin", 4));
 }
 
 #[test]

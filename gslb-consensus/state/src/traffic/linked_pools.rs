@@ -192,14 +192,24 @@ impl<'s> LinkedPools<'s> {
     }
 
     /// Returns the position and the regions of the first tier that does not wait. A region that the order omits cannot
-    /// wait, so it counts only while it works.
+    /// wait, so it is passed over after a failure, if another one is left.
     pub(super) fn active(&self, order: &Failover, waiting: &Waiting<'_>) -> (usize, Regions<'s>) {
-        let mut tiers = self.tiers(order);
-        let counts = |id: &&RegionId| {
-            !waiting.contains_key(id) && (order.regions().any(|it| it == *id) || self.works(id))
+        let tiers = self.tiers(order);
+        let first = |counts: &dyn Fn(&RegionId) -> bool| {
+            let left = |tier: &Regions<'s>| {
+                Vec::from_iter(
+                    tier.iter().copied().filter(|id| !waiting.contains_key(id) && counts(id)),
+                )
+            };
+            tiers.iter().map(left).enumerate().find(|(_, tier)| !tier.is_empty())
         };
-        tiers.iter_mut().for_each(|tier| tier.retain(counts));
-        tiers.into_iter().enumerate().find(|(_, tier)| !tier.is_empty()).unwrap_or_default()
+        first(&|id| order.regions().any(|it| it == id) || !self.has_failed(id))
+            .or_else(|| first(&|_| true))
+            .unwrap_or_default()
+    }
+
+    pub(super) fn has_failed(&self, region: &RegionId) -> bool {
+        self.pools.iter().any(|pool| self.state.has_failed_in(pool, region))
     }
 
     /// Returns whether a region can serve the clients of every pool in which it has endpoints.

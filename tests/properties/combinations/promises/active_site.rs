@@ -24,7 +24,11 @@ fn servers_in<'w>(
 ) -> Vec<Vec<Server<'w>>> {
     let of = |client| {
         let mut all = Truth { world, settings: world.committed(), client }.servers(name, false);
-        all.retain(|it| !it.is_fallback() && it.path[0].endpoint.region == *region);
+        all.retain(|it| {
+            (client != Client::Office || it.path.len() == 1)
+                && !it.is_fallback()
+                && it.path[0].endpoint.region == *region
+        });
         Some(all).filter(|all| !all.is_empty())
     };
     [Client::American, Client::Office].into_iter().filter_map(of).collect()
@@ -86,7 +90,10 @@ pub(super) fn is_followed(
     // The file can contradict itself with a weight of 0 in only one of the pools.
     let has_weight =
         |it: &&Server<'_>| it.path[0].pool.weights.get(&it.path[0].endpoint.region) != Some(&0);
+    // An alias follows the public pools of its target, which is the exception `Alias`.
+    let is_public = truth.client != Client::Office || here.iter().all(|it| it.path.len() == 1);
     let is_whole = active.len() == 1
+        && is_public
         && here.iter().all(has_weight)
         && here.iter().any(|it| it.address.is_ipv4())
         && here.iter().all(|it| it.is_regular() && !it.is_turned_off && it.kept == 1_000);

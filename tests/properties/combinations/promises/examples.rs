@@ -236,3 +236,20 @@ fn failed_fallback_replaces_no_working_server() {
     assert_eq!(shares(service.clone(), &events[..1]), [0, 100, 0]);
     assert_eq!(shares(service, &events), [100, 0, 0]);
 }
+
+#[test]
+fn partial_failure_of_a_nested_name_splits_no_active_site() {
+    let mut service = nested();
+    service["pools"][0] = pool("a", "fra:1 fra:3");
+    service["pools"][0]["partial_weight"] = json!(true);
+    let events =
+        [Event::Set(Scope { endpoint: Some("e3".to_owned()), ..Scope::default() }, Mode::Refusing)];
+    assert_eq!(shares(service.clone(), &events), [50, 50]);
+    let manual = json!({ "kind": "failover", "order": ["europe", "overseas"], "resume": "manual" });
+    service["policies"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({ "id": "manual", "filters": [manual] }));
+    service["names"][2]["policy"] = json!("manual");
+    assert_eq!(shares(service, &events), [100, 0]);
+}

@@ -87,7 +87,13 @@ impl<'s> Decision<'s, '_> {
             let mut is_offered = share.is_some();
             if state.steers_with(Feature::WholeNames) {
                 it.grade.kept = it.grade.kept.min(region.kept_per_mille.max(1));
-                it.grade.dial = it.grade.dial.min(region.dial.times(region.capacity));
+                // A partial failure within the nested name must not split the clients of an active site.
+                let capacity = if state.has_manual_failback(&alias.pool.id) {
+                    Dial::WHOLE
+                } else {
+                    region.capacity
+                };
+                it.grade.dial = it.grade.dial.min(region.dial.times(capacity));
             } else if flattens {
                 // Until the upgrade is finished, a healthy standby keeps the clients that flattening has given it.
                 is_offered |= it.can_take_over() && it.grade.avoidance == Avoidance::None;
