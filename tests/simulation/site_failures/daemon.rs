@@ -55,12 +55,13 @@ fn checker(lab: &Arc<Lab>, from: Site) -> Checker {
     let lab = Arc::clone(lab);
     Arc::new(move |target| {
         let to = if target.endpoint.as_str().ends_with("fra") { Site::Fra } else { Site::Iad };
+        let hangs = lab.has(Fault::Hangs(to));
         let (is_cut, is_down) = (
             lab.has(Fault::Link(from, to)) || lab.has(Fault::Link(to, from)),
             lab.has(Fault::Server(to)),
         );
         Box::pin(async move {
-            if is_cut {
+            if is_cut || hangs {
                 pending::<()>().await;
             }
             let refused = Failure { reason: "refused".to_owned(), evidence: Evidence::Refusal };

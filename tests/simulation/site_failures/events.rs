@@ -9,6 +9,8 @@ use gslb_state::command::SetOverride;
 use gslb_state::{Command, OverrideKind, OverrideTarget};
 
 const LINK: [Fault; 2] = [Fault::Link(Fra, Iad), Fault::Link(Iad, Fra)];
+/// The failure of the standby takes longer to detect.
+const BROKEN: [Fault; 2] = [Fault::Server(Fra), Fault::Hangs(Iad)];
 const DRAIN_MS: u64 = 40_000;
 
 /// Causes the failure. Returns the time from which the nodes can detect the site that they must answer with.
@@ -61,9 +63,9 @@ pub(super) async fn fail(lab: &Lab) -> u64 {
             sleep_ms(40_000).await;
             lab.set_faults(LINK.into_iter().chain([Fault::Server(Fra)]));
         }
-        Event::BrokenCheck => lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]),
+        Event::BrokenCheck => lab.set_faults(BROKEN),
         Event::BrokenMonitor => {
-            lab.set_faults([Fault::Server(Fra), Fault::Server(Iad)]);
+            lab.set_faults(BROKEN);
             lab.apply("/typo").await;
         }
         Event::Promotion => promote(lab).await,

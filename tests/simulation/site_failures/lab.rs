@@ -19,6 +19,8 @@ use tempfile::TempDir;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
     Server(Site),
+    /// The server accepts probes, but never replies.
+    Hangs(Site),
     Uplink(Site),
     /// Packets from the first site to the second are dropped.
     Link(Site, Site),
