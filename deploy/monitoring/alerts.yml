@@ -170,7 +170,7 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} is dropping queries"
           description: "The node receives more queries than its threads can answer. Add cores or nodes."
-          runbook: docs/performance.md
+          runbook: docs/requirements.md
       - alert: GslbAnswersCut
         expr: "rate(gslb_dns_rate_limited_total[5m]) > 1"
         for: 5m
