@@ -1,7 +1,7 @@
 //! The `gslbctl user add` command.
 
 use super::grant::{GrantArgs, wait_for_all_nodes};
-use crate::change::{SettingArgs, print_applied, print_wait};
+use crate::change::{SettingArgs, print_applied, print_wait, quoted};
 use crate::cluster::{copy_context, issue_user};
 use crate::context::FILE_NAME;
 use crate::print::{Output, Tone};
@@ -94,10 +94,34 @@ pub(super) fn print_directory_hint(out: &Path, o: Output) {
 /// Returns a hint for an admin who cannot sign certificates. The hint shows the command that creates a token with the
 /// rights in `grant` instead.
 pub(super) fn token_hint(name: &str, grant: &GrantShape, out: &Path) -> String {
-    let mut line = format!("gslbctl token add {name} --role {}", grant.role);
-    for (option, values) in [("--zone", &grant.zones), ("--region", &grant.regions)] {
-        values.iter().for_each(|value| line.extend([" ", option, " ", value]));
+    // The pattern has no `..`, so that a new limit cannot be forgotten.
+    let GrantShape { role, zones, regions, apps, names } = grant;
+    let mut line = format!("gslbctl token add {name} --role {role}");
+    for (option, values) in
+        [("--zone", zones), ("--region", regions), ("--app", apps), ("--name", names)]
+    {
+        values.iter().for_each(|value| line.extend([" ", option, " ", &quoted(value)]));
     }
-    let out = out.display();
+    let out = quoted(&out.to_string_lossy());
     format!("Without it, create a token for {name} instead:\n  {line} --for 90d --out {out}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suggested_token_keeps_every_limit() {
+        let [zones, regions, apps, names] =
+            ["z", "fra", "shop", "*.z"].map(|it| vec![it.to_owned()]);
+        let hint = token_hint(
+            "ann",
+            &GrantShape { role: "operator".to_owned(), zones, regions, apps, names },
+            Path::new("a b"),
+        );
+        assert!(
+            hint.ends_with("--zone z --region fra --app shop --name '*.z' --for 90d --out 'a b'"),
+            "{hint}"
+        );
+    }
 }
