@@ -140,8 +140,11 @@ impl State {
             let health = self.health.agreed.get(&endpoint.id);
             let is_spared = match health {
                 Some(health) if !health.up && health.since_ms == now_ms => {
+                    // The failure may have aborted a drill earlier in the same millisecond.
+                    let is_marked = self.failed_while_out.contains(&endpoint.id);
                     self.endpoint_state(pool, endpoint).0 > EndpointState::Sick
-                        || (self.has(Feature::ActiveSites) && self.follows_drain(pool, endpoint))
+                        || (self.has(Feature::ActiveSites)
+                            && (is_marked || self.follows_drain(pool, endpoint)))
                 }
                 Some(health) if !health.up => continue,
                 _ => false,

@@ -18,7 +18,7 @@ pub struct AllDownNames<'s> {
     /// The affected names. Never empty.
     pub names: Vec<&'s SteeredName>,
     pub all_down_answer: AllDownAnswer,
-    /// A clause that describes what the clients get.
+    /// A clause that describes the answer that the clients get.
     pub effect: &'static str,
 }
 

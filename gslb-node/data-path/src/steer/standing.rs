@@ -57,7 +57,13 @@ impl Offer {
                 avoidance: self.avoidance.max(other.avoidance),
                 is_refuge: self.is_refuge || other.is_refuge,
                 kept: self.kept.max(other.kept),
-                dial: self.dial.max(other.dial),
+                // One region must accept the traffic by both measures.
+                dial: match [self, other].map(|it| Some(u32::from(it.dial?) * u32::from(it.kept))) {
+                    [Some(a), Some(b)] => {
+                        Some(a.max(b).div_ceil(self.kept.max(other.kept).into()) as u16)
+                    }
+                    _ => self.dial.max(other.dial),
+                },
             },
         }
     }

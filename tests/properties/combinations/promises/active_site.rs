@@ -60,9 +60,15 @@ pub(super) fn broken_rule(world: &World, before: &Sites, event: &Event) -> Optio
         let works = |id| {
             servers_in(world, steered, id).iter().all(|pool| pool.iter().any(|it| !it.is_dead()))
         };
+        // The regions that the order omits form one tier, which needs only one working region.
+        let order = world.config.policies[steered.policy.as_ref()?].failover()?;
+        let is_listed = |id: &RegionId| order.regions().any(|it| it == id);
         if let Some(left) = was.difference(active).find(|id| !has_failure(id)) {
             return Some(format!("{name} leaves {left} without a failure"));
-        } else if let Some(new) = active.difference(was).find(|id| !works(id)) {
+        } else if let Some(new) = active
+            .difference(was)
+            .find(|id| !works(id) && (is_listed(id) || !active.iter().any(works)))
+        {
             return Some(format!("{name} switches to {new}, which does not work in every pool"));
         }
     }

@@ -55,9 +55,12 @@ impl<'c> Case<'c> {
             if address.is_some() && served.is_none() {
                 found.push((Promise::Boundaries, None));
             }
-            for other in self.family().filter(|it| it.works() && !it.fails_outer_check) {
+            for other in self.family().filter(|it| it.works() && !self.is_unavailable(it)) {
                 if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
-                    found.push((Promise::Answered, self.is_stale(other).or(self.alias(other))));
+                    found.push((
+                        Promise::Answered,
+                        self.is_stale(other).or(self.alias(other)).or(self.inner_brake(other)),
+                    ));
                 }
                 found.extend(served.and_then(|served| self.compare(served, other, *count)));
                 if is_all_well && served.is_some_and(|it| is_standby_of(it, other)) {
@@ -66,6 +69,38 @@ impl<'c> Case<'c> {
             }
         }
         found
+    }
+
+    /// Returns whether the declared settings of a nested name keep a working server from the outer name.
+    fn is_unavailable(&self, server: &Server<'c>) -> bool {
+        let is_reserve = |step: &Step<'_>| {
+            step.is_fallback
+                || step.pool_weight() == 0
+                || self.truth.settings.shifts.contains_key(&step.name.name)
+        };
+        // A name whose IPv4 addresses work gives the IPv6 addresses of its standby or fallback to no client.
+        let has_ipv4 = self
+            .permitted
+            .iter()
+            .any(|it| it.path.len() > 1 && it.address.is_ipv4() && it.is_regular());
+        let is_unused = !self.is_ipv4
+            && has_ipv4
+            && (server.path.is_empty() || server.path.iter().skip(1).any(is_reserve));
+        // `force up` can make a name serve an address that the monitor of its alias rejects.
+        is_unused
+            || self.behind_same_alias(server).any(|it| it.fails_outer_check && it.is_forced_up)
+    }
+
+    /// Covers a server that a nested name does not use, because the brake keeps that name's clients elsewhere.
+    fn inner_brake(&self, other: &Server<'c>) -> Option<Exception> {
+        let inner = &other.path.get(1)?.name.name;
+        let holds = |it: &Server<'c>| {
+            it.any(|step| step.name.name == *inner)
+                && it.is_dead()
+                && self.is_frozen(it)
+                && self.brake(it, other).is_some()
+        };
+        self.family().any(holds).then_some(Exception::Brake)
     }
 
     fn family(&self) -> impl Iterator<Item = &Server<'c>> + Clone {
@@ -79,7 +114,11 @@ impl<'c> Case<'c> {
             // A declared `all_down` applies as soon as no region meets its minimum.
             let is_declared = other.is_short
                 && [served, other].iter().any(|it| it.any(|step| !step.fails_open()));
-            let exception = self.brake(served, other).or(self.no_quorum(served, other)).or(general);
+            let exception = self
+                .brake(served, other)
+                .or(self.no_quorum(served, other))
+                .or(general)
+                .or(self.inner_brake(other).filter(|_| served.is_fallback()));
             return (!is_declared).then_some((Promise::Working, exception));
         }
         // With `families = "together"`, the IPv4 endpoints choose the region.
@@ -98,7 +137,11 @@ impl<'c> Case<'c> {
             .then_some(Exception::ManualFailback);
         let is_standby = |step: &Step<'_>| step.pool.weights.get(&step.endpoint.region) == Some(&0);
         if served.is_drained || served.is_drilled || served.is_deleted {
-            Some((Promise::Moved, general))
+            let is_outranked = self.behind_same_alias(other).any(Server::is_dead);
+            Some((
+                Promise::Moved,
+                general.or(self.no_quorum(served, other).filter(|_| is_outranked)),
+            ))
         } else if served.is_turned_off {
             (!other.any(is_standby)).then_some((Promise::Moved, general.or(manual)))
         } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
@@ -115,6 +158,10 @@ impl<'c> Case<'c> {
             }
             Some((Promise::Healthy, self.degradation(served, other, count).or(general).or(manual)))
         } else {
+            // A partial move sends no clients to a pool or name that has to keep its degraded servers.
+            let is_impaired = self.inner_keeps_degraded(other)
+                || (other.check().is_none() && self.family().any(Server::is_degraded));
+            let general = general.or(is_impaired.then_some(Exception::Overload));
             let keeps_most = served.kept <= 10 && count * 4 > self.draws * 3;
             (keeps_most
                 && !other.any(is_standby)
@@ -163,6 +210,17 @@ impl<'c> Case<'c> {
             && (healthy().count() * 3 < working().count() || healthy().any(|it| it.kept < 1_000))
     }
 
+    /// Returns whether a name on the way chooses a CNAME that leads to `served`, but not to `other`.
+    fn is_behind_other_cname(&self, served: &Server<'c>, other: &Server<'c>) -> bool {
+        served
+            .path
+            .iter()
+            .rev()
+            .skip(1)
+            .any(|step| !self.truth.world.config.resolves_aliases(step.name))
+            && self.behind_same_alias(served).all(|it| it.address != other.address)
+    }
+
     fn is_frozen(&self, server: &Server<'c>) -> bool {
         server.any(|step| self.truth.settings.brakes.since(&step.pool.id).is_some())
     }
@@ -175,9 +233,10 @@ impl<'c> Case<'c> {
         let is_overruled =
             other.check() == served.check() && other.mode < Mode::Missing && !region_passes;
         let manual = served.any(|step| step.is_manual()).then_some(Exception::ManualFailback);
-        let is_shared = served.any(|step| step.is_cname)
-            && self.behind_same_alias(served).all(|it| it.address != other.address)
-            && self.behind_same_alias(served).any(|it| it.check() != served.check());
+        let is_shared = self.is_behind_other_cname(served, other)
+            && self
+                .behind_same_alias(served)
+                .any(|it| it.is_forced_up || it.check() != served.check());
         (!is_overruled)
             .then_some(Exception::Brake)
             .or(manual)
@@ -212,7 +271,9 @@ impl<'c> Case<'c> {
         let can_brake = served.path.last().is_some_and(|it| it.pool.regions().len() > 1);
         let is_unproven =
             self.is_unmonitored(other) || (can_brake && other.check() != served.check());
-        (is_unproven || is_unsound || is_manual || self.is_frozen(served))
+        let is_shared = self.is_behind_other_cname(served, other)
+            && self.behind_same_alias(served).any(Server::works);
+        (is_shared || is_unproven || is_unsound || is_manual || self.is_frozen(served))
             .then_some(Exception::NoQuorum)
     }
 

@@ -27,15 +27,17 @@ use std::ops::Range;
 
 /// The default seeds, which take about a minute in an unoptimised build.
 const SEEDS: Range<u64> = 0..600;
+/// Seeds with combinations that occur only once in many thousands.
+const RARE_SEEDS: [u64; 6] = [5_899, 10_894, 14_008, 17_977, 20_455, 27_312];
 /// The number of failures per promise that are shrunk and printed.
-const SHOWN_MAX: usize = 5;
+const SHOWN_MAX: usize = 20;
 
 #[test]
 fn every_client_gets_the_best_permitted_endpoint() {
     let seeds = super::seeds(SEEDS);
     let (mut coverage, mut names, mut broken) =
         (Coverage::default(), 0, BTreeMap::<Promise, usize>::new());
-    for seed in seeds.clone() {
+    for seed in seeds.clone().chain(RARE_SEEDS.into_iter().filter(|_| seeds == SEEDS)) {
         let mut random = Random::new(seed);
         let mut plans = std::iter::repeat_with(|| Plan::generate(&mut random));
         let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan)?, plan))).unwrap();

@@ -205,8 +205,12 @@ impl<'w> Truth<'w> {
         let region = &endpoint.region;
         let slow_start =
             state.slow_starts.get(&in_pool(region)).map(|it| it.keep).filter(|it| *it > 0);
-        let shares =
-            [weight(region), drill(region), state.load_shedding.get(region).copied(), slow_start];
+        let shares = [
+            weight(region),
+            endpoint.regions().filter_map(drill).min(),
+            state.load_shedding.get(region).copied(),
+            slow_start,
+        ];
         let server = |address| Server {
             path: vec![step],
             mode: world.mode(address),

@@ -9,7 +9,7 @@ use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId};
 use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The regions that some clients may get. `None` stands for the clients without a fence.
+/// The regions that one fence permits, or `None` for the clients without a fence.
 type Audience<'p> = Option<&'p [RegionId]>;
 
 fn permits(audience: Audience<'_>, candidate: &Candidate<'_>) -> bool {
@@ -125,7 +125,7 @@ fn withdraw(family: &mut [&mut Candidate<'_>], audiences: &BTreeSet<Audience<'_>
         !staying().any(|it| it.can_take_over() && permits(**audience, it))
     };
     let stuck = Vec::from_iter(audiences.iter().filter(is_stuck).copied());
-    // A drill tests a monitored fallback pool, but sends nobody to a maintenance page.
+    // A drill tests a monitored fallback pool, but sends no client to a maintenance page.
     let has_fallback =
         staying().any(|it| it.role == Role::Fallback && it.works() && it.passes && !it.is_nested);
     let can_ramp = family.iter().any(|it| it.can_take_over() && it.withdrawal.is_none());
@@ -189,10 +189,14 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
             }
         }
         // Resolvers use one CNAME for both families, so it follows IPv4.
-        let follows_ipv4 = !is_resolved && has_ipv4 && offered.clone().any(|it| !it.is_ipv6());
+        let follows_ipv4 = !is_resolved && has_ipv4 && all.iter().any(|it| !it.is_ipv6());
+        let ipv4 =
+            offered.clone().filter(|it| !it.is_ipv6() && it.grade.state == EndpointState::Up);
         let grades =
             offered.filter(|it| !(follows_ipv4 && it.is_ipv6())).map(Candidate::final_grade);
         let mut whole = joined(&Vec::from_iter(grades), is_resolved);
+        // IPv6 addresses without a replacement must not keep the IPv4 clients of their alias.
+        whole.dial = ipv4.map(|it| it.grade.dial).max().unwrap_or(whole.dial);
         if !first.is_nested && whole.cause.is_none() {
             whole.state = first.entry_state;
         }

@@ -1,4 +1,4 @@
-//! Expands an endpoint into its candidates. An alias to a steered name stands for the candidates of that name.
+//! Expands an endpoint into its candidates. An alias to a steered name expands to the candidates of that name.
 
 use super::Decision;
 use super::facts::{Candidate, Role};
@@ -9,7 +9,7 @@ use crate::steer::{Avoidance, TRIAL_PER_MILLE};
 use gslb_model::limits::NESTED_ALIASES_MAX;
 use gslb_model::{DnsName, Endpoint, Policy, Target};
 use gslb_state::{Dial, EndpointState, Feature, StateSource};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl<'s> Decision<'s, '_> {
     /// Returns the candidates behind the endpoint of `own`. The list is never empty.
@@ -73,6 +73,9 @@ impl<'s> Decision<'s, '_> {
         let (lineup, mut candidates) = decided?;
         let outlook = Outlook::new(state, group, lineup)?;
         let (shares, fallback) = outlook.largest_shares();
+        let avoided =
+            candidates.iter().filter(|it| flattens && it.grade.avoidance != Avoidance::None);
+        let with_avoided = BTreeSet::from_iter(avoided.map(|it| it.home.0));
         for it in &mut candidates {
             let mut views = outlook.sources().map(|it| &it.view).chain(&outlook.source.fallback);
             let view = views.find(|view| view.pool.id == it.pool.id)?;
@@ -84,6 +87,8 @@ impl<'s> Decision<'s, '_> {
                 .find_map(|address| shares.get(&(&it.entry.id, *address)))
                 .copied();
             it.role = if region.up { it.role } else { it.role.max(Role::Short) };
+            // A canary replaces only the addresses of its own pool.
+            it.grade.is_refuge = !it.is_canary || with_avoided.contains(it.home.0);
             let mut is_offered = share.is_some();
             if state.steers_with(Feature::WholeNames) {
                 it.grade.kept = it.grade.kept.min(region.kept_per_mille.max(1));
@@ -133,7 +138,7 @@ impl<'s> Candidate<'s> {
             cause: Some(StateSource::SteeredName)
                 .filter(|_| own == EndpointState::Up && !self.can_take_over()),
             avoidance: self.grade.avoidance.max(alias.grade.avoidance),
-            is_refuge: !self.is_canary,
+
             is_reserve: self.role != Role::Regular,
             ..self.grade
         };

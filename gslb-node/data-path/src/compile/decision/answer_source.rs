@@ -68,7 +68,14 @@ impl AnswerSource {
         if self.view.is_up() {
             return (from_pool, None);
         }
-        let works = |view: &PoolView| view.status.iter().any(|it| it.up || it.passes);
+        // A working IPv4 address counts for more, because every client can use it.
+        let service = |view: &PoolView| {
+            let passes = |kind| (0..view.regions.len()).any(|at| view.passes(at, kind));
+            (
+                passes(Kind::V4) || passes(Kind::Alias),
+                view.status.iter().any(|it| it.up || it.passes),
+            )
+        };
         let all_down = |outcome, all_down_answer| (outcome, Some(all_down_answer));
         match policy.map_or(&AllDown::All, |policy| &policy.all_down) {
             AllDown::All | AllDown::LastGood if self.view.lacks_addresses() => {
@@ -87,7 +94,7 @@ impl AnswerSource {
                 all_down(Outcome::Addresses(addresses), AllDownAnswer::Fallback)
             }
             AllDown::Fallback(Fallback::Pool(_)) => match &self.fallback {
-                Some(view) if works(view) || !works(&self.view) => {
+                Some(view) if service(view) >= service(&self.view) => {
                     all_down(Outcome::Regions(Decider::new(view, None)), AllDownAnswer::Fallback)
                 }
                 _ => all_down(from_pool, AllDownAnswer::All),

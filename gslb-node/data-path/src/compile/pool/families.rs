@@ -89,7 +89,7 @@ impl PoolView {
         (region.map_or(in_family, |region| region.avoidance.max(in_family)), is_refuge)
     }
 
-    fn passes(&self, region: usize, kind: Kind) -> bool {
+    pub(in crate::compile) fn passes(&self, region: usize, kind: Kind) -> bool {
         let mut of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
         of_kind.any(|(it, state)| state == EndpointState::Up || self.rulings.grade(it).is_reserve)
     }
