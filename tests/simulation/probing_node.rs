@@ -30,13 +30,8 @@ pub(crate) async fn probe(
     checker: Checker,
     references: ReferenceCheck,
 ) {
-    let outlets = Outlets {
-        board: Arc::clone(&board),
-        measures: Arc::default(),
-        heartbeats: Arc::default(),
-        watcher: Arc::new(|_, _, _| {}),
-    };
-    let scheduler = Scheduler::simulated(node.id, outlets, checker);
+    let outlets = Outlets { board: Arc::clone(&board), ..Outlets::default() };
+    let scheduler = Scheduler::simulated(node.id, outlets, checker, node.wall_ms());
     let sink = report_sink(&cluster, &Metrics::default());
     // As in the product, the health reporter is initialised with the node's wall clock, which may be wrong.
     let hears: PeerCheck = Arc::new(|_| Box::pin(async { false }));

@@ -1,4 +1,4 @@
-//! Encodes and decodes one snapshot, for a tool that counts instructions. See docs/performance.md.
+//! Encodes and decodes one snapshot, for a tool that counts instructions. See docs/contributing.md.
 //!
 //! The arguments are the format generation, and the number of endpoints. The state also has ten records and three votes
 //! per endpoint, and 1,000 audited changes.

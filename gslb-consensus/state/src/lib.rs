@@ -104,9 +104,9 @@ pub use safety::SafetyRule;
 pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
     ActiveSite, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, LinkedPools,
-    Outage, Override, OverrideKind, OverrideTarget, RegionInPool, Resume, RuntimeWeight,
-    SetLoadShedding, Shift, Shifts, SlowStart, StateSource, SwitchCause, WeightKey, Weights,
-    shifted_groups,
+    ManualSites, Outage, Override, OverrideKind, OverrideTarget, RegionInPool, Resume,
+    RuntimeWeight, SetLoadShedding, Shift, Shifts, SlowStart, StateSource, SwitchCause, WeightKey,
+    Weights, shifted_groups,
 };
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! cargo bench -p gslb-node --bench probes             prints the CPU and memory usage
 //! cargo bench -p gslb-node --bench probes -- --check  fails above 30 % of a core or 300 MiB
 //! cargo bench -p gslb-node --bench probes -- --names  uses host names, resolved every 60 s, for half of the endpoints
+//! cargo bench -p gslb-node --bench probes -- --site   measures the failure of a third of the endpoints
 //! ```
 //!
 //! The endpoints are addresses in 127.0.0.0/8. A separate process serves them, so that the cost of responding is not
@@ -17,15 +18,17 @@
     reason = "a program for the terminal of a developer"
 )]
 
+mod site_failure;
+
 use gslb_model::document;
 use gslb_node::hosts::{HostNames, LookupResult};
-use gslb_node::probe::{Board, Heartbeats, Measures, Outlets, ProbeRates, Scheduler};
+use gslb_node::probe::{Board, Outlets, Scheduler};
 use gslb_state::{Hosts, State};
 use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::Message;
 use hickory_proto::rr::rdata::A;
 use hickory_proto::rr::{RData, Record, RecordType};
-use std::io::{BufRead, BufReader, Read, Write as _};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
@@ -48,9 +51,10 @@ fn main() -> ExitCode {
         [] => measure(false, false),
         ["--names"] => measure(false, true),
         ["--check"] => measure(true, false),
+        ["--site"] => site_failure::measure(),
         ["--serve"] => serve(),
         _ => {
-            eprintln!("probes [--check | --names]");
+            eprintln!("probes [--check | --names | --site]");
             ExitCode::from(2)
         }
     }
@@ -92,8 +96,10 @@ fn serve() -> ExitCode {
     let listener = Arc::new(listener);
     let threads: Vec<_> = (0..4)
         .map(|_| {
-            let listener = Arc::clone(&listener);
-            std::thread::spawn(move || listener.incoming().flatten().for_each(answer))
+            let (listener, tls) = (Arc::clone(&listener), tls_settings());
+            std::thread::spawn(move || {
+                listener.incoming().flatten().for_each(|it| answer(it, &tls))
+            })
         })
         .collect();
     threads.into_iter().for_each(|thread| thread.join().unwrap());
@@ -125,8 +131,34 @@ fn address(number: usize) -> String {
     format!("127.77.{}.{}", number / 250, number % 250 + 1)
 }
 
-fn answer(mut stream: TcpStream) {
-    let _ = stream.set_read_timeout(Some(Duration::from_secs(1)));
+fn tls_settings() -> Arc<rustls::ServerConfig> {
+    let rcgen::CertifiedKey { cert, signing_key } =
+        rcgen::generate_simple_self_signed(["g.example".to_owned()]).unwrap();
+    let builder = rustls::ServerConfig::builder().with_no_client_auth();
+    Arc::new(
+        builder
+            .with_single_cert(
+                vec![cert.der().clone()],
+                signing_key.serialize_der().try_into().unwrap(),
+            )
+            .unwrap(),
+    )
+}
+
+fn answer(stream: TcpStream, tls: &Arc<rustls::ServerConfig>) {
+    let _ = (stream.set_read_timeout(Some(Duration::from_secs(1))), stream.set_nodelay(true));
+    let mut first = [0];
+    if stream.peek(&mut first).is_ok() && first == *b"G" {
+        respond(stream);
+    } else {
+        respond(rustls::StreamOwned::new(
+            rustls::ServerConnection::new(Arc::clone(tls)).unwrap(),
+            stream,
+        ));
+    }
+}
+
+fn respond(mut stream: impl Read + Write) {
     let _ = stream.read(&mut [0; 1_024]);
     let _ =
         stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok");
@@ -158,28 +190,29 @@ fn traffic(port: u16, by_name: bool) -> String {
 fn measure(enforce_limits: bool, by_name: bool) -> ExitCode {
     let (_server, port, dns) = start_server();
     let config = document::read(&traffic(port, by_name), None, &|_| Err(String::new())).unwrap();
-    // Like a node, use only a few threads for all work other than answering DNS queries.
+    // A node with two cores probes on one thread.
     let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (passed, failed) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let counters = (Arc::clone(&passed), Arc::clone(&failed));
     let board = Arc::new(Board::default());
     let outlets = Outlets {
         board: Arc::clone(&board),
-        measures: Arc::new(Measures::default()),
-        heartbeats: Arc::new(Heartbeats::default()),
-        watcher: Arc::new(move |_, observation, _| {
+        watcher: Some(Arc::new(move |_, observation, _| {
             let counter = if observation.ok { &counters.0 } else { &counters.1 };
             counter.fetch_add(1, Ordering::Relaxed);
-        }),
+        })),
+        ..Outlets::default()
     };
-    let mut scheduler = Scheduler::new(1, ProbeRates::default(), outlets, Arc::default());
+    let states = watch::Sender::default();
+    let scheduler = Scheduler::new(1, outlets, Arc::default());
     runtime.block_on(async {
         let mut state = State { config: Arc::new(config), ..State::default() };
         if by_name {
             state.hosts = Arc::new(resolve_hosts(&state, dns).await);
         }
-        scheduler.reconcile(&state);
+        states.send_replace(Arc::new(state));
+        tokio::spawn(scheduler.run(states.subscribe()));
         wait(TIMES.0).await;
     });
     let up = board.all().values().filter(|verdict| verdict.up).count();

@@ -201,6 +201,7 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
         )
         .route("/v1/probes", get(async |probes: Arc<Probes>| Json(probes.lines())))
         .route("/v1/pulses/{endpoint}", post(health::routes::peer_heartbeat))
+        .route(health::hints::PEER_PATH, post(health::hints::receive))
         .layer(from_fn(only_members));
     Router::new()
         .route("/v1/node", get(wait::node))

@@ -8,10 +8,12 @@ use gslb_sync::IgnorePoison;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::server::Dns;
+use crate::probe::{Suspects, with_suspects};
 use gslb_clock as clock;
 use gslb_data_path::answer::Counters;
 use gslb_data_path::demand::{QuestionCounts, SAMPLE_MAX, Sample, WINDOW_S};
@@ -53,8 +55,14 @@ impl Sampler {
     }
 
     /// Collects the workers' samples until the node stops. If `samples_clients` is false, only questions are sampled.
-    pub(crate) async fn run(self, dns: Arc<Dns>, cluster: Cluster, samples_clients: bool) {
-        let (mut revision, mut shortened) = (None, HashMap::new());
+    pub(crate) async fn run(
+        self,
+        dns: Arc<Dns>,
+        cluster: Cluster,
+        suspects: watch::Receiver<Suspects>,
+        samples_clients: bool,
+    ) {
+        let (mut known, mut shortened) = (None, HashMap::new());
         let (started, mut steered, mut all) = (Instant::now(), Rate::default(), Rate::default());
         self.source.get_or_init(|| (Arc::downgrade(&dns), started));
         let mut tick = clock::ticks(COLLECT_INTERVAL);
@@ -72,8 +80,9 @@ impl Sampler {
                 ring.sample_one_in(every);
             }
             if samples_clients {
-                let state = cluster.state();
-                if revision.replace(state.revision()) != Some(state.revision()) {
+                let (state, suspects) = (cluster.state(), Arc::clone(&suspects.borrow()));
+                if known.replace((state.revision(), Arc::clone(&suspects))) != known {
+                    let state = with_suspects(state, &suspects);
                     shortened =
                         spawn_blocking(move || shortened_ttls(&state)).await.unwrap_or_default();
                 }

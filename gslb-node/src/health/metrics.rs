@@ -3,7 +3,7 @@
 use super::Probes;
 use crate::probe::{Measured, probed_endpoints};
 use crate::telemetry::{Exposition, Labels, Metrics, by};
-use gslb_api::DegradedCause;
+use gslb_api::{DegradedCause, ProbeTiming};
 use gslb_model::limits::TIMEOUT_MS_MAX;
 use gslb_model::{Endpoint, EndpointId, Monitor, MonitorId, Pool};
 use gslb_state::{CheckResult, Checks, ProbingNodes, State};
@@ -39,6 +39,15 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
     let warned = warned.map(|(target, _)| (labels(target), 1.0));
     let help = "1 if a probe passed with a warning, such as a certificate that expires soon";
     out.gauges("probe_warning", help, warned)?;
+    let ProbeTiming { delay_ms, detection_ms } = probes.measures.timing().current();
+    out.gauge(
+        "probe_delay_seconds",
+        "Time by which this node's probes exceed their interval",
+        delay_ms as f64 / 1e3,
+    )?;
+    let help =
+        "Time that this node needs to detect a silent endpoint, including the delay of its probes";
+    out.gauge("probe_detection_seconds", help, detection_ms as f64 / 1e3)?;
     let state = probes.context.cluster.state();
     let pools = state.config.pools.values().filter(|pool| pool.monitor.is_some());
     let frozen = pools.map(|pool| (&pool.id, f64::from(state.brakes.since(&pool.id).is_some())));

@@ -10,6 +10,7 @@
 pub(crate) mod active_sites;
 pub(crate) mod addresses;
 pub(crate) mod degraded;
+pub(crate) mod hints;
 mod isolation;
 pub(crate) mod lost_paths;
 pub(crate) mod metrics;
@@ -23,7 +24,7 @@ pub(crate) mod uplink;
 pub(crate) mod warnings;
 
 use crate::context::Context;
-use crate::probe::{Board, Heartbeats, Measured, Measures};
+use crate::probe::{Board, Heartbeats, Hints, Measured, Measures, Suspects};
 use gslb_api::{ProbeLine, Uplink};
 use gslb_model::{EndpointId, MonitorId};
 use std::sync::Arc;
@@ -37,17 +38,19 @@ pub(crate) struct Probes {
     pub(crate) measures: Arc<Measures>,
     /// The heartbeats that endpoints with a push monitor have sent.
     pub(crate) pushed: Arc<Heartbeats>,
+    pub(crate) hints: Arc<Hints>,
     /// Whether this node reaches its references. `None` if it has none.
     pub(crate) uplink: watch::Sender<Option<Uplink>>,
 }
 
 impl Probes {
-    pub(crate) fn new(context: Arc<Context>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, suspects: watch::Sender<Suspects>) -> Self {
         Self {
             context,
             board: Arc::default(),
             measures: Arc::default(),
             pushed: Arc::default(),
+            hints: Arc::new(Hints { suspects, ..Hints::default() }),
             uplink: watch::Sender::default(),
         }
     }

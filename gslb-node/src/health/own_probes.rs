@@ -28,7 +28,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::isolation::Membership;
 use crate::config::WhenStale;
-use crate::probe::{Board, Network};
+use crate::probe::{Board, Network, Unreported};
 use gslb_data_path::compile::OwnVerdicts;
 
 /// Time that the other nodes may need to detect the same endpoint failure, with the default monitor settings.
@@ -61,6 +61,7 @@ pub(crate) struct QuorumLoss {
 pub struct OwnProbes {
     node: u64,
     board: Arc<Board>,
+    unreported: Unreported,
     states: watch::Receiver<Arc<State>>,
     cluster: Box<dyn Membership>,
     timers: Timers,
@@ -83,6 +84,7 @@ impl OwnProbes {
         let (node, states, timers) = (cluster.status().node_id, cluster.watch(), cluster.timers());
         Self {
             node,
+            unreported: Unreported::new(node, &board),
             board,
             states,
             remembered: cluster.remembered_verdicts(),
@@ -150,11 +152,8 @@ impl OwnProbes {
     /// Applies the cooldown after an uncommitted failure, which the committed health cannot do. The endpoint stays down
     /// in `own` while it is degraded and another endpoint in service is healthy.
     fn keep_cooling_out(&self, state: &State, findings: &Findings, own: &mut OwnVerdicts) {
-        if findings.0.is_empty() {
-            return;
-        }
-        let all = self.board.all();
-        let is_degraded = |id: &EndpointId| all.get(id).map(|it| (it.up, it.degraded.is_some()));
+        let is_degraded =
+            |id: &EndpointId| self.board.get(id).map(|it| (it.up, it.degraded.is_some()));
         let mut has_healthy: BTreeMap<&PoolId, bool> = BTreeMap::new();
         for id in findings.0.keys().filter(|it| it.address.is_none()).map(|it| &it.endpoint) {
             let Some((pool, _)) = state.config.endpoint(id) else { continue };
@@ -182,9 +181,11 @@ impl OwnProbes {
         // The committed health is still outdated while the nodes report to a new leader.
         let is_outdated =
             state.has(Feature::LocalRescue) && (lost || now < self.leader.1 + REPORT_TIME);
-        // A new failure does not apply at once, so in a steady cluster only the down verdicts are read.
-        let is_steady = !is_outdated && findings.0.is_empty() && self.remembered.is_empty();
-        let mut own = self.board.verdicts_if(|verdict| !is_steady || !verdict.up);
+        let open = findings.0.keys().chain(self.remembered.keys()).map(|it| it.endpoint.clone());
+        let changed =
+            self.unreported.read(&state, open.collect()).into_iter().map(|(id, it)| (id, it.up));
+        let is_steady = !is_outdated && !lost;
+        let mut own = if is_steady { changed.collect() } else { self.board.verdicts() };
         self.remembered.retain(|subject, _| !own.contains_key(subject));
         own.extend(self.remembered.clone());
         self.keep_cooling_out(&state, findings, &mut own);
@@ -200,6 +201,9 @@ impl OwnProbes {
         }
         if effective.is_empty() && !is_outdated {
             return (OwnVerdicts::new(), next);
+        }
+        if is_steady {
+            own = self.board.verdicts().into_iter().chain(own).collect();
         }
         let isolation = self.cluster.isolation();
         if is_outdated {
@@ -432,6 +436,7 @@ mod tests {
             let (out, effective) = watch::channel(OwnVerdicts::new());
             let probes = OwnProbes {
                 node: 1,
+                unreported: Unreported::new(1, &board),
                 board: Arc::clone(&board),
                 states: states.subscribe(),
                 remembered: OwnVerdicts::new(),

@@ -96,6 +96,27 @@ impl<'p> Remarks<'p> {
             .collect()
     }
 
+    /// Returns a note about the healthy endpoints that keep failing a tenth of their probes.
+    pub(crate) fn lapse_notes(&self, state: &State) -> Vec<String> {
+        let keeps_failing = |it: &&ProbeLine| {
+            it.probes >= 30 && it.lapses_permille >= 90 && it.errors_permille >= 90
+        };
+        let flaky = state.config.endpoints().filter(|(pool, it)| {
+            self.probes(&it.id).iter().any(keeps_failing)
+                && state.endpoint_state(pool, it).0 == EndpointState::Up
+                && state.degraded(pool, it).is_none()
+        });
+        let ids = Vec::from_iter(flaky.map(|(_, it)| &it.id));
+        let note = || {
+            format!(
+                "endpoint {}: about a tenth of the probes fail, or more, but it stays in service. To move its clients, \
+                 lower the monitor's `degrade`. For details: gslbctl health --probes",
+                first_and_more(&ids)
+            )
+        };
+        Vec::from_iter((!ids.is_empty()).then(note))
+    }
+
     /// Returns one note for each pool and region in which `partial_weight` acts on the servers behind endpoints.
     pub(crate) fn share_notes(&self, state: &State) -> Vec<String> {
         let mut reduced: BTreeMap<_, (String, usize)> = BTreeMap::new();

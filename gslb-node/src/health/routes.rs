@@ -70,7 +70,7 @@ pub(crate) async fn heartbeat(
 }
 
 /// Returns the other serving members, except for the silent ones.
-fn responsive_peers(context: &Context) -> impl Iterator<Item = u64> {
+pub(super) fn responsive_peers(context: &Context) -> impl Iterator<Item = u64> {
     context.other_serving_members().into_iter().filter(|node| !context.heartbeats.is_silent(*node))
 }
 

@@ -2,7 +2,7 @@
 
 use super::routes::frozen;
 use crate::context::text::{attribution, first_and_more, format_span, node_name};
-use gslb_api::{FrozenPool, NodeStatus};
+use gslb_api::{FrozenPool, NodeStatus, ProbeTiming};
 use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::{ProbePause, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,6 +77,19 @@ pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<
         )
     });
     warnings.collect()
+}
+
+/// Returns a note for each node whose probes are over a second late.
+pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<String> {
+    let late = nodes
+        .iter()
+        .filter_map(|it| it.report.as_ref())
+        .filter(|it| it.probe_timing.delay_ms > 1_000);
+    let notes = late.map(|report| { let ProbeTiming { delay_ms, detection_ms } = report.probe_timing;
+ let [real, planned] = [detection_ms, detection_ms.saturating_sub(delay_ms)].map(|ms| format_span(ms.div_ceil(1_000)));
+ format!("node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
+             Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`", report.name) });
+    notes.collect()
 }
 
 pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {

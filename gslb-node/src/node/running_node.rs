@@ -34,9 +34,9 @@ use crate::geoip::files::GeoipFiles;
 use crate::geoip::rollout::GeoipRollout;
 use crate::health::metrics::prune_probe_metrics;
 use crate::health::own_probes::{OwnProbes, QuorumLoss};
+use crate::probe::workload::ProbeThreads;
 use crate::probe::{
-    Network, OneOffProber, Outlets, ProbeRates, ReferenceHosts, Reporter, Scheduler, TlsSettings,
-    Watcher,
+    Network, OneOffProber, Outlets, ReferenceHosts, Reporter, Scheduler, TlsSettings, Watcher,
 };
 use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
@@ -159,7 +159,7 @@ impl RunningNode {
         node.tasks.spawn(lanes.run(node.cluster().timers().clock_check_duration()));
         node.tasks.spawn(compiling.cache_maps());
         node.start_backups();
-        node.start_probes(alone);
+        node.start_probes(alone).map_err(|error| StartError::System(error.to_string()))?;
         node.start_api(sockets.api, sockets.plain)?;
         Ok(node)
     }
@@ -249,7 +249,13 @@ impl RunningNode {
     fn start_demand(&mut self, sampler: Sampler) {
         let dns = Arc::clone(&self.features.dns);
         self.tasks.spawn(Arc::clone(&dns).sample_answer_rates());
-        self.tasks.spawn(sampler.run(dns, self.cluster(), self.config.dns.sample_clients));
+        let suspects = self.features.probes.hints.suspects.subscribe();
+        self.tasks.spawn(sampler.run(
+            dns,
+            self.cluster(),
+            suspects,
+            self.config.dns.sample_clients,
+        ));
     }
 
     async fn serve(&mut self, mut signals: Signals) -> Result<(), StartError> {
@@ -369,14 +375,17 @@ impl RunningNode {
     }
 
     /// Starts the health probes. An observer does not probe, and receives the results of its upstream node instead.
-    fn start_probes(&mut self, QuorumLoss { lost, effective: counting }: QuorumLoss) {
+    fn start_probes(
+        &mut self,
+        QuorumLoss { lost, effective: counting }: QuorumLoss,
+    ) -> std::io::Result<()> {
         let when = self.config.dns.when_stale;
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         if self.identity().observer {
             if when == WhenStale::Failover {
                 self.tasks.spawn(health::own_probes::relay_upstream_verdicts(cluster, counting));
             }
-            return;
+            return Ok(());
         }
         let (metrics, board) =
             (self.features.metrics.clone(), Arc::clone(&self.features.probes.board));
@@ -387,11 +396,13 @@ impl RunningNode {
             board: Arc::clone(&board),
             measures: Arc::clone(&self.features.probes.measures),
             heartbeats: Arc::clone(&self.features.probes.pushed),
-            watcher,
+            hints: Arc::clone(&self.features.probes.hints),
+            watcher: Some(watcher),
         };
         let tls = Arc::new(TlsSettings::new(self.config.probe_certificate.clone()));
-        let scheduler = Scheduler::new(node, ProbeRates::default(), outlets, Arc::clone(&tls));
-        self.tasks.spawn(scheduler.run(cluster.watch()));
+        let scheduler = Scheduler::new(node, outlets, Arc::clone(&tls));
+        self.tasks.spawn(ProbeThreads::start()?.run(scheduler.run(cluster.watch())));
+        self.tasks.spawn(health::hints::send(Arc::clone(&self.features.probes)));
         self.tasks.spawn(prune_probe_metrics(self.features.metrics.clone(), node, cluster.watch()));
         let sink = health::reports::sink(&cluster, &self.features.metrics);
         let hosts = ReferenceHosts::new(self.config.references.clone());
@@ -425,6 +436,7 @@ impl RunningNode {
             );
             self.tasks.spawn(own.run(when, counting));
         }
+        Ok(())
     }
 
     /// Starts offering GeoIP files to downstream observers. On an observer, also starts reporting to the upstream node

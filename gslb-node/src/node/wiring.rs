@@ -53,7 +53,7 @@ impl Wiring<'_> {
     ) -> io::Result<Arc<Features>> {
         let context = || Arc::clone(&self.context);
         let serving = Arc::new(self.lanes.serving());
-        let probes = Arc::new(Probes::new(context()));
+        let probes = Arc::new(Probes::new(context(), self.lanes.sources.suspects_sender.clone()));
         let locations = self.lanes.outputs.locations.subscribe();
         let geoip = Arc::new(Geoip::new(context(), self.sampler.clone(), self.rollout, locations));
         let trial_runner = Arc::new(TrialRunner::new(context(), geoip.clone(), self.trials));

@@ -1,6 +1,8 @@
 //! Probes one target at the addresses of its host name, falling back from one address to the next as clients do.
 
 use futures::future::join_all;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::check::Prober;
 use super::observation::Observation;
@@ -14,7 +16,7 @@ pub(super) struct Addresses {
     probers: Vec<Prober>,
     /// Index of the address to probe first, normally the last one that passed. While it passes, no other address is
     /// probed.
-    preferred: usize,
+    preferred: AtomicUsize,
 }
 
 impl Addresses {
@@ -29,11 +31,12 @@ impl Addresses {
             }
             Some((_, addresses)) => addresses.iter().map(|ip| prober(&target.at(*ip))).collect(),
         };
-        Self { probers, preferred: 0 }
+        Self { probers, preferred: AtomicUsize::new(0) }
     }
 
-    pub(super) async fn probe(&mut self) -> Observation {
-        let (before, from) = self.probers.split_at(self.preferred.min(self.probers.len()));
+    pub(super) async fn probe(&self) -> Observation {
+        let preferred = self.preferred.load(Relaxed);
+        let (before, from) = self.probers.split_at(preferred.min(self.probers.len()));
         let mut in_order = from.iter().chain(before);
         let Some(first) = in_order.next() else {
             return Observation::failed("no address to probe", std::time::Duration::ZERO);
@@ -51,12 +54,12 @@ impl Addresses {
             .unwrap_or(first);
         match others.into_iter().zip(1..).find(|(observation, _)| observation.ok) {
             Some((observation, steps)) => {
-                self.preferred = (self.preferred + steps) % self.probers.len();
+                self.preferred.store((preferred + steps) % self.probers.len(), Relaxed);
                 observation
             }
             None => {
                 // Rotate the starting address, so that addresses beyond the fallback limit are probed too.
-                self.preferred = (self.preferred + 1) % self.probers.len();
+                self.preferred.store((preferred + 1) % self.probers.len(), Relaxed);
                 failed
             }
         }
@@ -106,7 +109,7 @@ mod tests {
             let target = targets(&state, &|_, _| true).into_values().next().unwrap();
             Addresses::new(&target, |target| Prober::simulated(target, &checker))
         };
-        let mut addresses = probes_at((1..=6).map(|last| [192, 0, 2, last].into()).collect());
+        let addresses = probes_at((1..=6).map(|last| [192, 0, 2, last].into()).collect());
         // The first probe only tries addresses 1 to 4, which fail. Later probes start at other addresses, until one of
         // them reaches the healthy address 6.
         let first = addresses.probe().await;

@@ -1,16 +1,15 @@
 //! The board: this node's own health verdicts, derived from its probes.
 
-use super::scheduler::TaskId;
-use super::standbys::Standbys;
+use super::schedule::TaskId;
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::{Degradation, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
-use tokio::sync::{Notify, watch};
+use std::sync::{Arc, Mutex};
+use tokio::sync::watch;
 
 use super::failure::Evidence;
 
@@ -89,9 +88,8 @@ impl Rule {
 #[derive(Debug, Default)]
 pub struct Board {
     endpoints: Mutex<BTreeMap<EndpointId, Entry>>,
-    /// Locked after `endpoints`.
-    standbys: Mutex<Standbys>,
-    wanted: Notify,
+    /// The endpoints that have changed since each reader last read them. Locked after `endpoints`.
+    unread: Mutex<Vec<BTreeSet<EndpointId>>>,
     changes: watch::Sender<u64>,
     renewals: watch::Sender<Renewals>,
     /// Revision of the configuration that the verdicts refer to. `None` until a scheduler has set it.
@@ -113,7 +111,7 @@ pub struct Renewals {
 struct Entry {
     rule: Rule,
     probes: BTreeMap<MonitorId, OwnVerdict>,
-    /// The result of `rule` for `probes`. It is stored because readers scan all entries after every change.
+    /// The result of `rule` for `probes`.
     verdict: Option<OwnVerdict>,
     /// The verdicts of the probes of each address behind the endpoint's host name.
     addresses: BTreeMap<IpAddr, BTreeMap<MonitorId, OwnVerdict>>,
@@ -124,9 +122,12 @@ impl Entry {
         Self { rule, probes: BTreeMap::new(), verdict: None, addresses: BTreeMap::new() }
     }
 
-    fn is_down(&self, (subject, monitor): &TaskId) -> bool {
-        let probes = subject.address.map_or(Some(&self.probes), |at| self.addresses.get(&at));
-        probes.and_then(|all| all.get(monitor)).is_some_and(|it| !it.up)
+    fn verdicts(&self, id: &EndpointId) -> impl Iterator<Item = (Subject, OwnVerdict)> {
+        let addresses = self
+            .addresses
+            .iter()
+            .filter_map(|(at, probes)| Some((Subject::at(id, *at), self.rule.verdict(probes)?)));
+        self.verdict.clone().map(|it| (id.into(), it)).into_iter().chain(addresses)
     }
 
     /// Applies `change` to the entry, and then combines its probes again.
@@ -152,6 +153,7 @@ impl Board {
         self.with(|endpoints| {
             endpoints.retain(|id, _| !is_replaced(id) || rules.contains_key(id));
             for (id, rule) in rules {
+                self.mark(&id);
                 let entry = endpoints.entry(id).or_insert_with(|| Entry::new(rule.clone()));
                 entry.update(|entry| entry.rule = rule);
             }
@@ -160,16 +162,12 @@ impl Board {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    pub fn set_verdict(
-        &self,
-        subject: impl Into<Subject>,
-        monitor: &MonitorId,
-        verdict: OwnVerdict,
-    ) {
-        let Subject { endpoint, address } = subject.into();
+    /// Sets the verdicts of some probes. Readers see all of them together.
+    pub fn set_verdicts(&self, verdicts: impl IntoIterator<Item = (TaskId, OwnVerdict)>) {
         self.with(|endpoints| {
-            if let Some(entry) = endpoints.get_mut(&endpoint) {
-                let monitor = monitor.clone();
+            for ((Subject { endpoint, address }, monitor), verdict) in verdicts {
+                let Some(entry) = endpoints.get_mut(&endpoint) else { continue };
+                self.mark(&endpoint);
                 match address {
                     None => entry.update(|entry| entry.probes.insert(monitor, verdict)),
                     Some(at) => entry.addresses.entry(at).or_default().insert(monitor, verdict),
@@ -188,17 +186,17 @@ impl Board {
                 (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
             })
         });
-        if strengthened.is_some() || !self.standbys().withheld.is_empty() {
+        if strengthened.is_some() {
+            self.mark(endpoint);
             self.changes.send_modify(|count| *count += 1);
         }
     }
 
     /// Removes the verdict of a probe that was stopped or reconfigured.
     pub fn forget(&self, subject: impl Into<Subject>, monitor: &MonitorId) {
-        let task = (subject.into(), monitor.clone());
-        self.update_standbys(|it| it.forget(&task));
-        let Subject { endpoint, address } = task.0;
+        let Subject { endpoint, address } = subject.into();
         self.with(|endpoints| {
+            self.mark(&endpoint);
             let entry = endpoints.get_mut(&endpoint)?;
             let Some(address) = address else {
                 return entry.update(|entry| entry.probes.remove(monitor));
@@ -239,49 +237,60 @@ impl Board {
     }
 
     pub fn all(&self) -> BTreeMap<EndpointId, OwnVerdict> {
-        self.select(|_, _| true)
-    }
-
-    /// Returns the verdicts on endpoints for which `is_wanted` returns `true`. It runs while the board is locked.
-    pub(super) fn select(
-        &self,
-        is_wanted: impl Fn(&EndpointId, &OwnVerdict) -> bool,
-    ) -> BTreeMap<EndpointId, OwnVerdict> {
-        self.with(|endpoints| {
-            let withheld = &self.released(endpoints).withheld;
-            let verdict = |(id, entry): (&EndpointId, &Entry)| {
-                let verdict = entry.verdict.as_ref().filter(|verdict| is_wanted(id, verdict))?;
-                (verdict.up || !withheld.contains_key(&id.into()))
-                    .then(|| (id.clone(), verdict.clone()))
-            };
-            endpoints.iter().filter_map(verdict).collect()
+        self.with(|all| {
+            all.iter()
+                .filter_map(|(id, entry)| Some((id.clone(), entry.verdict.clone()?)))
+                .collect()
         })
     }
 
-    /// Returns the verdicts on the addresses behind host names.
-    pub fn addresses(&self) -> Vec<(Subject, OwnVerdict)> {
-        self.with(|endpoints| {
-            let verdicts = endpoints.iter().flat_map(|(id, entry)| {
-                entry.addresses.iter().filter_map(move |(address, probes)| {
-                    Some((Subject::at(id, *address), entry.rule.verdict(probes)?))
-                })
-            });
-            let withheld = &self.released(endpoints).withheld;
-            verdicts.filter(|(subject, it)| it.up || !withheld.contains_key(subject)).collect()
-        })
+    pub(crate) fn get(&self, id: &EndpointId) -> Option<OwnVerdict> {
+        self.with(|all| all.get(id)?.verdict.clone())
     }
 
     /// Returns whether each endpoint and address with a verdict is up.
     pub fn verdicts(&self) -> BTreeMap<Subject, bool> {
-        self.verdicts_if(|_| true)
+        self.with(|all| {
+            all.iter()
+                .flat_map(|(id, entry)| entry.verdicts(id))
+                .map(|(id, it)| (id, it.up))
+                .collect()
+        })
     }
 
-    /// Like `verdicts`, but omits the verdicts for which `is_wanted` returns `false`.
-    pub fn verdicts_if(&self, is_wanted: impl Fn(&OwnVerdict) -> bool) -> BTreeMap<Subject, bool> {
-        let endpoints = self.select(|_, verdict| is_wanted(verdict));
-        let endpoints = endpoints.into_iter().map(|(id, verdict)| (Subject::from(id), verdict));
-        let addresses = self.addresses().into_iter().filter(|(_, verdict)| is_wanted(verdict));
-        endpoints.chain(addresses).map(|(subject, verdict)| (subject, verdict.up)).collect()
+    /// Registers a reader of changes, and returns its number.
+    pub(super) fn add_reader(&self) -> usize {
+        let mut unread = self.unread.lock().ignore_poison();
+        unread.push(BTreeSet::new());
+        unread.len() - 1
+    }
+
+    /// Returns the verdicts that have changed since a reader's last call, and those on `wanted`. `None` selects all.
+    pub(super) fn read(
+        &self,
+        reader: usize,
+        wanted: Option<BTreeSet<EndpointId>>,
+    ) -> Vec<(Subject, OwnVerdict)> {
+        self.with(|all| {
+            let changed = self
+                .unread
+                .lock()
+                .ignore_poison()
+                .get_mut(reader)
+                .map(std::mem::take)
+                .unwrap_or_default();
+            let entries: Vec<_> = match wanted {
+                Some(wanted) => {
+                    wanted.union(&changed).filter_map(|id| all.get_key_value(id)).collect()
+                }
+                None => all.iter().collect(),
+            };
+            entries.into_iter().flat_map(|(id, entry)| entry.verdicts(id)).collect()
+        })
+    }
+
+    fn mark(&self, id: &EndpointId) {
+        self.unread.lock().ignore_poison().iter_mut().for_each(|ids| _ = ids.insert(id.clone()));
     }
 
     /// Requests a reset of all verdicts, and waits until the scheduler has discarded the old ones.
@@ -306,37 +315,6 @@ impl Board {
     /// Returns a receiver that is notified whenever a verdict may have changed.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
-    }
-
-    pub(super) fn standbys(&self) -> MutexGuard<'_, Standbys> {
-        self.standbys.lock().ignore_poison()
-    }
-
-    fn released(&self, endpoints: &BTreeMap<EndpointId, Entry>) -> MutexGuard<'_, Standbys> {
-        let mut standbys = self.standbys();
-        standbys.release(|task| {
-            endpoints.get(&task.0.endpoint).is_some_and(|entry| entry.is_down(task))
-        });
-        standbys
-    }
-
-    /// Asks for an immediate probe of these endpoints.
-    pub(super) fn want(&self, endpoints: Vec<EndpointId>) {
-        self.standbys().want(endpoints);
-        self.wanted.notify_one();
-    }
-
-    pub(super) async fn until_wanted(&self) {
-        self.wanted.notified().await;
-    }
-
-    /// Applies `change`, and notifies the watchers if that may release a verdict.
-    pub(super) fn update_standbys(&self, change: impl FnOnce(&mut Standbys)) {
-        let mut standbys = self.standbys();
-        change(&mut standbys);
-        if !standbys.withheld.is_empty() {
-            self.changes.send_modify(|count| *count += 1);
-        }
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, Entry>) -> T) -> T {
@@ -369,7 +347,7 @@ mod tests {
                 evidence: Evidence::Doubtful,
                 degraded: None,
             };
-            self.set_verdict(endpoint, monitor, verdict);
+            self.set_verdicts([((endpoint.into(), monitor.clone()), verdict)]);
         }
     }
 

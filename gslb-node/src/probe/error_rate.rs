@@ -18,7 +18,7 @@ const WINDOW: Duration = Duration::from_secs(30);
 const WINDOW_REQUESTS: u64 = 500;
 /// Maximum age of a request in the window. An idle standby could otherwise never show that it was repaired.
 const REQUEST_MAX_AGE: Duration = Duration::from_secs(3_600);
-const IDLE_AFTER: Duration = Duration::from_secs(60);
+pub(super) const IDLE_AFTER: Duration = Duration::from_secs(60);
 /// How long probes follow each other at the `recheck` interval after a change, in ms.
 const RECHECK_MS: u64 = 10_000;
 

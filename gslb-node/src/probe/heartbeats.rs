@@ -1,9 +1,14 @@
 //! Heartbeats from endpoints that have a push monitor.
 
-use gslb_model::EndpointId;
+use super::observation::{Observation, Passed};
+use super::stopwatch::within;
+use gslb_model::document::units::format_ms;
+use gslb_model::{EndpointId, Monitor};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::watch;
 
 #[derive(Debug, Default)]
@@ -38,4 +43,21 @@ impl Heartbeats {
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, watch::Sender<u64>>) -> T) -> T {
         act(&mut self.known.lock().ignore_poison())
     }
+}
+
+/// Waits for the next heartbeat, for at most the monitor's interval.
+pub(super) async fn wait_for_heartbeat(
+    mut beats: watch::Receiver<u64>,
+    monitor: Arc<Monitor>,
+) -> Observation {
+    let observation =
+        match within(Duration::from_millis(monitor.interval_ms), None, pin!(beats.changed())).await
+        {
+            (Some(_), _) => Observation::passed(Passed::with_reason("heartbeat"), Duration::ZERO),
+            (None, _) => Observation::failed(
+                format!("no heartbeat within {}", format_ms(monitor.interval_ms)),
+                Duration::ZERO,
+            ),
+        };
+    if monitor.invert { observation.inverted() } else { observation }
 }

@@ -4,12 +4,13 @@ use gslb_api::BalancerLoad;
 use gslb_clock as clock;
 use gslb_model::EndpointId;
 use gslb_sync::IgnorePoison;
-use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use super::error_rate::aged;
 use super::observation::Observation;
+use super::schedule::workload::Timing;
 use super::target::TargetId;
 use super::verdict::Phase;
 
@@ -124,10 +125,15 @@ impl Window {
 
 #[derive(Debug, Default)]
 pub struct Measures {
-    targets: Mutex<BTreeMap<TargetId, Window>>,
+    targets: Mutex<HashMap<TargetId, Window>>,
+    timing: Mutex<Timing>,
 }
 
 impl Measures {
+    pub(crate) fn timing(&self) -> MutexGuard<'_, Timing> {
+        self.timing.lock().ignore_poison()
+    }
+
     pub(super) fn record(
         &self,
         target: TargetId,
@@ -159,10 +165,14 @@ impl Measures {
     pub(crate) fn first_failures(&self) -> BTreeMap<EndpointId, u64> {
         let since =
             |((id, _), window): (&TargetId, &Window)| Some((id.clone(), window.failing_since_ms?));
-        self.with(|targets| targets.iter().filter_map(since).collect())
+        let mut first = BTreeMap::new();
+        for (id, at_ms) in self.with(|targets| Vec::from_iter(targets.iter().filter_map(since))) {
+            first.entry(id).and_modify(|known| *known = at_ms.min(*known)).or_insert(at_ms);
+        }
+        first
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<TargetId, Window>) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut HashMap<TargetId, Window>) -> T) -> T {
         act(&mut self.targets.lock().ignore_poison())
     }
 }

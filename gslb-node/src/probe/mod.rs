@@ -1,7 +1,7 @@
 //! Health probes: every node checks every endpoint, and reports to the cluster when its verdict changes.
 //!
 //! ```text
-//! state watch --> targets --> scheduler --(a task per target)--> check --> observation
+//! state watch --> targets --> schedule --(within a budget)-----> check --> observation
 //!                                                                              |
 //!   ReportHealth <-- reporter <-- board (own verdicts) <-- change <-- verdict <+
 //! ```
@@ -25,7 +25,7 @@ mod check;
 pub(crate) mod error_rate;
 mod failure;
 mod heartbeats;
-mod jitter;
+mod hints;
 mod measured;
 mod network;
 mod observation;
@@ -35,12 +35,12 @@ mod references;
 mod reporter;
 #[cfg(test)]
 mod reporter_tests;
-mod scheduler;
-mod standbys;
+mod schedule;
+mod stopwatch;
 mod symptoms;
 mod target;
-mod task;
 mod tls;
+mod unreported;
 mod verdict;
 #[cfg(test)]
 mod verdict_tests;
@@ -49,6 +49,8 @@ pub use board::{Board, Rule};
 pub use check::{Checker, Prober, query_soa};
 pub use failure::{Evidence, Failure};
 pub use heartbeats::Heartbeats;
+pub(crate) use hints::with_suspects;
+pub use hints::{Hints, Suspects};
 pub use measured::{Measured, Measures};
 pub use network::Network;
 pub(crate) use observation::REASON_LEN_MAX;
@@ -56,9 +58,11 @@ pub use observation::{Observation, Passed};
 pub use once::{Job, OneOffProber, Outcome};
 pub use references::{ReferenceCheck, ReferenceHosts};
 pub use reporter::{PeerCheck, Reporter, Sink};
-pub use scheduler::{Outlets, ProbeRates, Scheduler, Watcher};
+pub(crate) use schedule::workload;
+pub use schedule::{Outlets, Scheduler, TaskId, Watcher};
 #[cfg(test)]
 pub(crate) use target::parse_config;
 pub use target::{LegacyFigures, Target, TargetId, probed_endpoints, targets, targets_of};
 pub use tls::TlsSettings;
+pub(crate) use unreported::Unreported;
 pub use verdict::{Phase, Verdict};

@@ -2,10 +2,11 @@
 
 use futures::future::join_all;
 use gslb_model::{Monitor, MonitorId};
+use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -16,9 +17,9 @@ use super::failure::Evidence;
 use super::observation::Observation;
 use super::pace::Pace;
 use super::references::ReferenceHosts;
-use super::scheduler::ProbeRates;
+
 use super::target::Target;
-use super::task::STALL_THRESHOLD;
+
 use super::tls::TlsSettings;
 
 /// Maximum time from the start of a failed probe to its retry. A shorter `recheck` of the monitor takes precedence.
@@ -74,8 +75,8 @@ impl OneOffProber {
     /// references and reaches none of them.
     pub async fn run(&self, jobs: &[Job]) -> Vec<Outcome> {
         let addresses = jobs.iter().flat_map(|job| &job.targets).map(|target| target.address.ip());
-        let paces: BTreeMap<IpAddr, Pace> =
-            addresses.map(|address| (address, Pace::new(ProbeRates::default().address))).collect();
+        let paces: BTreeMap<IpAddr, Mutex<Pace>> =
+            addresses.map(|address| (address, Mutex::new(Pace::for_address()))).collect();
         // Check the references during the probes, so that a failure needs no further wait.
         let references = self.references.clone();
         let reached = tokio::spawn(async move { references.any_reachable().await });
@@ -93,7 +94,7 @@ impl OneOffProber {
         outcomes
     }
 
-    async fn run_job(&self, job: &Job, paces: &BTreeMap<IpAddr, Pace>) -> Outcome {
+    async fn run_job(&self, job: &Job, paces: &BTreeMap<IpAddr, Mutex<Pace>>) -> Outcome {
         let probes = join_all(job.targets.iter().map(|target| self.observe(target, paces)));
         let observations = if job.is_brief {
             let Ok(observations) = timeout(BRIEF_LIMIT, probes).await else {
@@ -107,11 +108,12 @@ impl OneOffProber {
     }
 
     /// Probes a target, and retries once after a failure.
-    async fn observe(&self, target: &Target, paces: &BTreeMap<IpAddr, Pace>) -> Observation {
-        let mut addresses = Addresses::new(target, |target| Prober::new(target, &self.tls));
+    async fn observe(&self, target: &Target, paces: &BTreeMap<IpAddr, Mutex<Pace>>) -> Observation {
+        let addresses = Addresses::new(target, |target| Prober::new(target, &self.tls));
         let wait_for_slot = || async move {
             if let Some(pace) = paces.get(&target.address.ip()) {
-                pace.wait_for_slot().await;
+                let slot = pace.lock().ignore_poison().reserve(Instant::now());
+                sleep_until(slot).await;
             }
         };
         wait_for_slot().await;
@@ -142,8 +144,8 @@ fn combine(job: &Job, observations: Vec<Observation>) -> Outcome {
     let mut verdicts: BTreeMap<MonitorId, OwnVerdict> = BTreeMap::new();
     let mut inconclusive = String::new();
     for (target, observation) in job.targets.iter().zip(observations) {
-        let Observation { ok, reason, evidence, took, .. } = observation;
-        if ok || (evidence >= weakest && took <= target.timeout() + STALL_THRESHOLD) {
+        let Observation { ok, reason, evidence, .. } = observation;
+        if ok || evidence >= weakest {
             verdicts.insert(
                 target.monitor.id.clone(),
                 OwnVerdict { up: ok, reason, evidence, degraded: None },
@@ -218,20 +220,18 @@ mod tests {
 
     #[test]
     fn only_observed_failures_count() {
-        for (evidence, lacks_secrets, took_s, counts) in [
-            (Evidence::NotTried, false, 0, false),
-            (Evidence::NoRoute, false, 0, false),
-            (Evidence::Unable, false, 0, false),
-            (Evidence::TooSoon, false, 0, false),
-            (Evidence::Doubtful, false, 0, true),
-            (Evidence::Doubtful, true, 0, false),
-            (Evidence::Refusal, true, 0, true),
-            (Evidence::Silence, false, 3, true),
-            // The node was stalled.
-            (Evidence::Silence, false, 4, false),
+        for (evidence, lacks_secrets, counts) in [
+            (Evidence::NotTried, false, false),
+            (Evidence::NoRoute, false, false),
+            (Evidence::Unable, false, false),
+            (Evidence::TooSoon, false, false),
+            (Evidence::Doubtful, false, true),
+            (Evidence::Doubtful, true, false),
+            (Evidence::Refusal, true, true),
+            (Evidence::Silence, false, true),
         ] {
             let failure = Failure { reason: "x".to_owned(), evidence };
-            let observation = Observation::failed(failure, Duration::from_secs(took_s));
+            let observation = Observation::failed(failure, Duration::ZERO);
             let outcome = combine(&Job { lacks_secrets, ..job(80) }, vec![observation]);
             assert_eq!(matches!(outcome, Outcome::Failed(_)), counts, "{evidence:?}");
             assert_eq!(matches!(outcome, Outcome::NoRoute(_)), evidence == Evidence::NoRoute);

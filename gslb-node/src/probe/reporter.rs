@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::board::{Board, OwnVerdict};
 use super::failure::Evidence;
 use super::references::ReferenceCheck;
+use super::unreported::Unreported;
 
 /// The batching window. The first change is reported immediately, and changes within this time after it go into one
 /// report.
@@ -55,6 +56,9 @@ pub struct Reporter {
     incarnation: u64,
     seq: u64,
     board: Arc<Board>,
+    unreported: Unreported,
+    /// The endpoints whose verdicts were uncommitted at the last comparison.
+    open: BTreeSet<EndpointId>,
     states: watch::Receiver<Arc<State>>,
     sink: Sink,
     references: ReferenceCheck,
@@ -72,7 +76,19 @@ impl Reporter {
         references: ReferenceCheck,
         peer_check: PeerCheck,
     ) -> Self {
-        Self { node, incarnation, seq: 0, board, states, sink, references, peer_check }
+        let (unreported, open) = (Unreported::new(node, &board), BTreeSet::new());
+        Self {
+            node,
+            incarnation,
+            seq: 0,
+            board,
+            unreported,
+            open,
+            states,
+            sink,
+            references,
+            peer_check,
+        }
     }
 
     /// Runs until the sender of the committed state is dropped.
@@ -142,23 +158,33 @@ impl Reporter {
         }
     }
 
-    /// Returns this node's verdicts that differ from its committed votes, on endpoints and on addresses. The former
-    /// include all down verdicts, which may need a confirmation.
+    /// Returns this node's verdicts that may differ from its committed votes, on endpoints and on addresses. The former
+    /// include the down verdicts in frozen pools, which may need a confirmation.
     fn current_verdicts(
-        &self,
-        state: &State,
+        &mut self,
+        state: &Arc<State>,
     ) -> (BTreeMap<EndpointId, OwnVerdict>, Vec<AddressReport>) {
         // A verdict on an endpoint's previous address must not replace the first verdict on its new address.
         if self.board.is_outdated(state) {
             return Default::default();
         }
         let is_committed = is_committed(state, self.node, self.incarnation);
-        let own = self.board.select(|id, verdict| !verdict.up || !is_committed(id, verdict));
-        let mut changed = self.board.addresses();
+        let frozen = state.brakes.pools.keys().filter(|id| state.brakes.since(id).is_some());
+        let frozen =
+            frozen.filter_map(|id| state.config.pools.get(id)).flat_map(|pool| &pool.endpoints);
+        self.open.extend(frozen.map(|it| it.id.clone()));
+        let all = self.unreported.read(state, std::mem::take(&mut self.open));
+        let (whole, mut changed): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|(it, _)| it.address.is_none());
+        let own =
+            BTreeMap::from_iter(whole.into_iter().map(|(it, verdict)| (it.endpoint, verdict)));
+        self.open
+            .extend(own.iter().filter(|(id, it)| !is_committed(id, it)).map(|(id, _)| id.clone()));
         changed.retain(|(subject, verdict)| {
             state.vote_on(subject, self.node).filter(|vote| !vote.is_old).map(|vote| vote.up)
                 != Some(verdict.up)
         });
+        self.open.extend(changed.iter().map(|(it, _)| it.endpoint.clone()));
         if changed.is_empty() || !state.nodes.contains_key(&self.node) {
             return (own, Vec::new());
         }

@@ -333,7 +333,7 @@ async fn verdict_on_an_address_is_reported_once() {
             evidence: Evidence::Refusal,
             degraded: None,
         };
-        board.set_verdict(subject, &m(), verdict);
+        board.set_verdicts([((subject, m()), verdict)]);
     }
     let mut states = cluster.state.subscribe();
     states.wait_for(|state| state.is_committed_down(&known)).await.unwrap();

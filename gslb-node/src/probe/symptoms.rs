@@ -1,6 +1,6 @@
 //! Detects partial failures of an endpoint that is up: failed or slow probes, and a load balancer's failed requests.
 
-use super::error_rate::has_just_changed;
+use super::error_rate::{IDLE_AFTER, has_just_changed};
 use super::failure::Evidence;
 use super::observation::Observation;
 use gslb_api::LatestErrors;
@@ -22,10 +22,37 @@ pub(super) struct Symptoms {
     probes: RecentProbes,
     requests: RecentRequests,
     /// Whether the error rate of the load balancer is changing, which the limits of its region must follow too.
-    is_changing: bool,
+    pub(super) is_changing: bool,
 }
 
 impl Symptoms {
+    /// Returns the symptoms of an endpoint that has just become degraded.
+    pub(super) fn restored(cause: Degradation, monitor: &Monitor) -> Self {
+        let (mut symptoms, reason) = (Self::default(), format!("{cause} before this node started"));
+        let (bad, degradation, limits) =
+            ((1 << bad_needed(monitor).min(WINDOW)) - 1, Some(cause), monitor.degrade);
+        match cause {
+            _ if monitor.check == Check::Push => {}
+            Degradation::FailedProbes if limits.bad_probes.is_some() => {
+                symptoms.probes = RecentProbes { failed: bad, slow: 0, degradation, reason }
+            }
+            Degradation::SlowProbes if limits.response_time_ms.is_some() => {
+                symptoms.probes = RecentProbes { failed: 0, slow: bad, degradation, reason }
+            }
+            Degradation::RequestErrors => {
+                symptoms.requests.reason = Some(reason);
+                symptoms.requests.blind_readings =
+                    1 + IDLE_AFTER.as_millis() as u64 / monitor.interval_ms;
+            }
+            _ => {}
+        }
+        symptoms
+    }
+
+    pub(super) fn is_growing(&self) -> bool {
+        self.probes.slow & 1 == 1 || (self.requests.bad_readings > 0 && self.requests.last.1)
+    }
+
     pub(super) fn record(&mut self, probe: &Observation, monitor: &Monitor) {
         self.probes.record(probe, monitor);
         self.is_changing = probe.load.as_ref().is_some_and(has_just_changed);
@@ -82,9 +109,7 @@ impl RecentProbes {
         let push = |bits: u32, is_set: bool| (bits << 1 | u32::from(is_set)) & ((1 << WINDOW) - 1);
         (self.failed, self.slow) = (push(self.failed, has_failed), push(self.slow, is_slow));
 
-        // The `fall` failures of one clean outage must not degrade the endpoint after its recovery.
-        let share = limits.bad_probes.unwrap_or(Share::FIFTH);
-        let needed = (share.ceil_of(WINDOW as usize) as u32).max(u32::from(monitor.fall) + 1);
+        let needed = bad_needed(monitor);
         let (failed, slow) = (self.failed.count_ones(), self.slow.count_ones());
         if failed + slow <= needed / 4 {
             self.degradation = None;
@@ -100,6 +125,12 @@ impl RecentProbes {
     }
 }
 
+/// Returns the number of bad probes that degrade an endpoint. The `fall` failures of one clean outage are too few.
+fn bad_needed(monitor: &Monitor) -> u32 {
+    let share = monitor.degrade.bad_probes.unwrap_or(Share::FIFTH);
+    (share.ceil_of(WINDOW as usize) as u32).max(u32::from(monitor.fall) + 1)
+}
+
 fn describe_slow(limit_ms: Option<u32>, failed: u32) -> String {
     let limit = format_ms(limit_ms.unwrap_or_default().into());
     format!("{}took over {limit}", if failed > 0 { "failed or " } else { "" })
@@ -112,12 +143,19 @@ struct RecentRequests {
     last: (Option<u16>, bool),
     /// The readings since the rate exceeded the limit, except those at which it was falling.
     bad_readings: u8,
+    /// The number of readings without requests that keep a restored degradation, because the node has no counters yet.
+    blind_readings: u64,
     /// Set while the endpoint is degraded.
     reason: Option<String>,
 }
 
 impl RecentRequests {
     fn record(&mut self, latest: LatestErrors, limit: u16, fall: u8) {
+        if latest.permille.is_none() && self.blind_readings > 0 {
+            self.blind_readings -= u64::from(latest.is_idle);
+            return;
+        }
+        self.blind_readings = 0;
         let is_rising = if latest.permille == self.last.0 {
             self.last.1
         } else {

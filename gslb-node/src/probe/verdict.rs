@@ -4,7 +4,7 @@ use super::failure::Evidence;
 use super::observation::Observation;
 use super::symptoms::Symptoms;
 use gslb_api::ProbePhase;
-use gslb_model::Monitor;
+use gslb_model::{Check, Monitor};
 use gslb_state::Degradation;
 use gslb_state::health::SETTLING_MS;
 use std::time::{Duration, Instant};
@@ -141,13 +141,49 @@ impl Verdict {
         self.is_rate_limited = true;
     }
 
-    /// Returns whether the next probe should follow after `recheck`, although the phase does not need it.
-    pub(super) fn wants_extra_probe(&self, now: Instant) -> bool {
+    /// Continues the degradation that the endpoint had before this node started.
+    pub(super) fn restore(&mut self, cause: Degradation, monitor: &Monitor, now: Instant) {
+        self.symptoms = Symptoms::restored(cause, monitor);
+        if cause == Degradation::Cooldown {
+            self.held_until = now.checked_add(self.hold(monitor));
+        }
+    }
+
+    /// Returns whether a few more probes like the last one would change the verdict.
+    pub(super) fn needs_confirmation(&self) -> bool {
+        matches!(self.phase, Phase::Unknown(1..) | Phase::Falling(_) | Phase::Rising(_))
+            || (self.takes_hints() && self.has_new_symptom())
+    }
+
+    /// Returns the time until an extra probe, if one could shorten a degradation or an outage.
+    pub(super) fn extra_pause(&self, monitor: &Monitor, now: Instant) -> Option<Duration> {
         let is_watched = self.watched_until.is_some_and(|until| now < until);
         let is_suspect = self.phase == Phase::Up && self.symptoms.is_suspect();
-        matches!(self.phase, Phase::Up | Phase::Down)
+        let is_wanted = matches!(self.phase, Phase::Up | Phase::Down)
             && !self.is_rate_limited
-            && (is_watched || is_suspect)
+            && (is_watched || is_suspect);
+        // A statistics page is costly to render, so only a changing error rate justifies the full rate.
+        let is_costly = matches!(monitor.check, Check::Balancer(_)) && !self.symptoms.is_changing;
+        is_wanted.then(|| {
+            Duration::from_millis(monitor.recheck_ms.max(if is_costly {
+                monitor.interval_ms / 2
+            } else {
+                0
+            }))
+        })
+    }
+
+    pub(super) fn is_healthy(&self) -> bool {
+        self.phase.up() == Some(true) && self.degradation.is_none()
+    }
+
+    pub(super) fn takes_hints(&self) -> bool {
+        self.is_healthy() && !self.is_rate_limited
+    }
+
+    /// Returns whether the last probe was slow, or showed too many failed requests.
+    pub(super) fn has_new_symptom(&self) -> bool {
+        self.symptoms.is_growing()
     }
 
     pub(super) fn degradation(&self) -> Option<Degradation> {
@@ -171,20 +207,11 @@ impl Verdict {
 
     /// Resets the flap count once the endpoint has been healthy for the maximum cooldown.
     fn reset_flaps_if_stable(&mut self, monitor: &Monitor, now: Instant) {
-        let is_healthy = self.phase.up() == Some(true) && self.degradation.is_none();
-        if is_healthy
+        if self.is_healthy()
             && now.saturating_duration_since(self.since) >= Duration::from_millis(monitor.hold_ms)
         {
             self.flaps = 0;
         }
-    }
-
-    /// Returns the delay from the start of the last probe to the next regular probe, before jitter.
-    pub fn pause(&self, monitor: &Monitor) -> Duration {
-        Duration::from_millis(match self.phase {
-            Phase::Unknown(0) | Phase::Up | Phase::Down | Phase::Held => monitor.interval_ms,
-            Phase::Unknown(_) | Phase::Falling(_) | Phase::Rising(_) => monitor.recheck_ms,
-        })
     }
 
     pub fn phase(&self) -> Phase {
@@ -320,7 +347,7 @@ mod tests {
             let cell = format!("{before:?}, {ok} and held {held}");
             assert_eq!(verdict.step(*ok, &monitor(2, 3), later), *edge, "{cell}");
             assert_eq!(verdict.phase(), *after, "{cell}");
-            assert_eq!(verdict.pause(&monitor(2, 3)), *pause, "{cell}");
+            assert_eq!(verdict.needs_confirmation(), *pause == RECHECK, "{cell}");
             let since = if edge.is_some() { later } else { start };
             assert_eq!(verdict.since, since, "{cell}");
             assert_eq!(verdict.flaps(), 1 + u32::from(*edge == Some(false)), "{cell}");
@@ -332,7 +359,7 @@ mod tests {
         let now = gslb_clock::now();
         let mut verdict = Verdict::new(now);
         let at_once = Monitor { cooldown_ms: 0, ..monitor(1, 1) };
-        assert_eq!(verdict.pause(&at_once), INTERVAL);
+        assert!(!verdict.needs_confirmation());
         assert_eq!(verdict.step(false, &at_once, now), Some(false));
         assert_eq!(verdict.step(true, &at_once, now), Some(true));
         assert_eq!(verdict.step(false, &at_once, now), Some(false));

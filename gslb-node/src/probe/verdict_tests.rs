@@ -54,8 +54,12 @@ impl Target {
                 _ => Observation::passed(Passed { load, ..Passed::with_reason("") }, took),
             };
             self.verdict.observe(&probe, &self.monitor, self.around, now);
-            let is_extra = self.verdict.wants_extra_probe(now);
-            pause_s = if is_extra { 1 } else { self.verdict.pause(&self.monitor).as_secs() };
+            let extra = self.verdict.extra_pause(&self.monitor, now);
+            pause_s = if self.verdict.needs_confirmation() {
+                1
+            } else {
+                extra.map_or(10, |it| it.as_secs())
+            };
             self.at_s += pause_s;
         }
         pause_s
@@ -71,7 +75,7 @@ impl Target {
     }
 
     fn is_healthy(&self) -> bool {
-        self.verdict.phase().up() == Some(true) && self.verdict.degradation().is_none()
+        self.verdict.is_healthy()
     }
 
     /// Passes all probes until the verdict is healthy. Returns the time that this took, in seconds.
@@ -224,28 +228,38 @@ fn replay(gaps: &[u64]) -> Effect {
     (target.at_s, span)
 }
 
-/// Returns the times of a week during which one node does not find an endpoint healthy, if 1 % of its probes fail.
-fn false_verdicts(random: &mut u64, known: &mut HashMap<Vec<u64>, Effect>) -> Vec<Range<u64>> {
+/// Returns the times of a week during which each of three nodes does not find an endpoint healthy, if 1 % of the probes
+/// fail. Each failure is a hint to the other nodes, whose probes can fail too.
+fn false_verdicts(random: &mut u64, known: &mut HashMap<Vec<u64>, Effect>) -> [Vec<Range<u64>>; 3] {
     let mut successes = || {
         *random =
             random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         ((((*random >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln() / 0.99_f64.ln()) as u64
     };
-    let (mut at_s, mut spans, mut gaps) = (successes() * 10, Vec::new(), Vec::new());
-    while at_s < 7 * 86_400 {
-        let gap = successes();
-        if gap < 30 {
-            gaps.push(gap);
-            continue;
+    // Each node is back at its interval at `calm_s`, and has its next failure at `next_s`.
+    let (mut calm_s, mut next_s) = ([0; 3], [(); 3].map(|()| successes() * 10));
+    let (mut spans, mut good_hints) = (<[Vec<Range<u64>>; 3]>::default(), successes());
+    while let Some(node) = (0..3).min_by_key(|it| next_s[*it]).filter(|it| next_s[*it] < 7 * 86_400)
+    {
+        let (at_s, gaps) = (
+            next_s[node],
+            Vec::from_iter(std::iter::repeat_with(&mut successes).take_while(|it| *it < 30)),
+        );
+        let mut hint_s = at_s;
+        for gap in gaps.iter().chain([&0]) {
+            for other in [(node + 1) % 3, (node + 2) % 3] {
+                if good_hints == 0 && calm_s[other] <= hint_s {
+                    next_s[other] = next_s[other].min(hint_s);
+                }
+                good_hints = good_hints.checked_sub(1).unwrap_or_else(&mut successes);
+            }
+            hint_s += gap + 1;
         }
         // Most bursts occur many times, so each is replayed only once.
-        if !known.contains_key(&gaps) {
-            known.insert(gaps.clone(), replay(&gaps));
-        }
-        let (took_s, span) = &known[&gaps];
-        spans.extend(span.as_ref().map(|span| at_s + span.start..at_s + span.end));
-        at_s += took_s + (gap - 30) * 10;
-        gaps.clear();
+        let (took_s, span) = known.entry(gaps).or_insert_with_key(|gaps| replay(gaps));
+        spans[node].extend(span.as_ref().map(|span| at_s + span.start..at_s + span.end));
+        calm_s[node] = at_s + *took_s;
+        next_s[node] = calm_s[node] + successes() * 10;
     }
     spans
 }
@@ -254,7 +268,7 @@ fn false_verdicts(random: &mut u64, known: &mut HashMap<Vec<u64>, Effect>) -> Ve
 fn week_with_one_percent_of_failed_probes_moves_traffic_at_most_once() {
     let (mut random, mut known, mut alone, mut moves) = (7, HashMap::new(), 0, 0);
     for _ in 0..1_000 {
-        let [a, b, c] = [(); 3].map(|()| false_verdicts(&mut random, &mut known));
+        let [a, b, c] = false_verdicts(&mut random, &mut known);
         alone += a.len() + b.len() + c.len();
         for (one, other) in [(&a, &b), (&a, &c), (&b, &c)] {
             let overlaps =
@@ -267,4 +281,17 @@ fn week_with_one_percent_of_failed_probes_moves_traffic_at_most_once() {
         moves <= 1 && (150..400).contains(&alone),
         "{moves} moves, {alone} verdicts of one site"
     );
+}
+
+#[test]
+fn restart_keeps_failed_requests_until_new_requests_decide() {
+    for (requests, errors, readings) in [(5, 5, 30), (0, 0, 7), (100, 0, 1)] {
+        let mut target = Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
+        target.counts = Some((900, 500));
+        target.verdict.restore(RequestErrors, &target.monitor, target.start);
+        assert_eq!(
+            (0..30).take_while(|_| target.serve(1, requests, errors).is_some()).count(),
+            readings
+        );
+    }
 }

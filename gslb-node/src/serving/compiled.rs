@@ -10,6 +10,7 @@ use std::sync::Arc;
 use super::inputs::Inputs;
 use crate::compiling::build_maps;
 use crate::dns::sampler::Sampler;
+use crate::probe::with_suspects;
 
 /// Maximum number of signatures that one urgent signing step creates. A step is urgent if it changes the answers that
 /// clients get. This many signatures take about 20 ms of CPU time with ECDSA P-256.
@@ -53,7 +54,8 @@ impl Compiled {
     ) -> Result<Self, String> {
         compiler.set_keys(Arc::clone(&keys));
         let subtracted = subtracted(&inputs.state, &inputs.own, gslb_clock::unix_ms());
-        let (state, table) = (without(&inputs.state, &subtracted), &inputs.table);
+        let (state, table) =
+            (with_suspects(without(&inputs.state, &subtracted), &inputs.suspects), &inputs.table);
         build_maps(compiler, &state, table)?;
         let mut published = compiler.update(&state, table).map_err(|error| error.to_string())?;
         compiler.sign(&mut published, limit).map_err(|error| error.to_string())?;
@@ -138,7 +140,7 @@ impl Compiled {
             combined.state.history = self.state.history;
             (next.state, next.defers_override) = (combined.state.into(), combined.defers_override);
             next.subtracted = subtracted(&next.state, &latest.own, gslb_clock::unix_ms());
-            let state = without(&next.state, &next.subtracted);
+            let state = with_suspects(without(&next.state, &next.subtracted), &latest.suspects);
             let published = compiler.update(&state, &self.built_from.table);
             next.published = Arc::new(published.map_err(|error| error.to_string())?);
             next.traffic_from = latest;

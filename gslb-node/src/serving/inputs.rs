@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use crate::fallback::Fallback;
 use crate::geoip::tables::GeoipTables;
+use crate::probe::Suspects;
 
 /// The channels that deliver the inputs of a serving set.
 #[derive(Clone)]
@@ -23,6 +24,8 @@ pub(crate) struct Sources {
     pub(crate) tables: watch::Receiver<GeoipTables>,
     /// The node's own probe results, which apply while it has no quorum.
     pub(crate) own: watch::Receiver<OwnVerdicts>,
+    pub(crate) suspects_sender: watch::Sender<Suspects>,
+    suspects: watch::Receiver<Suspects>,
     pub(crate) fallback: Fallback,
     pub(super) emergencies: watch::Receiver<Arc<HeldChanges>>,
     /// The receiver of reports on which emergency changes are served.
@@ -40,6 +43,7 @@ pub(super) struct Inputs {
     /// The emergency changes that `state` contains.
     pub(super) emergencies: Arc<EmergencyView>,
     pub(super) own: OwnVerdicts,
+    pub(super) suspects: Suspects,
     pub(super) table: Arc<PlaceTable>,
     /// Whether the GeoIP files of the state are loaded. If not, `table` contains other data.
     pub(super) has_geoip_files: bool,
@@ -56,7 +60,18 @@ impl Sources {
     ) -> Self {
         let (states, emergencies) = (cluster.watch(), cluster.watch_emergencies());
         let (ahead, reporter) = (cluster.watch_ahead(), cluster.serving_reporter());
-        Self { states, ahead, tables, own, fallback, emergencies, reporter }
+        let (suspects_sender, suspects) = watch::channel(Suspects::default());
+        Self {
+            states,
+            ahead,
+            suspects_sender,
+            suspects,
+            tables,
+            own,
+            fallback,
+            emergencies,
+            reporter,
+        }
     }
 
     /// Returns the committed state with the newest known traffic state, and the revision of that traffic state.
@@ -93,6 +108,7 @@ impl Sources {
             traffic_revision,
             emergencies,
             own,
+            suspects: Arc::clone(&self.suspects.borrow_and_update()),
             has_geoip_files,
             is_fallback,
         }
@@ -104,6 +120,7 @@ impl Sources {
             changed = self.states.changed() => changed.is_ok(),
             changed = self.tables.changed() => changed.is_ok(),
             Ok(()) = self.own.changed() => true,
+            Ok(()) = self.suspects.changed() => true,
             Some(Ok(())) = OptionFuture::from(self.ahead.as_mut().map(|it| it.changed())) => true,
             Ok(()) = self.emergencies.changed() => true,
         }
@@ -116,6 +133,8 @@ impl Inputs {
     }
 
     pub(super) fn has_same_traffic(&self, other: &Self) -> bool {
-        self.own == other.own && self.state.has_same_traffic(&other.state)
+        self.own == other.own
+            && self.suspects == other.suspects
+            && self.state.has_same_traffic(&other.state)
     }
 }

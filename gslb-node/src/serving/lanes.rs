@@ -55,7 +55,7 @@ pub(crate) struct Outputs {
 
 pub(crate) struct Lanes {
     pub(crate) outputs: Outputs,
-    sources: Sources,
+    pub(crate) sources: Sources,
     compiling: SharedCompiler,
     signatures: Signatures,
     demand: Sampler,
@@ -95,6 +95,7 @@ impl Lanes {
             traffic_revision: Revision::default(),
             emergencies: Arc::default(),
             own: OwnVerdicts::new(),
+            suspects: Arc::default(),
             table: Arc::clone(&sources.tables.borrow().own),
             has_geoip_files: true,
             is_fallback: false,

@@ -102,7 +102,10 @@ fn append_sections(program: &Path, args: &[&str], text: &mut String) {
     let name = program.file_name().unwrap().to_string_lossy();
     let heading = [&[&*name], args].concat().join(" ");
     let level = if args.len() > 1 { "###" } else { "##" };
-    let _ = write!(text, "\n{level} {heading}\n\n```\n{}\n```\n", output.trim_end());
+    // Each subcommand has its own section, which starts with the same summary.
+    let is_shown = |part: &&str| args.is_empty() || !part.starts_with("Commands:");
+    let shown = output.split("\n\n").filter(is_shown).collect::<Vec<_>>().join("\n\n");
+    let _ = write!(text, "\n{level} {heading}\n\n```\n{}\n```\n", shown.trim_end());
     let commands = output.lines().skip_while(|line| *line != "Commands:").skip(1);
     let named = commands.take_while(|line| !line.is_empty()).filter_map(|line| {
         // Continuation lines of a description are indented further.
@@ -123,9 +126,8 @@ fn gslbctl_reference_matches_help() {
         let (heading, page) = (group.heading, group.page());
         let _ = write!(index, "\n## [{heading}]({page})\n\n{}", group.table(&page));
         let mut text = format!(
-            "# gslbctl: {}\n\nGenerated from the binary. The [index](../gslbctl.md) lists all commands and the global options.\n\n{}",
-            heading.to_lowercase(),
-            group.table("")
+            "# gslbctl: {}\n\nGenerated from the binary. The [index](../gslbctl.md) lists all commands and the global options.\n",
+            heading.to_lowercase()
         );
         for name in group.rows.iter().flat_map(|(names, _)| names).copied() {
             append_sections(&program, &[name], &mut text);

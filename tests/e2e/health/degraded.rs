@@ -75,3 +75,51 @@ fn degraded_endpoint_is_avoided_while_a_healthy_one_can_serve() {
     iad.answer_with(503);
     expect(FRA);
 }
+
+#[test]
+fn bad_probe_of_one_node_shortens_all_ttls_and_lets_the_others_probe() {
+    let servers = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
+    let (fra, mut cluster) = (&servers[0], Cluster::form(&Setup::default()));
+    let file = standby_file(&servers, "0s")
+        .replace("300ms", "1h")
+        .replace("\"100ms\"", "\"1s\"\nfall = 10");
+    cluster.apply(&file);
+    wait::until_matches("the first probes", || fra.requests(), |count| *count >= 3);
+    let has_passed = |text: &String| text.contains("gslb_probe_up{endpoint=\"web-fra\"} 1");
+    for node in &cluster.nodes {
+        wait::until_matches("a verdict", || node.get("/metrics").1, has_passed);
+    }
+
+    // Only the restarted node probes within the hour, and a lapse makes it continue.
+    fra.answer_with(503);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
+    wait::until_matches("a failed probe", || fra.failed_at().len(), |count| *count > 0);
+    fra.answer_with(200);
+    wait::until_matches("a verdict", || cluster.nodes[0].get("/metrics").1, has_passed);
+    traffic::www().until(cluster.nodes[0].dns(), |it| it.answers[0].contains(" 30 A "));
+
+    fra.answer_with(503);
+    for node in &cluster.nodes {
+        traffic::www()
+            .until(node.dns(), |it| it.data() == [FRA] && it.answers[0].contains(" 10 A "));
+    }
+    let health = cluster.operator.json("health --region fra");
+    assert!(list(&health["endpoints"][0]["votes"]).iter().all(|it| it["up"] == true), "{health}");
+    traffic::www().until(cluster.nodes[2].dns(), |it| it.data() == [IAD]);
+}
+
+#[test]
+fn status_notes_a_served_endpoint_that_keeps_failing_probes() {
+    let servers = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster
+        .apply(&standby_file(&servers, "0s").replace("\"300ms\"", "\"100ms\"\ndegrade = \"off\""));
+    servers[0].fail_every_second_request(true);
+    let has_note = |status: &serde_json::Value| {
+        list(&status["findings"]).iter().any(|it| it["code"] == "probe")
+    };
+    let status = cluster.operator.until("a note", "status", has_note);
+    let note = find(&status["findings"], "code", "probe");
+    assert!(note["severity"] == "note" && note.to_string().contains("endpoint web-fra:"), "{note}");
+}

@@ -20,7 +20,7 @@ pub struct Monitor {
     pub check: Check,
     /// Whether the result is inverted, so that a failed check means up and a passed check means down.
     pub invert: bool,
-    /// Time between probes of one endpoint, in ms. Jitter can only shorten it.
+    /// Maximum time between probes of one endpoint, in ms.
     pub interval_ms: u64,
     /// Time after which a probe fails, in ms.
     pub timeout_ms: u64,

@@ -78,8 +78,13 @@ const REPORT_DELAY_MS: u64 = 1_000;
 
 impl State {
     /// Filters the pending health changes in `due` through the pool's mass-failure brake. Returns the changes to apply,
-    /// including any that the brake adds.
-    pub(crate) fn apply_brake(&mut self, pool: &Pool, due: Vec<HealthChange>) -> Vec<HealthChange> {
+    /// including any that the brake adds. The pools of one command share `is_pruned`, because pruning reads all failures.
+    pub(crate) fn apply_brake(
+        &mut self,
+        pool: &Pool,
+        due: Vec<HealthChange>,
+        is_pruned: &mut bool,
+    ) -> Vec<HealthChange> {
         let mut is_braked = false;
         if let Some(brake) = self.brakes.pools.get(&pool.id) {
             match brake.accepted_ms {
@@ -91,7 +96,9 @@ impl State {
         if !is_braked && !due.iter().any(|(id, up)| !*up && self.has_health(id, true)) {
             return due;
         }
-        self.prune_recent_failures();
+        if !std::mem::replace(is_pruned, true) {
+            self.prune_recent_failures();
+        }
         let since_ms = self.time_ms.saturating_sub(self.window_ms(pool));
         let outage = self.outage(pool, since_ms);
         if outage == Outage::Confirmed && self.has_last_resort(pool) {
@@ -160,9 +167,9 @@ impl State {
         let is_due = |brake: &Brake| brake.ends_ms.is_some_and(|at| at <= now);
         let due = self.brakes.pools.iter().filter(|(_, brake)| is_due(brake));
         let due: Vec<PoolId> = due.map(|(pool, _)| pool.clone()).collect();
-        for pool in due.iter().filter_map(|id| config.pools.get(id)) {
-            self.recompute_pool_health(pool, Vec::new());
-        }
+        self.recompute_pools(
+            due.iter().filter_map(|id| Some((&**config.pools.get(id)?, Vec::new()))),
+        );
         self.update_active_sites(&due, SwitchCause::Failure);
     }
 
@@ -298,8 +305,8 @@ impl State {
             }
         }
         let braked: Vec<PoolId> = self.brakes.pools.keys().cloned().collect();
-        for pool in braked.iter().filter_map(|id| config.pools.get(id)) {
-            self.recompute_pool_health(pool, Vec::new());
-        }
+        self.recompute_pools(
+            braked.iter().filter_map(|id| Some((&**config.pools.get(id)?, Vec::new()))),
+        );
     }
 }

@@ -3,6 +3,7 @@
 use crate::drill::plan::FULL_SHARE;
 use crate::{Feature, State, StateSource};
 use gslb_model::{EndpointId, Pool, PoolId, RegionId};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -52,7 +53,8 @@ impl State {
         }
         // Observers receive the disputed endpoints but not the state of the mass-failure brake. For a frozen pool, they
         // therefore report a dispute as the reason.
-        let Some(endpoint) = self.disputes(pool).next() else {
+        let Some(endpoint) = self.disputes(pool).next().or_else(|| self.nested_dispute(pool))
+        else {
             let endpoints = if self.settling.is_empty() { &[] } else { &*pool.endpoints };
             let mut recent = endpoints.iter().filter(|it| self.settling.contains_key(&it.id));
             let endpoint = recent.find(|it| self.endpoint_state(pool, it).1 == StateSource::Probes);
@@ -62,6 +64,20 @@ impl State {
             Some(_) => Unsettled::Frozen(pool.id.clone()),
             None => Unsettled::Disputed(endpoint.clone()),
         })
+    }
+
+    /// Returns a disputed endpoint of the steered names behind a pool.
+    fn nested_dispute<'s>(&'s self, pool: &'s Pool) -> Option<&'s EndpointId> {
+        let aliases = pool
+            .endpoints
+            .iter()
+            .filter(|it| !self.disputed.is_empty() && self.steered_target(it).is_some());
+        let behind = BTreeSet::from_iter(aliases.map(|it| &it.region))
+            .into_iter()
+            .flat_map(|id| self.endpoints_behind(pool, id));
+        behind
+            .filter(|(_, it)| self.disputed.contains(&it.id))
+            .find_map(|(inner, _)| self.disputes(inner).next())
     }
 
     /// Returns the disputed endpoints of a pool, on which a probing node's vote differs from the committed health.

@@ -68,7 +68,7 @@ impl FirstProbes {
             } else if verdicts.is_some() {
                 state.start_waiting(before, pool, &decided);
             }
-            state.recompute_pool_health(pool, Vec::new());
+            state.recompute_pools([(&**pool, Vec::new())]);
         }
     }
 }

@@ -40,18 +40,13 @@ impl ProbingNodes {
         let members = state.serving_members().map(|(id, _)| id);
         let is_limited = state.has(Feature::ActiveSites)
             && state.config.monitors.values().any(|it| it.vantages.is_some());
-        let pools = state
-            .config
-            .pools
-            .values()
-            .take_while(|_| is_limited)
-            .filter(|it| state.has_manual_failback(&it.id));
-        let behind = pools.flat_map(|pool| {
-            pool.regions().into_iter().flat_map(|id| state.endpoints_behind(pool, id))
-        });
         Self {
             sites: members.filter(reports).map(|id| (id, site(&id))).collect(),
-            together: behind.map(|(_, it)| it.id.clone()).collect(),
+            together: if is_limited {
+                state.manual_sites().into_keys().collect()
+            } else {
+                BTreeSet::new()
+            },
         }
     }
 

@@ -203,16 +203,24 @@ impl State {
             }
         }
         let pools = Vec::from_iter(by_pool.keys().copied());
-        for (pool, endpoints) in by_pool.into_values() {
-            self.recompute_pool_health(pool, endpoints);
-        }
+        self.recompute_pools(by_pool.into_values());
         self.update_active_sites(pools, SwitchCause::Failure);
         self.record_held_transitions(touched);
         self.recompute_addresses(touched);
     }
 
-    /// Recomputes the committed health of the given endpoints of one pool from their votes.
-    pub(crate) fn recompute_pool_health(&mut self, pool: &Pool, endpoints: Vec<EndpointId>) {
+    /// Recomputes the committed health of the given endpoints of each pool from their votes.
+    pub(crate) fn recompute_pools<'p>(
+        &mut self,
+        pools: impl IntoIterator<Item = (&'p Pool, Vec<EndpointId>)>,
+    ) {
+        let mut is_pruned = false;
+        pools
+            .into_iter()
+            .for_each(|(pool, endpoints)| self.recompute_pool(pool, endpoints, &mut is_pruned));
+    }
+
+    fn recompute_pool(&mut self, pool: &Pool, endpoints: Vec<EndpointId>, is_pruned: &mut bool) {
         if pool.monitor.as_ref().is_none_or(|id| !self.config.monitors.contains_key(id)) {
             return;
         }
@@ -221,7 +229,7 @@ impl State {
         let mut due: Vec<(EndpointId, bool)> = endpoints.iter().filter_map(change).collect();
         // Skip the mass-failure brake in format generation 1, because older members lack it and would diverge.
         if self.has(Feature::Brake) {
-            due = self.apply_brake(pool, due);
+            due = self.apply_brake(pool, due, is_pruned);
         }
         self.commit_health(due);
         self.commit_health(self.last_resort_ties(pool));

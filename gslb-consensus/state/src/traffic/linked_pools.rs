@@ -10,6 +10,9 @@ pub(super) type Regions<'s> = Vec<&'s RegionId>;
 /// The regions that await failback, each with the time of its failover.
 pub(super) type Waiting<'s> = BTreeMap<&'s RegionId, u64>;
 
+/// The pools and regions whose manual failover depends on each endpoint.
+pub type ManualSites = BTreeMap<EndpointId, Vec<(PoolId, RegionId)>>;
+
 pub struct LinkedPools<'s> {
     pub(super) state: &'s State,
     pub pools: Vec<&'s Pool>,
@@ -119,40 +122,37 @@ impl State {
         !self.held.is_empty() && self.depends_on(pool, region, |it| self.held.contains_key(&it.id))
     }
 
-    /// Returns the standbys of each active site to which an endpoint belongs. Each list has the endpoints of one region
-    /// after another, in the order in which the regions would take over.
-    pub fn standbys_of(&self, id: &EndpointId) -> Vec<Vec<Vec<EndpointId>>> {
-        let aliases = self
-            .config
-            .endpoints_with_host_names()
-            .filter(|(_, it)| self.steered_target(it).is_some());
-        let entries = self
-            .config
-            .endpoint(id)
-            .into_iter()
-            .chain(aliases)
-            .take_while(|_| !self.active_sites.is_empty());
-        let sites = entries.filter(|(pool, entry)| {
-            self.active_sites.get(&pool.id).is_some_and(|site| site.regions.contains(&entry.region))
-                && self.endpoints_behind(pool, &entry.region).iter().any(|(_, it)| it.id == *id)
-        });
-        let mut found = Vec::new();
-        for (pool, failing) in
-            BTreeSet::from_iter(sites.map(|(pool, entry)| (&pool.id, &entry.region)))
-        {
-            let linked = self.linked_pools(pool);
-            let endpoints = |region| {
-                let all = linked.pools.iter().flat_map(|pool| self.endpoints_behind(pool, region));
-                all.map(|(_, it)| it.id.clone()).filter(|id| !self.is_probe_paused(id)).collect()
-            };
-            for order in linked.orders() {
-                let mut regions = linked.tiers(order).concat();
-                regions.retain(|id| *id != failing && linked.works(id));
-                regions.sort_by_key(|id| self.awaits_failback(pool, id));
-                found.push(regions.into_iter().map(endpoints).collect());
+    /// Returns the endpoints under manual failback, including those behind nested names.
+    pub fn manual_sites(&self) -> ManualSites {
+        let mut found = ManualSites::new();
+        for pool in self.config.pools.values().filter(|it| self.has_manual_failback(&it.id)) {
+            for region in pool.regions() {
+                for (_, it) in self.endpoints_behind(pool, region) {
+                    found.entry(it.id.clone()).or_default().push((pool.id.clone(), region.clone()));
+                }
             }
         }
         found
+    }
+
+    /// Returns the standbys of an active region under each failover order. Each list has the endpoints of one region
+    /// after another, in the order in which the regions would take over.
+    pub fn standbys_of(&self, pool: &PoolId, failing: &RegionId) -> Vec<Vec<Vec<EndpointId>>> {
+        if !self.active_sites.get(pool).is_some_and(|site| site.regions.contains(failing)) {
+            return Vec::new();
+        }
+        let linked = self.linked_pools(pool);
+        let endpoints = |region| {
+            let all = linked.pools.iter().flat_map(|pool| self.endpoints_behind(pool, region));
+            all.map(|(_, it)| it.id.clone()).filter(|id| !self.is_probe_paused(id)).collect()
+        };
+        let standbys = |order| {
+            let mut regions = linked.tiers(order).concat();
+            regions.retain(|id| *id != failing && linked.works(id));
+            regions.sort_by_key(|id| self.awaits_failback(pool, id));
+            regions.into_iter().map(endpoints).collect()
+        };
+        linked.orders().into_iter().map(standbys).collect()
     }
 }
 

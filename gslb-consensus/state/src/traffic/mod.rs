@@ -43,7 +43,7 @@ pub use by_address::{AddressAction, AddressMatch, AddressRange, OverrideAddresse
 pub use by_app::OverrideApp;
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};
-pub use linked_pools::LinkedPools;
+pub use linked_pools::{LinkedPools, ManualSites};
 pub use manual_failback::AwaitingFailback;
 pub use overrides::{Override, OverrideKind, OverrideTarget};
 pub use reductions::Cause;

@@ -2,7 +2,7 @@
 
 use crate::{
     AnycastReport, Budget, CertificateReport, DiskPace, FeedLine, NodeStatus, PendingChange,
-    ReadLabel, ServfailLine, Space, XdpLine, revision,
+    ProbeTiming, ReadLabel, ServfailLine, Space, XdpLine, revision,
 };
 use gslb_model::DnsName;
 use gslb_state::{Generation, Revision};
@@ -64,6 +64,9 @@ pub struct NodeReport {
     pub uplink: Option<Uplink>,
     /// The error of the last scheduled backup; null if that backup did not fail.
     pub backup_failed: Option<String>,
+    /// Whether the node keeps the intervals of its probes.
+    #[serde(default)]
+    pub probe_timing: ProbeTiming,
     /// A description of the audit records that the node lacks, and why it has not fetched them yet; null if none are
     /// missing.
     pub audit_missing: Option<String>,

@@ -5,6 +5,15 @@ use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
+/// The recent timing of a node's probes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ProbeTiming {
+    /// The time by which probes exceed their interval, in ms.
+    pub delay_ms: u64,
+    /// The time that the node needs to detect a silent endpoint, including the delay, in ms.
+    pub detection_ms: u64,
+}
+
 /// The parameters of `GET /v1/health`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

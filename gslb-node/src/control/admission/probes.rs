@@ -6,6 +6,7 @@ use crate::control::changes::Changes;
 use crate::hosts::own_names::new_flattening_error;
 use crate::hosts::warnings::waiting_notes;
 use crate::hosts::{LOOKUP_TIMEOUT, Lookups, resolve_new};
+use crate::probe::workload::overload_note;
 use crate::probe_first::{Mode, Proposed};
 use gslb_api::ProbeSummary;
 use gslb_model::Faults;
@@ -45,6 +46,9 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         case.proposal.details.hosts.apply(&before, &mut after);
     }
     case.report.notes.extend(waiting_notes(&after, &lookups));
+    let (next, node) = (after.clone(), context.node_id());
+    let overload = case.compute(move || overload_note(&next, node)).await?;
+    case.report.notes.extend(overload);
     if case.is_revert() {
         return Ok(());
     } else if let Some(error) = new_flattening_error(&before, &after) {

@@ -38,6 +38,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         rescued: subjects(&local, true),
         uplink: features.probes.uplink.borrow().clone(),
         backup_failed: features.backups.failure(),
+        probe_timing: features.probes.measures.timing().current(),
         audit_missing: audit
             .repair
             .unrepaired_gap()

@@ -201,6 +201,8 @@ impl ClusterView<'_> {
             ),
             (WarningCode::PartialWeight, self.remarks.share_notes(self.state)),
             (WarningCode::Probe, self.remarks.probe_findings(self.state, &FindingSeverity::Note)),
+            (WarningCode::Probe, self.remarks.lapse_notes(self.state)),
+            (WarningCode::Probe, health::warnings::late_probe_notes(self.nodes)),
             (WarningCode::Webhook, webhooks::routes::notes(self.state, self.app)),
         ];
         let notes = flatten(notes, false).into_iter().filter(|(code, _)| self.includes(code));

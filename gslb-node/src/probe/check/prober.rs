@@ -1,12 +1,13 @@
 //! Runs a single probe within its timeout.
 
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use gslb_model::Check;
 use gslb_model::document::units::format_ms;
 use gslb_model::monitor::Allowed;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use super::agent::AgentProbe;
 use super::balancer::BalancerProbe;
@@ -18,9 +19,10 @@ use super::line::{Alpn, Connector};
 use super::tcp::TcpProbe;
 use crate::probe::failure::{Evidence, Failure};
 use crate::probe::observation::{Observation, Passed};
+use crate::probe::stopwatch::within;
 use crate::probe::target::Target;
 use crate::probe::tls::TlsSettings;
-use gslb_clock as clock;
+use std::pin::pin;
 
 /// Maximum number of bytes that are read from a target before the connection is closed.
 pub(super) const READ_MAX: usize = 64 << 10;
@@ -33,6 +35,7 @@ pub type Checker =
 pub struct Prober {
     kind: Kind,
     timeout: Duration,
+    max_response_time: Option<Duration>,
     invert: bool,
 }
 
@@ -69,29 +72,44 @@ impl Prober {
                 Kind::Broken(format!("{ip} is a {kind} address, which probes may not use"))
             }
         };
-        Self { kind, timeout: target.timeout(), invert: target.monitor.invert }
+        Self::of_kind(kind, target)
     }
 
     /// Creates a prober that always fails with the given reason.
     pub(in crate::probe) fn broken(target: &Target, reason: String) -> Self {
-        Self { kind: Kind::Broken(reason), timeout: target.timeout(), invert: false }
+        Self::of_kind(Kind::Broken(reason), target)
     }
 
     /// Creates a prober that calls `checker` instead of using the network.
     pub fn simulated(target: &Target, checker: &Checker) -> Self {
         let kind = Kind::Simulated(Arc::clone(checker), Box::new(target.clone()));
-        Self { kind, timeout: target.timeout(), invert: target.monitor.invert }
+        Self::of_kind(kind, target)
+    }
+
+    fn of_kind(kind: Kind, target: &Target) -> Self {
+        let max_response_time =
+            target.monitor.degrade.response_time_ms.map(|ms| Duration::from_millis(ms.into()));
+        Self { kind, max_response_time, timeout: target.timeout(), invert: target.monitor.invert }
+    }
+
+    /// Runs the check. Repeats it if a stall of this node may have caused a failure, such as the server's own timeout.
+    async fn timed_check(&self) -> (Option<Result<Passed, Failure>>, Duration) {
+        loop {
+            let start = Instant::now();
+            let check = pin!(self.kind.check(start + self.timeout));
+            let (done, took) = within(self.timeout, self.max_response_time, check).await;
+            if !matches!(done, Some(Err(_))) || start.elapsed() <= took + self.timeout / 4 {
+                return (done, took);
+            }
+        }
     }
 
     pub async fn probe(&self) -> Observation {
-        let start = clock::now();
-        let deadline = Instant::now() + self.timeout;
-        let done = timeout_at(deadline, self.kind.check(deadline)).await;
-        let took = clock::now().saturating_duration_since(start);
+        let (done, took) = self.timed_check().await;
         let observation = match done {
-            Ok(Ok(passed)) => Observation::passed(passed, took),
-            Ok(Err(failure)) => Observation::failed(failure, took),
-            Err(_) => {
+            Some(Ok(passed)) => Observation::passed(passed, took),
+            Some(Err(failure)) => Observation::failed(failure, took),
+            None => {
                 let limit = format_ms(u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX));
                 let reason = format!("no answer within {limit}");
                 Observation::failed(Failure { reason, evidence: Evidence::Silence }, took)
@@ -136,19 +154,20 @@ impl Kind {
         })
     }
 
+    /// Runs the check. The boxes keep each probe from having the size of the largest kind.
     async fn check(&self, deadline: Instant) -> Result<Passed, Failure> {
         match self {
-            Self::Http(http) => http.check(deadline).await,
-            Self::Tcp(tcp) => tcp.check().await,
+            Self::Http(http) => http.check(deadline).boxed().await,
+            Self::Tcp(tcp) => tcp.check().boxed().await,
             Self::Tls(line) => {
-                let opened = line.open().await?;
+                let opened = line.open().boxed().await?;
                 Ok(Passed { warning: opened.warning, ..Passed::with_reason("TLS handshake") })
             }
-            Self::Dns(dns) => dns.check().await,
-            Self::Grpc(grpc) => grpc.check().await,
-            Self::Icmp(icmp) => icmp.check().await,
-            Self::Balancer(balancer) => balancer.check().await,
-            Self::Agent(agent) => agent.check().await,
+            Self::Dns(dns) => dns.check().boxed().await,
+            Self::Grpc(grpc) => grpc.check().boxed().await,
+            Self::Icmp(icmp) => icmp.check().boxed().await,
+            Self::Balancer(balancer) => balancer.check().boxed().await,
+            Self::Agent(agent) => agent.check().boxed().await,
             Self::Simulated(checker, target) => checker(target).await,
             Self::Broken(reason) => Err(reason.clone().into()),
         }

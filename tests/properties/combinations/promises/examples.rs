@@ -2,8 +2,11 @@
 
 use super::plan::{Event, Mode, Plan, Scope};
 use super::run::Run;
-use gslb_state::{Feature, Generation};
+use gslb_data_path::outlook::lost_settings;
+use gslb_state::{Feature, Generation, OverrideKind, ProbingNodes};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Returns a pool of servers such as `fra:1`. A `!` marks one without a monitor, and `europe:eu` is an alias.
 fn pool(id: &str, servers: &str) -> Value {
@@ -252,4 +255,46 @@ fn partial_failure_of_a_nested_name_splits_no_active_site() {
         .push(json!({ "id": "manual", "filters": [manual] }));
     service["names"][2]["policy"] = json!("manual");
     assert_eq!(shares(service, &events), [100, 0]);
+}
+
+fn manual(order: [&str; 2]) -> Value {
+    let mut service = one_pool("fra:1 iad:2 fra:3 iad:4");
+    service["policies"][0]["filters"][0] =
+        json!({ "kind": "failover", "order": order, "resume": "manual" });
+    service
+}
+
+#[test]
+fn new_order_counts_as_a_switch_during_a_drain() {
+    let drain = [Event::Override(site("fra"), Some(OverrideKind::Drain))];
+    let [old, new] = [["fra", "iad"], ["iad", "fra"]]
+        .map(|it| played(Generation::NEWEST, manual(it), &drain).world);
+    let switching = lost_settings(old.committed(), new.committed()).switching;
+    assert_eq!(Vec::from_iter(switching.values().map(|it| it.as_str())), ["iad"]);
+}
+
+#[test]
+fn node_that_probes_the_active_site_also_probes_its_standby() {
+    for (service, is_same) in
+        [(manual(["fra", "iad"]), true), (one_pool("fra:1 iad:2 fra:3 iad:4"), false)]
+    {
+        let mut state = played(Generation::NEWEST, service, &[]).world.committed().clone();
+        Arc::make_mut(Arc::make_mut(&mut state.config).monitors.get_mut("http").unwrap())
+            .vantages = Some(1);
+        let (nodes, monitor) = (ProbingNodes::from_state(&state), &state.config.monitors["http"]);
+        let assigned = BTreeSet::from_iter(
+            state.config.endpoints().map(|(_, it)| nodes.assigned(&it.id, monitor)),
+        );
+        assert_eq!(assigned.len() == 1, is_same);
+    }
+}
+
+#[test]
+fn dispute_behind_an_alias_shortens_the_outer_ttl() {
+    let mut state = played(Generation::NEWEST, nested(), &[]).world.committed().clone();
+    Arc::make_mut(&mut state.disputed).insert("e1".parse().unwrap());
+    assert_eq!(
+        ["a", "b", "top"].map(|id| state.unsettled(&state.config.pools[id]).is_some()),
+        [true, false, true]
+    );
 }

@@ -1,0 +1,130 @@
+//! The task of one target, which turns the results of its check into a verdict and measurements.
+
+use super::outbox::Outbox;
+use super::{Outlets, TaskId};
+use crate::probe::board::OwnVerdict;
+use crate::probe::failure::Evidence;
+use crate::probe::observation::Observation;
+use crate::probe::target::Target;
+use crate::probe::verdict::{Phase, Surroundings, Verdict};
+use gslb_clock as clock;
+use gslb_model::Check;
+use gslb_state::{Feature, State};
+
+pub(super) struct Task {
+    pub(super) id: TaskId,
+    pub(super) target: Target,
+    pub(super) verdict: Verdict,
+    /// Whether a probe has passed from this node, or a heartbeat has reached any node.
+    pub(super) has_passed: bool,
+    /// Whether the first result continues a committed degradation. It does not after a change of the check.
+    pub(super) may_restore: bool,
+}
+
+/// A probe result with its circumstances.
+pub(super) struct Reading<'r> {
+    pub(super) result: &'r Observation,
+    /// Whether the probe closely followed another one.
+    pub(super) is_early: bool,
+    pub(super) node: u64,
+    pub(super) state: &'r State,
+    pub(super) outlets: &'r Outlets,
+}
+
+#[derive(Default)]
+pub(super) struct Effect {
+    pub(super) has_counted: bool,
+    /// Whether the probe was bad, although the verdict was healthy.
+    pub(super) is_suspect: bool,
+    pub(super) is_first_failure: bool,
+}
+
+impl Task {
+    pub(super) fn new(id: TaskId, target: Target, may_restore: bool, state: &State) -> Self {
+        let has_passed = target.monitor.check == Check::Push
+            && state.health.agreed.contains_key(&target.endpoint);
+        Self { id, target, verdict: Verdict::new(clock::now()), has_passed, may_restore }
+    }
+
+    /// Updates the verdict with a result. The result for a single address has no measurements.
+    pub(super) fn record(&mut self, reading: &Reading<'_>, outbox: &mut Outbox) -> Effect {
+        if !self.counts(reading) {
+            return Effect::default();
+        }
+        let &Reading { result, state, outlets, .. } = reading;
+        let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
+        let (is_whole, now) = (id.0.address.is_none(), clock::now());
+        let can_degrade = is_whole && state.has(Feature::DegradedState);
+        if std::mem::take(&mut self.may_restore) && can_degrade {
+            // The votes of a node expire if it stays away for long.
+            let committed =
+                state.health.agreed.get(endpoint).and_then(|it| Some(it.degraded?.cause));
+            if let Some(cause) =
+                state.vote_on(&id.0, reading.node).map_or(committed, |vote| vote.degraded)
+            {
+                verdict.restore(cause, monitor, now);
+            }
+        }
+        let (before, was_healthy) = (verdict.phase(), verdict.is_healthy());
+        let is_rising = can_degrade && result.ok && before.up() == Some(false);
+        let has_region_stayed_up = is_rising && state.has_region_stayed_up(endpoint);
+        if let Some(up) = verdict.observe(
+            result,
+            monitor,
+            Surroundings { can_degrade, has_region_stayed_up },
+            now,
+        ) {
+            let (reason, degraded) = (verdict.reason(result), verdict.degradation());
+            outbox.add(id, OwnVerdict { up, reason, evidence: result.evidence, degraded });
+        } else if !result.ok && is_whole && before.up() == Some(false) {
+            outlets.board.confirm_failure(endpoint, &monitor.id, result.evidence);
+        }
+        if result.ok && verdict.phase() == Phase::Up {
+            outbox.release(id);
+        }
+        if is_whole {
+            outlets.measures.record(
+                (endpoint.clone(), monitor.id.clone()),
+                result,
+                verdict.phase(),
+                verdict.flaps(),
+            );
+            outlets
+                .watcher
+                .iter()
+                .for_each(|watcher| watcher(endpoint, result, verdict.phase().up()));
+        }
+        let is_bad = if result.ok {
+            verdict.has_new_symptom()
+        } else {
+            result.evidence != Evidence::TooSoon
+        };
+        let is_first_failure = !result.ok && matches!(before, Phase::Up | Phase::Unknown(0));
+        Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
+    }
+
+    /// Returns whether a result shows the state of the endpoint, and not a limitation of this node.
+    fn counts(&mut self, &Reading { result, is_early, outlets, .. }: &Reading<'_>) -> bool {
+        if self.target.monitor.check == Check::Push {
+            // An endpoint that has never sent a heartbeat gets no verdict.
+            self.has_passed |= result.ok != self.target.monitor.invert;
+            return self.has_passed;
+        }
+        self.has_passed |= result.ok;
+        let is_conclusive = match result.evidence {
+            _ if result.ok => true,
+            // Even a healthy site rejects a quick recheck if it limits the rate per address.
+            Evidence::TooSoon if is_early => {
+                self.verdict.respect_rate_limit();
+                return false;
+            }
+            Evidence::NotTried => false,
+            Evidence::NoRoute | Evidence::Unable => self.has_passed,
+            _ => true,
+        };
+        if !is_conclusive && self.id.0.address.is_none() {
+            outlets.measures.record_inconclusive(self.target.id(), &result.reason);
+        }
+        is_conclusive
+    }
+}
