@@ -51,9 +51,8 @@ impl Mailbox {
 
 /// Returns `state` with the suspects as disputed endpoints, which changes nothing but TTLs.
 pub(crate) fn with_suspects(mut state: Arc<State>, suspects: &Suspects) -> Arc<State> {
-    let new = Vec::from_iter(suspects.iter().filter(|id| state.health.is_up(id)).cloned());
-    if !new.is_empty() {
-        Arc::make_mut(&mut Arc::make_mut(&mut state).disputed).extend(new);
+    if !suspects.is_subset(&state.disputed) {
+        Arc::make_mut(&mut state).disputed = Arc::new(&*state.disputed | suspects);
     }
     state
 }

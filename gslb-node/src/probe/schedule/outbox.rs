@@ -18,23 +18,36 @@ use tokio::time::Instant;
 /// The interval at which withheld failures are compared with the results of their standbys.
 const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// A batch with this many changes counts twice, which halves the number of batches during the failure of a site.
+const LARGE_BATCH: usize = 8;
+
 /// The timing of one kind of publication.
 struct Batch {
     pace: Pace,
     due: Option<Instant>,
+    changes: usize,
 }
 
 impl Batch {
     fn new(per_second: u32, burst: u32) -> Self {
-        Self { pace: Pace::new(per_second, Duration::from_secs(1) * burst / per_second), due: None }
+        Self {
+            pace: Pace::new(per_second, Duration::from_secs(1) * burst / per_second),
+            due: None,
+            changes: 0,
+        }
     }
 
     fn open(&mut self) {
+        self.changes += 1;
         self.due.get_or_insert_with(|| self.pace.reserve(Instant::now()));
     }
 
     fn close(&mut self, now: Instant) -> bool {
-        self.due.take_if(|at| *at <= now).is_some()
+        let is_due = self.due.take_if(|at| *at <= now).is_some();
+        if is_due && std::mem::take(&mut self.changes) >= LARGE_BATCH {
+            self.pace.reserve(now);
+        }
+        is_due
     }
 }
 
@@ -59,7 +72,7 @@ pub(super) struct Outbox {
 impl Outbox {
     pub(super) fn new() -> Self {
         let (failures, recoveries, suspicions) =
-            (Batch::new(5, 8), Batch::new(1, 8), Batch::new(2, 8));
+            (Batch::new(5, 8), Batch::new(2, 8), Batch::new(2, 8));
         let (verdicts, standbys, suspects) = Default::default();
         Self { verdicts, standbys, suspects, failures, recoveries, suspicions }
     }
@@ -119,7 +132,11 @@ impl Scheduler {
         let Outbox { suspects, failures, recoveries, suspicions, .. } = &mut self.outbox;
         if suspicions.close(now) {
             let endpoints = suspects.iter().map(|(subject, _)| subject.endpoint.clone());
-            self.outlets.hints.suspects.send_replace(Arc::new(endpoints.collect()));
+            let up = Arc::new(endpoints.filter(|id| self.state.health.is_up(id)).collect());
+            self.outlets
+                .hints
+                .suspects
+                .send_if_modified(|known| std::mem::replace(known, up) != *known);
         }
         [failures.due, recoveries.due, suspicions.due].into_iter().flatten().min()
     }

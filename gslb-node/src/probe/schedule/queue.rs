@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The budget of a node in percent of its steady rate, and its minimum in probes per second.
-const NODE_PERCENT: u64 = 140;
+const NODE_PERCENT: u64 = 125;
 const NODE_RATE: u32 = 250;
 const NODE_BURST: Duration = Duration::from_millis(200);
 /// The limit of an address in percent of its steady rate. It admits a failure with the default `fall`.

@@ -13,7 +13,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 
 /// The probes per second that a core sustains through a site failure. `docs/requirements.md` gives the method.
-const PLAIN_PER_CORE: f64 = 4_000.0;
+const PLAIN_PER_CORE: f64 = 2_700.0;
 const TLS_PER_CORE: f64 = 1_000.0;
 /// A delay counts if it occurs in two successive periods of at least this length, which a single stall does not cause.
 const TIMING_PERIOD: Duration = Duration::from_secs(5);
