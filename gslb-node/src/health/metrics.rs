@@ -42,7 +42,7 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
     let ProbeTiming { delay_ms, detection_ms } = probes.measures.timing().current();
     out.gauge(
         "probe_delay_seconds",
-        "Time by which this node's probes exceed their interval",
+        "Time that late probes and stalls of this node add to the detection of a failure",
         delay_ms as f64 / 1e3,
     )?;
     let help =

@@ -401,7 +401,7 @@ impl RunningNode {
         };
         let tls = Arc::new(TlsSettings::new(self.config.probe_certificate.clone()));
         let scheduler = Scheduler::new(node, outlets, Arc::clone(&tls));
-        self.tasks.spawn(ProbeThreads::start()?.run(scheduler.run(cluster.watch())));
+        self.tasks.spawn(ProbeThreads::start()?.run(scheduler, cluster.watch()));
         self.tasks.spawn(health::hints::send(Arc::clone(&self.features.probes)));
         self.tasks.spawn(prune_probe_metrics(self.features.metrics.clone(), node, cluster.watch()));
         let sink = health::reports::sink(&cluster, &self.features.metrics);

@@ -9,6 +9,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use super::error_rate::aged;
+use super::failure::Evidence;
 use super::observation::Observation;
 use super::schedule::workload::Timing;
 use super::target::TargetId;
@@ -82,7 +83,8 @@ impl Window {
         }
         self.next = (self.next + 1) % WINDOW_SIZE;
         known.probes += 1;
-        self.lapses = self.lapses << 1 | u32::from(!observation.ok);
+        self.lapses = self.lapses << 1
+            | u32::from(!observation.ok && observation.evidence != Evidence::TooSoon);
         if phase == Phase::Down {
             // Clear the newest run of failures, which has turned out to be an outage.
             self.lapses &= self.lapses.wrapping_add(1);

@@ -13,6 +13,21 @@ const TICKS: u32 = 16;
 /// The delay of a timer on an idle node.
 const TIMER_SLACK: Duration = Duration::from_millis(3);
 
+fn counted(elapsed: Duration, tick: Duration) -> Duration {
+    elapsed.min(tick * 5 / 4 + TIMER_SLACK)
+}
+
+/// Observes the node for `span`, and returns the share by which its stalls lengthen a timeout of `limit`.
+pub(super) async fn stretch(limit: Duration, span: Duration) -> f64 {
+    let (start, mut took) = (Instant::now(), Duration::ZERO);
+    while start.elapsed() < span {
+        let last = Instant::now();
+        sleep_until(last + limit / TICKS).await;
+        took += counted(last.elapsed(), limit / TICKS);
+    }
+    start.elapsed().div_duration_f64(took.max(TIMER_SLACK)) - 1.0
+}
+
 /// Runs `work` for at most `limit`. Returns its result, if any, and the time that counts. The ticks are shorter until
 /// the time exceeds `slow`.
 pub(super) async fn within<T>(
@@ -25,7 +40,7 @@ pub(super) async fn within<T>(
     let mut timer = pin!(sleep_until(last + tick(took)));
     poll_fn(|context| {
         let (result, now) = (work.as_mut().poll(context), Instant::now());
-        took += (now - std::mem::replace(&mut last, now)).min(tick(took) * 5 / 4 + TIMER_SLACK);
+        took += counted(now - std::mem::replace(&mut last, now), tick(took));
         if let Poll::Ready(result) = result {
             return Poll::Ready((Some(result), took));
         } else if took >= limit {

@@ -177,6 +177,11 @@ impl Verdict {
         self.phase.up() == Some(true) && self.degradation.is_none()
     }
 
+    /// Returns whether the verdict is up again after a recent failure.
+    pub(super) fn has_recovered(&self) -> bool {
+        self.flaps > 0 && self.phase == Phase::Up && self.symptoms.degradation().is_none()
+    }
+
     pub(super) fn takes_hints(&self) -> bool {
         self.is_healthy() && !self.is_rate_limited
     }

@@ -202,7 +202,19 @@ impl Scheduler {
         };
         self.queue.request(id, priority, at);
 
-        let (tasks, now) = (check.tasks.iter().filter(|_| has_counted), gslb_clock::now());
+        // Extra probes after an outage that was too short for a switch would let the next such outage cause one.
+        let is_cautious = |it: &Task| {
+            self.manual_sites.contains_key(&it.target.endpoint)
+                && it.verdict.has_recovered()
+                && self
+                    .state
+                    .health
+                    .agreed
+                    .get(&it.target.endpoint)
+                    .is_none_or(|it| it.up && it.degraded.is_none())
+        };
+        let (tasks, now) =
+            (check.tasks.iter().filter(|it| has_counted && !is_cautious(it)), gslb_clock::now());
         if check.wanted_since > last {
             self.request(id, Priority::Confirmation);
         } else if let Some(pause) =

@@ -1,15 +1,20 @@
 //! The resources for probes, and whether they are enough to keep the intervals.
 
+use super::Scheduler;
 use super::check::CheckKey;
 use super::turns::period;
+use crate::probe::Measures;
+use crate::probe::stopwatch::stretch;
 use crate::probe::target::targets_of;
 use gslb_api::ProbeTiming;
 use gslb_model::Monitor;
 use gslb_state::{ProbingNodes, State};
 use rustix::process::{Resource, getrlimit};
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The probes per second that a core sustains through a site failure. `docs/requirements.md` gives the method.
@@ -41,9 +46,10 @@ impl ProbeThreads {
         Ok(Self(Some(builder.enable_all().build()?)))
     }
 
-    pub(crate) async fn run(self, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) async fn run(self, scheduler: Scheduler, states: watch::Receiver<Arc<State>>) {
         if let Some(runtime) = &self.0 {
-            let _ = runtime.spawn(task).await;
+            runtime.spawn(measure_stalls(Arc::clone(&scheduler.outlets.measures)));
+            let _ = runtime.spawn(scheduler.run(states)).await;
         }
     }
 }
@@ -59,6 +65,20 @@ impl Drop for ProbeThreads {
 pub(crate) struct Timing {
     periods: [ProbeTiming; 3],
     ends: Option<Instant>,
+    /// The `timeout` and `fall` of the monitor with the worst timing.
+    confirmation: (Duration, u8),
+    /// The share by which stalls have lengthened timeouts in the last two periods.
+    stretch: [f64; 2],
+}
+
+/// Keeps measuring how stalls lengthen timeouts, which probes show only once an endpoint is silent.
+pub(super) async fn measure_stalls(measures: Arc<Measures>) {
+    loop {
+        // A shorter timeout would wake the thread too often.
+        let timeout = measures.timing().confirmation.0.max(Duration::from_secs(3));
+        let (newest, mut timing) = (stretch(timeout, TIMING_PERIOD).await, measures.timing());
+        timing.stretch = [newest, timing.stretch[0]];
+    }
 }
 
 impl Timing {
@@ -70,8 +90,11 @@ impl Timing {
                 ([ProbeTiming::default(), current, last], Some(now + TIMING_PERIOD));
         }
         let ([current, ..], delay_ms) = (&mut self.periods, delay.as_millis() as u64);
-        *current = ProbeTiming { delay_ms, detection_ms: monitor.verdict_spread_ms() + delay_ms }
-            .max(*current);
+        let timing = ProbeTiming { delay_ms, detection_ms: monitor.verdict_spread_ms() + delay_ms };
+        if timing > *current {
+            (*current, self.confirmation) =
+                (timing, (Duration::from_millis(monitor.timeout_ms), monitor.fall));
+        }
     }
 
     pub(crate) fn current(&self) -> ProbeTiming {
@@ -80,11 +103,10 @@ impl Timing {
         let timing = known.min_by_key(|it| it.delay_ms).unwrap_or(current);
         // A node that lags starts probes all the time.
         let is_idle = self.ends.is_none_or(|at| at.elapsed() > 2 * TIMING_PERIOD);
-        if is_idle {
-            ProbeTiming { delay_ms: 0, detection_ms: timing.detection_ms - timing.delay_ms }
-        } else {
-            timing
-        }
+        let ((timeout, fall), [newest, last]) = (self.confirmation, self.stretch);
+        let stalled_ms = (timeout.as_millis() as f64 * f64::from(fall) * newest.min(last)) as u64;
+        let delay_ms = stalled_ms + if is_idle { 0 } else { timing.delay_ms };
+        ProbeTiming { delay_ms, detection_ms: timing.detection_ms - timing.delay_ms + delay_ms }
     }
 }
 
@@ -117,7 +139,7 @@ impl Demand {
             self.sockets / sockets_max as f64,
             format!("{} open files (LimitNOFILE)", self.sockets.ceil() * 2.0),
         );
-        Some(if cores.0 > files.0 { cores } else { files }).filter(|(factor, _)| *factor > 1.0)
+        Some(if cores.0 > files.0 { cores } else { files }).filter(|(factor, _)| *factor > 1.1)
     }
 }
 

@@ -1,8 +1,9 @@
 //! Tests of rates and detection times. Each pool has an endpoint in `fra`, which can fail, and one in `iad`.
 
 use super::super::assignment::IMMEDIATE_MAX;
-use super::super::workload::note_within;
+use super::super::workload::{measure_stalls, note_within};
 use super::super::*;
+use crate::probe::board::OwnVerdict;
 use crate::probe::{Failure, Passed, parse_config};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Degradation, Degraded, Generation, Health, NodeRecord};
@@ -130,9 +131,13 @@ impl Lab {
 
     /// Returns the number of endpoints that most nodes find down or degraded.
     fn avoided(&self) -> usize {
+        self.count(|it| !it.up || it.degraded.is_some())
+    }
+
+    fn count(&self, is_bad: fn(&OwnVerdict) -> bool) -> usize {
         let mut votes = HashMap::<_, usize>::new();
         for (id, it) in self.nodes.iter().flat_map(|it| it.board.all()) {
-            *votes.entry(id).or_default() += usize::from(!it.up || it.degraded.is_some());
+            *votes.entry(id).or_default() += usize::from(is_bad(&it));
         }
         votes.values().filter(|count| **count * 2 > self.nodes.len()).count()
     }
@@ -266,13 +271,17 @@ async fn sites_take_turns_and_repeat_bad_probes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn outage_of_five_seconds_switches_no_name_with_manual_failback() {
+async fn outages_of_five_seconds_switch_no_name_with_manual_failback() {
     for (layout, expected) in [(Layout::ManualFailback, 0..=0), (Layout::OwnAddresses, 40..=50)] {
-        let lab = Lab::settled(state(3, 50, layout, HTTP), Fra::Refusing).await;
-        pass(5_000).await;
-        lab.fra.send_replace(Fra::Healthy);
-        pass(5_000).await;
-        assert!(expected.contains(&lab.avoided()), "{layout:?}: {}", lab.avoided());
+        let lab = Lab::settled(state(3, 50, layout, HTTP), Fra::Healthy).await;
+        for _ in 0..2 {
+            lab.fra.send_replace(Fra::Refusing);
+            pass(5_000).await;
+            let avoided = lab.count(|it| !it.up);
+            assert!(expected.contains(&avoided), "{layout:?}: {avoided}");
+            lab.fra.send_replace(Fra::Healthy);
+            pass(45_000).await;
+        }
     }
 }
 
@@ -305,4 +314,28 @@ async fn lost_heartbeats_of_an_active_site_wait_for_those_of_the_standby() {
         pass(8_000).await;
         assert_eq!(lab.avoided(), 2 - usize::from(standby_beats));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_node_reports_its_real_detection_time() {
+    let lab = Lab::settled(state(1, 10, Layout::OwnAddresses, ("http", "")), Fra::Healthy).await;
+    tokio::spawn(measure_stalls(Arc::clone(&lab.nodes[0].measures)));
+    let stall = async || {
+        tokio::time::advance(Duration::from_secs(1)).await;
+        pass(250).await;
+    };
+    for _ in 0..20 {
+        stall().await;
+    }
+    let (reported_ms, start) =
+        (lab.nodes[0].measures.timing().current().detection_ms, Instant::now());
+    lab.fra.send_replace(Fra::Silent);
+    while lab.avoided() < 10 {
+        stall().await;
+    }
+    let real_ms = start.elapsed().as_millis() as u64;
+    assert!(
+        real_ms > 30_000 && real_ms.abs_diff(reported_ms) < 5_000,
+        "{real_ms} ms, reported {reported_ms}"
+    );
 }
