@@ -91,7 +91,7 @@ fn bad_probe_of_one_node_shortens_all_ttls_and_lets_the_others_probe() {
     }
 
     // Only the restarted node probes within the hour, and a lapse makes it continue.
-    fra.answer_with(503);
+    fra.answer_with(0);
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     wait::until_matches("a failed probe", || fra.failed_at().len(), |count| *count > 0);
