@@ -249,7 +249,12 @@ impl Exchange<'_> {
         let (mut overruled, mut kept): (Vec<_>, Vec<_>) =
             own.into_iter().partition(|failover| self.is_overruled(&state, node, failover));
         // Let the other nodes report their probe results first, or old votes could end the failover at once.
-        if self.unstable_at.elapsed() <= timers.election() + timers.ping_timeout() {
+        // A poll during an interruption misses the sites that would overrule the failover.
+        let was_connected = [age, core.quorum_age()]
+            .iter()
+            .all(|age| age.is_some_and(|age| age <= timers.heartbeat() * 2));
+        if !was_connected || self.unstable_at.elapsed() <= timers.election() + timers.ping_timeout()
+        {
             kept.clear();
         }
         core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
