@@ -76,7 +76,10 @@ fn traffic(count: usize) -> String {
         for (net, region) in ["fra", "iad"].into_iter().enumerate() {
             for host in 0..ENDPOINTS_PER_REGION {
                 let address = format!("127.{}.{pool}.{host}", 10 + net);
-                file.endpoint(format!("{region}-{pool}-{host}"), region).address(address);
+                // One check serves all endpoints, because many checks would be spread over the hour.
+                file.endpoint(format!("{region}-{pool}-{host}"), region)
+                    .address(address)
+                    .probe(format!("127.0.0.1:{}", 1 + count / COUNTS[1]));
             }
         }
     }
