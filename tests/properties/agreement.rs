@@ -92,6 +92,8 @@ fn weight(tape: &mut Tape) -> SetWeight {
         limit: tape
             .one_in(3)
             .then(|| TimeLimit { for_ms: tape.number(3_000), then: AfterExpiry::Previous }),
+        app: None,
+        earlier: Vec::new(),
     }
 }
 

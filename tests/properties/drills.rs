@@ -25,6 +25,7 @@ fn drill_command(tape: &mut Tape, configs: &[Arc<Config>]) -> Command {
             abort_if: tape.one_in(3).then(|| "healthy(r-0)<60%".parse().unwrap()),
             reason: if tape.one_in(8) { String::new() } else { "why".to_owned() },
             due: None,
+            app: None,
         }),
         3 => {
             let (id, ramp) = (1 + tape.number(6), tape.one_in(2));

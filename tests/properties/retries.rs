@@ -24,6 +24,8 @@ fn weight(weight: u16) -> Command {
         reason: String::new(),
         dial: false,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     })
 }
 

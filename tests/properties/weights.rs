@@ -12,6 +12,8 @@ fn set(region: &str, pool: Option<&str>, weight: Option<u16>) -> Command {
         reason: "test".to_owned(),
         dial: false,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     })
 }
 

@@ -217,5 +217,7 @@ fn set(register: usize, value: u64) -> Command {
         reason: String::new(),
         dial: false,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     })
 }

@@ -124,6 +124,10 @@ generations! {
         HeldInFeed: "Observers also leave a frozen pool for endpoints that pass the same check.",
         ActiveSites: "A name with manual failback has one active site for all its pools. Only a failure of that site, \
             `failback` or an accepted change of the configuration switches it.",
+        AppSettings: "Weights, drills and probe pauses take `--app`, and the settings of an app also cover its later \
+            pools. A caller limited to apps cannot end a setting that was made from outside.",
+        KeptSettings: "A shift survives an apply that keeps the declared shares. An undo also restores the shifts, \
+            drills and failovers that its apply ended.",
     ]
 }
 

@@ -51,7 +51,16 @@ fn build(generation: Generation, endpoints: u32) -> State {
             ("fra".parse().unwrap(), "p0".parse().ok(), "CHG-1".to_owned());
         apply(
             &mut state,
-            Command::SetWeight(SetWeight { region, pool, weight, reason, dial: true, limit: None }),
+            Command::SetWeight(SetWeight {
+                region,
+                pool,
+                weight,
+                reason,
+                dial: true,
+                limit: None,
+                app: None,
+                earlier: Vec::new(),
+            }),
         );
     }
     state

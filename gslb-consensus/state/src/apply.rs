@@ -111,15 +111,21 @@ impl State {
     /// [resolved](Self::resolved). Nothing expires, because nothing does while there is no leader.
     pub fn rehearse(
         &self,
-        actor: &str,
+        by: Sender<'_>,
         proposal: &Proposal,
         now_ms: u64,
     ) -> Result<(Self, Vec<Violation>), Reply> {
         let mut found = Vec::from_iter(self.nothing_moves(&proposal.command)?);
         let mut copy = Self { index: self.index + 1, time_ms: now_ms, ..self.clone() };
-        let (actor, proposal) = (actor.to_owned(), proposal.clone().into_logged());
-        let envelope =
-            Envelope { client: 0, seq: 0, actor, caller: None, stamp_ms: now_ms, proposal };
+        let (actor, proposal) = (by.name.to_owned(), proposal.clone().into_logged());
+        let envelope = Envelope {
+            client: 0,
+            seq: 0,
+            actor,
+            caller: by.caller.cloned(),
+            stamp_ms: now_ms,
+            proposal,
+        };
         let mut collect = |violation| {
             found.push(violation);
             Ok(())
@@ -164,7 +170,9 @@ impl State {
         let result = self.check_drill_conflict(envelope, judge).and_then(|()| {
             self.check_rollover_pause(&proposal.command)?;
             let address_inputs = AddressInputs::of(self);
-            let id = proposal.apply(self, Sender::from_envelope(envelope))?;
+            let by = Sender::from_envelope(envelope);
+            let unchanged = self.app_grant(by).map(|_| self.clone());
+            let id = proposal.apply(self, by)?;
             if let Some(before) = &before {
                 self.follow_own_hosts(before);
             }
@@ -176,6 +184,7 @@ impl State {
             if let Some(before) = &before {
                 self.update_all_held();
                 self.reconcile_after_command(before, &proposal.command);
+                unchanged.map_or(Ok(()), |it| self.protect_settings(&it, proposal, by))?;
                 self.violations(before, proposal).into_iter().try_for_each(judge)?;
             }
             Ok(id)
@@ -216,7 +225,7 @@ impl State {
         let command = &envelope.proposal.command;
         // The drill of an app must not block a change to its whole site.
         let is_in_app = |state: &Self, drill: &Drill| {
-            drill.pool.as_ref().is_some_and(|pool| state.apps.owner_of_pool(pool).is_some())
+            drill.target().app_and_region(state).0.is_some()
                 && matches!(command.scope(state), Scope::Traffic(_, None))
         };
         while self.conflicting_drill(command).is_some_and(|drill| is_in_app(self, drill)) {

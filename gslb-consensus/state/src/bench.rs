@@ -162,7 +162,16 @@ pub(crate) fn put(text: &str) -> Command {
 
 pub(crate) fn weigh(region: &str, weight: impl Into<Option<u16>>) -> Command {
     let (region, weight, reason) = (region.parse().unwrap(), weight.into(), String::new());
-    Command::SetWeight(SetWeight { region, pool: None, weight, reason, dial: false, limit: None })
+    Command::SetWeight(SetWeight {
+        region,
+        pool: None,
+        weight,
+        reason,
+        dial: false,
+        limit: None,
+        app: None,
+        earlier: Vec::new(),
+    })
 }
 
 pub(crate) fn region(id: &str) -> OverrideTarget {
@@ -205,6 +214,7 @@ pub(crate) fn drill(region: &str) -> StartDrill {
         abort_if: None,
         reason: "quarterly".to_owned(),
         due: None,
+        app: None,
     }
 }
 

@@ -52,6 +52,7 @@ pub mod records;
 pub mod safety;
 pub mod secondaries;
 pub mod secondary_zones;
+pub mod settings;
 pub mod sites;
 pub mod sso;
 pub mod sticky;
@@ -78,6 +79,7 @@ pub use addresses::Subject;
 pub use audit::{Audit, AuditEntry, AuditHash};
 pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
+pub use command::change::Sender;
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions};
 pub use config::{
     ApplyDetails, ChunkBytes, ChunkName, ChunkedConfig, Chunker, PreparedConfig, Replacement,

@@ -30,6 +30,7 @@ use crate::{
     HealthTable, HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
+use gslb_model::AppId;
 use gslb_model::{Config, DnsName, EndpointId, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -144,6 +145,7 @@ state! {
         /// right to change that monitor. See `access`.
         46 secrets_withheld: Arc<BTreeSet<EndpointId>>, keep;
         47 probe_pauses: Arc<BTreeMap<RegionId, ProbePause>>, keep;
+        90 app_probe_pauses: Arc<BTreeMap<(RegionId, AppId), ProbePause>>, keep;
         /// The votes and verdicts on the addresses behind the host names of endpoints.
         48 address_health: Arc<BTreeMap<EndpointId, HostHealth>>, keep;
         /// TSIG keys with which clients sign DNS updates.

@@ -95,6 +95,10 @@ mod tests {
         assert_released(RolloverStage::KNOWN, "next, previous, retired, signing, leaving");
         assert_released(RouteState::KNOWN, "announced, kept, draining, drained, withdrawn, gone");
         assert_released(AddressFamily::KNOWN, "ipv4, ipv6");
+        assert_released(
+            crate::SettingKind::KNOWN,
+            "drain, force_up, force_down, weight, shift, drill, probe_pause",
+        );
         assert_released(OverrideScope::KNOWN, "region, pool, endpoint");
         assert_released(
             EndpointCause::KNOWN,

@@ -85,5 +85,10 @@ pub(crate) fn explained(
 
 /// Returns a sampled A query.
 pub(crate) fn sampled_a_query(name: u64, client: &str) -> SampledQuery {
-    SampledQuery { name, client: ClientPrefix::from_address(client.parse().unwrap()), qtype: 1 }
+    SampledQuery {
+        name,
+        client: ClientPrefix::from_address(client.parse().unwrap()),
+        qtype: 1,
+        source: ClientPrefix::from_address([192, 0, 2, 53].into()),
+    }
 }

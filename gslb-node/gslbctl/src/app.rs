@@ -1,18 +1,56 @@
 //! The `gslbctl app` commands.
 
+use crate::CtlError;
 use crate::config::send::{SendArgs, Source};
 use crate::print::{Table, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::AppsReply;
+use gslb_api::{AppLine, Consistency, ReadParams};
 use gslb_model::AppId;
+use gslb_model::PoolId;
 
 commands! {
     /// List and remove apps, the traffic files of single teams. `apply --app` creates one.
     pub enum AppCommand {
         List(List),
         Remove(Remove),
+    }
+}
+
+/// The option `--app` of a command that names its object anyway.
+#[derive(Debug, Args)]
+#[group(skip)]
+pub(crate) struct InApp {
+    /// Fail unless this concerns the given app.
+    #[arg(long)]
+    app: Option<AppId>,
+}
+
+impl InApp {
+    /// Fails if an app is given and `has_it` is false for that app.
+    pub(crate) async fn check(
+        &self,
+        session: &Session,
+        object: &str,
+        has_it: &dyn Fn(&AppLine) -> bool,
+    ) -> Result<()> {
+        let Some(app) = &self.app else { return Ok(()) };
+        let client = session.client()?;
+        // A lagging node may not have the newest apply. The first read needs no quorum.
+        for consistency in [Consistency::Local, Consistency::Linearizable] {
+            let reply: AppsReply = client.get("/v1/apps", &ReadParams { consistency }).await?;
+            if reply.apps.iter().any(|line| line.app == app.as_str() && has_it(line)) {
+                return Ok(());
+            }
+        }
+        Err(CtlError::Usage(format!("app {app} has no {object}: see gslbctl app list")))
+    }
+
+    pub(crate) async fn check_pool(&self, session: &Session, pool: &PoolId) -> Result<()> {
+        self.check(session, &format!("pool {pool}"), &|app| app.pools.contains(&pool.to_string()))
+            .await
     }
 }
 

@@ -2,7 +2,9 @@
 
 use crate::print::{Output, Tone, span};
 use clap::{Args, ValueEnum};
+use gslb_api::SettingsParams;
 use gslb_api::{Consistency, ReadLabel, ReadParams};
+use gslb_model::AppId;
 use gslb_state::Revision;
 
 #[derive(Clone, Copy, Debug, Args)]
@@ -27,6 +29,23 @@ impl Read {
             ReadFrom::Linearizable => Consistency::Linearizable,
         };
         ReadParams { consistency }
+    }
+}
+
+/// The options of a list of runtime settings.
+#[derive(Clone, Debug, Args)]
+#[group(skip)]
+pub(crate) struct ReadSettings {
+    /// Show only what affects this app.
+    #[arg(long)]
+    pub(crate) app: Option<AppId>,
+    #[command(flatten)]
+    read: Read,
+}
+
+impl ReadSettings {
+    pub(crate) fn params(&self) -> SettingsParams {
+        SettingsParams { consistency: self.read.params().consistency, app: self.app.clone() }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::Backups;
 use crate::context::budget::run_low_priority;
-use crate::context::{ApiError, Operator, Params, Result};
+use crate::context::{ApiError, Params, Result};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
@@ -11,7 +11,7 @@ use gslb_backup::{About, Archive, Backup, BackupError};
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
 use gslb_identity::Identity;
-use gslb_state::{Feature, Generation, Role, State};
+use gslb_state::{Feature, Generation, State};
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -27,14 +27,9 @@ const CHUNKS_QUEUED: usize = 4;
 /// role.
 pub(crate) async fn save(
     backups: Arc<Backups>,
-    operator: Operator,
+
     Params(params): Params<SnapshotParams>,
 ) -> Result<impl IntoResponse> {
-    if operator.principal.grant.role < Role::Admin {
-        let (name, role) = (&operator.principal.name, operator.principal.grant.role);
-        let message = format!("{name} is {role}; a backup needs the role admin");
-        return Err(ApiError::forbidden(message));
-    }
     let (state, _) = backups.context.read(params.consistency).await?;
     let (identity, store) = (Arc::clone(&backups.context.identity), backups.geoip_files.clone());
     let work = move || {

@@ -2,23 +2,16 @@
 
 use super::Capacity;
 use crate::context::{ApiError, Result};
-use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::{Drill, Test};
 use gslb_state::{Command, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// Returns a copy of the state in which drill `id` has taken `region` out of service.
-pub(crate) fn with_region_out(
-    now: &State,
-    id: u64,
-    region: &RegionId,
-    pool: Option<&PoolId>,
-) -> State {
+/// Returns a copy of the state in which a drill has taken its region out of service.
+pub(crate) fn with_region_out(now: &State, drill: Drill) -> State {
     let mut state = now.clone();
-    let drill = Drill::minimal(id, region.clone(), pool.cloned(), 0);
-    Arc::make_mut(&mut state.drills).running.insert(id, drill);
+    Arc::make_mut(&mut state.drills).running.insert(drill.id, Drill { keep: 0, ..drill });
     state
 }
 
@@ -27,9 +20,7 @@ pub(crate) fn with_region_out(
 pub(crate) fn settled(before: &State, after: &State, command: &Command) -> [State; 2] {
     let before = before.without_slow_starts();
     let after = match command {
-        Command::StartDrill(start) => {
-            with_region_out(&before, 0, &start.region, start.pool.as_ref())
-        }
+        Command::StartDrill(start) => with_region_out(&before, start.effect(&before)),
         _ => after.without_slow_starts(),
     };
     [before, after]

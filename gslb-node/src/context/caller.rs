@@ -7,7 +7,9 @@ use axum::http::request::Parts;
 use gslb_api::WhoReply;
 use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode};
 use gslb_consensus::raft::Origin;
+use gslb_state::access::Action;
 use gslb_state::{Caller, Grant, Proof, Role};
+use gslb_state::{Sender, State};
 
 /// Extractor for the user or token that requests a change. It includes the origin of the request, which is recorded
 /// with the change. The caller's role is checked later, because the required role depends on the change.
@@ -84,6 +86,15 @@ impl Principal {
             Proof::Provider(_) => format!("Provider {}", self.name),
             proof => format!("{proof:?} {}", self.name),
         }
+    }
+
+    pub(crate) fn sender(&self) -> Sender<'_> {
+        Sender { name: &self.name, caller: Some(&self.caller) }
+    }
+
+    /// Checks the caller's rights for an action.
+    pub(crate) fn permit(&self, state: &State, action: Action<'_>) -> Result<(), ApiError> {
+        Ok(state.permit(&self.name, &self.grant, action)?)
     }
 
     pub(crate) fn describe(self) -> WhoReply {

@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::error::{ApiError, Result};
+use gslb_api::SettingsParams;
 use gslb_api::{Consistency, ErrorCode, Miss, ReadLabel};
 use gslb_clock as clock;
 use gslb_consensus::raft::RaftStatus;
@@ -37,6 +38,17 @@ impl Context {
                 Ok((state, ReadLabel { consistency, age_ms }))
             }
         }
+    }
+
+    /// Reads the effective state for a list of settings, which the parameters can limit to one app.
+    pub(crate) async fn read_settings(
+        &self,
+        params: &SettingsParams,
+    ) -> Result<(Arc<State>, ReadLabel)> {
+        let (state, read) = self.read_effective(params.consistency).await?;
+        let Some(app) = &params.app else { return Ok((state, read)) };
+        state.check_app(app)?;
+        Ok((Arc::new(state.with_settings_of(app)), read))
     }
 
     /// Like [`Self::read`], but includes the emergency changes that this node serves.

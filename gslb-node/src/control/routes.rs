@@ -5,10 +5,10 @@ use super::changes::{drill, make, plan, routes, safety_rule};
 use super::cluster::{access, joining, nodes, upgrade};
 use super::config::{apply, apps, export, history};
 use super::state::{ControlSlot, Starting};
-use super::status::{endpoints, explain, flows, names, overview, ready, wait};
+use super::status::{endpoints, explain, flows, names, overview, ready, settings, wait};
 use crate::capacity::Capacity;
 use crate::context::{ApiError, Context};
-use crate::control::http::authenticate::{identify, limit_anonymous, wait_for_dns};
+use crate::control::http::authenticate::{Access, identify, limit_anonymous, wait_for_dns};
 use crate::control::http::removed::mark_removed;
 use crate::control::http::repeats::assign_change_id;
 use crate::health::Probes;
@@ -23,12 +23,13 @@ use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post, put};
+use axum::routing::{MethodRouter, delete, get, post, put};
 use axum::{Extension, Json, Router};
 use gslb_api::released_text::NO_SUCH_PATH;
 use gslb_api::{ErrorCode, STAYS_PATH};
 use gslb_identity::Peer;
 use gslb_model::limits::{APP_BYTES_MAX, DOCUMENT_BYTES_MAX};
+use gslb_state::access::Action;
 use std::sync::Arc;
 
 /// Maximum size of a request body other than a configuration, in bytes.
@@ -36,26 +37,60 @@ const BODY_MAX: usize = 64 << 10;
 /// Maximum size of the body of a request to join or sign in, in bytes.
 const JOIN_BODY_MAX: usize = 8 << 10;
 
+const READ: Access = Access::to(Action::Read);
+const CHANGE: Access = Access::to(Action::Change);
+
+/// The routes for authenticated callers. A route cannot be added without its action.
+struct Routes<'c> {
+    router: Router<Control>,
+    control: &'c Control,
+    /// `None` for streamed bodies, which have no change ID.
+    body_max: Option<usize>,
+}
+
+impl<'c> Routes<'c> {
+    fn new(control: &'c Control, body_max: Option<usize>) -> Self {
+        Self { router: Router::new(), control, body_max }
+    }
+
+    fn route(self, path: &str, access: Access, handler: MethodRouter<Control>) -> Self {
+        let handler = match self.body_max {
+            Some(bytes) => handler.route_layer((
+                DefaultBodyLimit::max(bytes),
+                from_fn_with_state(self.control.clone(), assign_change_id),
+            )),
+            None => handler.route_layer(DefaultBodyLimit::disable()),
+        };
+        let checks = (
+            Extension(access),
+            from_fn_with_state(self.control.clone(), identify),
+            from_fn_with_state(self.control.clone(), wait_for_dns),
+        );
+        Self { router: self.router.route(path, handler.route_layer(checks)), ..self }
+    }
+}
+
 /// Builds all routes of the operator API. Except for `/livez`, `/readyz`, `/join` and `/sign-in`, they require a caller that is
 /// authenticated by a token or by the `Peer` that [`super::serve_tls`] adds.
 pub(crate) fn operator_routes(control: Control) -> Router {
-    let large = Router::new()
-        .route("/v1/config", get(export::export).put(apply::apply))
-        .layer(from_fn_with_state(control.clone(), assign_change_id))
-        .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
-    let apps = Router::new()
-        .route("/v1/apps/{app}", get(apps::get).put(apps::put).delete(apps::remove))
-        .layer(from_fn_with_state(control.clone(), assign_change_id))
-        .layer(DefaultBodyLimit::max(APP_BYTES_MAX));
-    let files = Router::new()
-        .route("/v1/place-data/files/{name}", put(geoip::routes::upload))
-        .route("/v1/place-data/diff", post(geoip::lookup::diff))
-        .layer(DefaultBodyLimit::disable());
-    let small = small_body_routes()
-        .merge(routes::routes())
-        .layer(from_fn_with_state(control.clone(), assign_change_id))
-        .layer(DefaultBodyLimit::max(BODY_MAX));
-    for_known_callers(large.merge(apps).merge(files).merge(small), &control)
+    let large = Routes::new(&control, Some(DOCUMENT_BYTES_MAX))
+        .route("/v1/config", READ, get(export::export))
+        .route("/v1/config", CHANGE, put(apply::apply));
+    let apps = Routes::new(&control, Some(APP_BYTES_MAX))
+        .route("/v1/apps/{app}", READ, get(apps::get))
+        .route("/v1/apps/{app}", CHANGE, put(apps::put))
+        .route("/v1/apps/{app}", CHANGE, delete(apps::remove));
+    let files = Routes::new(&control, None)
+        .route("/v1/place-data/files/{name}", CHANGE, put(geoip::routes::upload))
+        .route("/v1/place-data/diff", READ.and_observers(), post(geoip::lookup::diff));
+    let small = cluster_routes(traffic_routes(Routes::new(&control, Some(BODY_MAX))));
+    let small =
+        routes::routes().fold(small, |all, (path, handler)| all.route(path, CHANGE, handler));
+    [large, apps, files, small]
+        .into_iter()
+        .fold(Router::new(), |all, part| all.merge(part.router))
+        // This runs before authentication, because a removed node's users and tokens are out of date.
+        .layer(from_fn_with_state(control.clone(), mark_removed))
         .with_state(control.clone())
         .merge(anonymous_routes(control.clone()))
         .merge(liveness_routes(control))
@@ -66,81 +101,104 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         })
 }
 
-/// Builds the routes whose requests have a small body or none, except for the routes of the table of changes.
-fn small_body_routes() -> Router<Control> {
-    Router::new()
-        .route("/v1/config/sums", get(apply::sums))
-        .route("/v1/config/probing", get(probe_first::progress::list))
-        .route("/v1/apps", get(apps::list))
-        .route("/v1/history", get(history::list))
-        .route("/v1/history/diff", get(history::compare))
-        .route("/v1/history/{revision}/undo", post(history::undo))
-        .route("/v1/history/{revision}/restore", post(history::restore))
-        .route("/v1/weights", get(overview::weights))
-        .route("/v1/overrides", get(endpoints::overrides))
-        .route("/v1/emergency-changes", get(emergency::routes::list))
-        .route("/v1/emergency-changes/{id}", get(emergency::routes::nodes))
-        .route("/v1/drills", get(drills::reports::list).post(drill::start))
-        .route("/v1/drill-schedules", get(drills::schedules::list))
-        .route("/v1/rules", get(safety_rule::list))
-        .route("/v1/anycast", get(anycast::status::sites))
-        .route("/v1/dnssec", get(dnssec::routes::signed_zones))
-        .route("/v1/changes", post(make::make))
-        .route("/v1/plan", post(plan::plan))
-        .route("/v1/status", get(overview::status))
-        .route("/v1/names", get(names::names))
-        .route("/v1/pools", get(names::pools))
-        .route("/v1/policies/{policy}", get(export::policy))
-        .route("/v1/traffic", get(flows::traffic_flows))
-        .route("/v1/load", get(capacity::history::load))
-        .route("/v1/region-loss", get(capacity::region_loss::report::region_loss))
-        .route("/v1/openapi.json", get(ready::openapi))
-        .route("/v1/node", get(wait::node))
-        .route("/v1/node/xdp", put(dns::xdp::switch_xdp))
-        .route("/v1/wait", get(wait::wait))
-        .route("/v1/health", get(endpoints::health))
-        .route("/v1/turns", get(health::routes::transitions))
-        .route("/v1/pulses/{endpoint}", post(health::routes::heartbeat))
-        .route("/v1/events", get(incidents::history::routes::events))
-        .route("/v1/report", get(incidents::history::routes::report))
-        .route("/v1/webhooks", get(webhooks::routes::list))
-        .route("/v1/webhooks/{name}/test", post(webhooks::routes::test))
-        .route("/v1/explain", get(explain::explain))
-        .route("/v1/queries", get(query_log::routes::queries))
-        .route("/v1/latency", get(latency::routes::latency))
-        .route("/v1/latency/reports", post(latency::routes::report))
-        .route("/v1/place-data", get(geoip::routes::place_data))
-        .route("/v1/place-data/lookup", get(geoip::lookup::lookup))
-        .route("/v1/records", get(zones::routes::records))
-        .route("/v1/keys", get(tsig::routes::keys))
-        .route("/v1/zones", get(zones::routes::zones))
-        .route("/v1/zones/export", get(zones::secondary::export::export_zone))
-        .route("/v1/secondaries", get(zones::routes::secondaries))
-        .route("/v1/nodes", get(nodes::list).post(nodes::add))
-        .route("/v1/nodes/{node}", delete(nodes::remove))
-        .route("/v1/takeovers", get(takeover::routes::list_takeovers))
-        .route("/v1/takeovers", post(takeover::routes::take_over))
-        .route("/v1/takeovers/choice", post(takeover::routes::choose_side))
-        .route("/v1/upgrade/finish", post(upgrade::finish_upgrade))
-        .route("/v1/audit", get(audit::routes::audit))
-        .route("/v1/audit/retention", get(audit::routes::retention))
-        .route("/v1/audit/verify", get(audit::routes::verify))
-        .route("/v1/whoami", get(access::whoami))
-        .route("/v1/users", get(access::users))
-        .route("/v1/providers", get(sso::settings::list))
-        .route("/v1/tokens", get(access::tokens))
-        .route("/v1/invites", get(joining::list).post(joining::put))
-        .route("/v1/issuer", put(joining::put_issuer))
-        .route("/metrics", get(ready::metrics))
-        .route("/v1/snapshot", get(backups::archive::save))
+fn traffic_routes(routes: Routes<'_>) -> Routes<'_> {
+    routes
+        .route("/v1/config/sums", READ, get(apply::sums))
+        .route("/v1/config/probing", READ, get(probe_first::progress::list))
+        .route("/v1/apps", READ, get(apps::list))
+        .route("/v1/history", READ, get(history::list))
+        .route("/v1/history/diff", READ, get(history::compare))
+        .route("/v1/history/{revision}/undo", CHANGE, post(history::undo))
+        .route("/v1/history/{revision}/restore", CHANGE, post(history::restore))
+        .route("/v1/settings", READ, get(settings::runtime_settings))
+        .route("/v1/weights", READ.and_observers(), get(overview::weights))
+        .route("/v1/overrides", READ.and_observers(), get(endpoints::overrides))
+        .route("/v1/emergency-changes", READ.and_observers(), get(emergency::routes::list))
+        .route("/v1/emergency-changes/{id}", READ, get(emergency::routes::nodes))
+        .route("/v1/drills", READ, get(drills::reports::list))
+        .route("/v1/drills", CHANGE, post(drill::start))
+        .route("/v1/drill-schedules", READ, get(drills::schedules::list))
+        .route("/v1/rules", READ, get(safety_rule::list))
+        .route("/v1/anycast", READ, get(anycast::status::sites))
+        .route("/v1/dnssec", READ, get(dnssec::routes::signed_zones))
+        .route("/v1/changes", CHANGE, post(make::make))
+        .route("/v1/plan", CHANGE, post(plan::plan))
+        .route("/v1/status", READ.and_observers(), get(overview::status))
+        .route("/v1/names", READ, get(names::names))
+        .route("/v1/pools", READ, get(names::pools))
+        .route("/v1/policies/{policy}", READ, get(export::policy))
+        .route("/v1/traffic", READ, get(flows::traffic_flows))
+        .route("/v1/load", READ, get(capacity::history::load))
+        .route("/v1/region-loss", READ, get(capacity::region_loss::report::region_loss))
+        .route("/v1/openapi.json", READ, get(ready::openapi))
+        .route("/v1/node", READ.and_observers().and_witnesses(), get(wait::node))
+        .route(
+            "/v1/node/xdp",
+            Access::to(Action::SwitchXdp).and_observers(),
+            put(dns::xdp::switch_xdp),
+        )
+        .route("/v1/wait", READ.and_observers(), get(wait::wait))
+        .route("/v1/health", READ, get(endpoints::health))
+        .route("/v1/turns", READ, get(health::routes::transitions))
+        .route(
+            "/v1/pulses/{endpoint}",
+            Access::to(Action::PushHealth(None)),
+            post(health::routes::heartbeat),
+        )
+        .route("/v1/events", READ, get(incidents::history::routes::events))
+        .route("/v1/report", READ, get(incidents::history::routes::report))
+        .route("/v1/webhooks", READ, get(webhooks::routes::list))
+        .route(
+            "/v1/webhooks/{name}/test",
+            Access::to(Action::TestWebhook),
+            post(webhooks::routes::test),
+        )
+        .route("/v1/explain", READ.and_observers(), get(explain::explain))
+        .route(
+            "/v1/queries",
+            Access::to(Action::ReadQueries(None)).and_observers(),
+            get(query_log::routes::queries),
+        )
+        .route("/v1/latency", READ, get(latency::routes::latency))
+        .route(
+            "/v1/latency/reports",
+            Access::to(Action::ReportRtts(None)),
+            post(latency::routes::report),
+        )
+        .route("/v1/place-data", READ, get(geoip::routes::place_data))
+        .route("/v1/place-data/lookup", READ, get(geoip::lookup::lookup))
 }
 
-/// Adds the middleware for authenticated routes. The check for a removed node runs before authentication, because a
-/// removed node's users and tokens are out of date.
-fn for_known_callers(routes: Router<Control>, control: &Control) -> Router<Control> {
-    let routes = routes.layer(from_fn_with_state(control.clone(), wait_for_dns));
-    let routes = routes.layer(from_fn_with_state(control.clone(), identify));
-    routes.layer(from_fn_with_state(control.clone(), mark_removed))
+fn cluster_routes(routes: Routes<'_>) -> Routes<'_> {
+    routes
+        .route("/v1/records", READ, get(zones::routes::records))
+        .route("/v1/keys", READ, get(tsig::routes::keys))
+        .route("/v1/zones", READ, get(zones::routes::zones))
+        .route("/v1/zones/export", READ, get(zones::secondary::export::export_zone))
+        .route("/v1/secondaries", READ, get(zones::routes::secondaries))
+        .route("/v1/nodes", READ.and_observers().and_witnesses(), get(nodes::list))
+        .route("/v1/nodes", CHANGE, post(nodes::add))
+        .route("/v1/nodes/{node}", CHANGE, delete(nodes::remove))
+        .route("/v1/takeovers", READ, get(takeover::routes::list_takeovers))
+        .route("/v1/takeovers", Access::to(Action::TakeOver), post(takeover::routes::take_over))
+        .route(
+            "/v1/takeovers/choice",
+            Access::to(Action::TakeOver),
+            post(takeover::routes::choose_side),
+        )
+        .route("/v1/upgrade/finish", CHANGE, post(upgrade::finish_upgrade))
+        .route("/v1/audit", READ, get(audit::routes::audit))
+        .route("/v1/audit/retention", READ, get(audit::routes::retention))
+        .route("/v1/audit/verify", READ.and_witnesses(), get(audit::routes::verify))
+        .route("/v1/whoami", Access::to(Action::Identify).and_witnesses(), get(access::whoami))
+        .route("/v1/users", READ, get(access::users))
+        .route("/v1/providers", READ, get(sso::settings::list))
+        .route("/v1/tokens", READ, get(access::tokens))
+        .route("/v1/invites", READ, get(joining::list))
+        .route("/v1/invites", CHANGE, post(joining::put))
+        .route("/v1/issuer", CHANGE, put(joining::put_issuer))
+        .route("/metrics", READ.and_observers().and_witnesses(), get(ready::metrics))
+        .route("/v1/snapshot", Access::to(Action::SaveBackup), get(backups::archive::save))
 }
 
 /// Builds the routes for a node that has a token but no certificate yet, and for people who sign in. They are

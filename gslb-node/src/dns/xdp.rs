@@ -8,7 +8,6 @@ use axum::{Extension, Json};
 use gslb_api::{NodeStatus, XdpLine, XdpReply, XdpRequest, XdpState};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_serve::{InterfaceReport, InterfaceState, XdpMode};
-use gslb_state::Role;
 use std::fmt;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -21,12 +20,8 @@ pub(crate) async fn switch_xdp(
     Extension(caller): Extension<Principal>,
     Body(request): Body<XdpRequest>,
 ) -> Result<Json<XdpReply>> {
-    let (XdpRequest { on, reason }, Principal { name, grant, .. }) = (request, caller);
-    if grant.role < Role::Operator || grant.is_limited() {
-        return Err(ApiError::forbidden(format!(
-            "{name} is {grant}; switching AF_XDP needs the role operator for the whole cluster"
-        )));
-    }
+    let (XdpRequest { on, reason }, Principal { name, .. }) = (request, caller);
+
     if reason.len() > REASON_LEN_MAX {
         return Err(ApiError::bad_request(format!(
             "`reason` is longer than {REASON_LEN_MAX} bytes"

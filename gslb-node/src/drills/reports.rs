@@ -3,7 +3,7 @@
 use crate::context::text::{format_span, node_name};
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
-use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, ReadParams};
+use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, SettingsParams};
 use gslb_state::State;
 use gslb_state::anycast::SiteDrill;
 use gslb_state::drill::plan::FULL_SHARE;
@@ -13,9 +13,9 @@ use std::sync::Arc;
 /// `GET /v1/drills`: lists the running drills and the drills that ended recently.
 pub(crate) async fn list(
     context: Arc<Context>,
-    Params(params): Params<ReadParams>,
+    Params(params): Params<SettingsParams>,
 ) -> Result<Json<DrillsReply>> {
-    let (state, read) = context.read_effective(params.consistency).await?;
+    let (state, read) = context.read_settings(&params).await?;
     Ok(Json(DrillsReply {
         revision: state.revision(),
         read,
@@ -97,6 +97,7 @@ fn report(state: &State, drill: &Drill) -> DrillReport {
         id: drill.id,
         region: drill.region.to_string(),
         site: None,
+        app: drill.app_id().cloned(),
         pool: drill.pool.as_ref().map(ToString::to_string),
         owner: drill.owner.clone(),
         reason: drill.reason.clone(),
@@ -146,6 +147,7 @@ fn site_report(drill: &SiteDrill) -> DrillReport {
         ended: drill.ended.as_ref().map(end),
         record: drill.record,
         seal: is_over.then(|| drill.report_hash()),
+        app: None,
     }
 }
 

@@ -1,19 +1,26 @@
 //! Lists the weekly drill schedules, and warns about skipped drills.
 
-use crate::context::{Read, now_ms};
+use crate::context::now_ms;
+use crate::context::{Context, Params, Result};
 use axum::Json;
+use gslb_api::SettingsParams;
 use gslb_api::{ScheduleLine, SchedulesReply};
 use gslb_state::State;
 use gslb_state::drill::{Schedule, ScheduleOutcome};
 use gslb_state::safety::week::WEEK_MS;
+use std::sync::Arc;
 
 /// `GET /v1/drill-schedules`: lists the weekly drill schedules.
-pub(crate) async fn list(Read { state, read }: Read) -> Json<SchedulesReply> {
+pub(crate) async fn list(
+    context: Arc<Context>,
+    Params(params): Params<SettingsParams>,
+) -> Result<Json<SchedulesReply>> {
+    let (state, read) = context.read_settings(&params).await?;
     let now_ms = now_ms(&state);
     let schedules =
         state.drills.schedules.iter().map(|(name, schedule)| line(name, schedule, now_ms));
     let (revision, schedules) = (state.revision(), schedules.collect());
-    Json(SchedulesReply { revision, read, now_ms, schedules })
+    Ok(Json(SchedulesReply { revision, read, now_ms, schedules }))
 }
 
 pub(crate) fn skipped_warnings(state: &State) -> Vec<String> {
@@ -41,6 +48,7 @@ fn line(name: &str, schedule: &Schedule, now_ms: u64) -> ScheduleLine {
         windows: plan.windows.iter().map(ToString::to_string).collect(),
         region: plan.region.to_string(),
         pool: plan.pool.as_ref().map(ToString::to_string),
+        app: plan.app.clone(),
         for_ms: plan.for_ms,
         ramp_ms: plan.ramp_ms,
         abort_if: plan.abort_if.as_ref().map(ToString::to_string),

@@ -3,13 +3,16 @@
 use crate::context::Context;
 use crate::telemetry::{Exposition, by};
 use gslb_api::{EmergencyLine, EmergencyState};
+use gslb_model::AppId;
 use gslb_state::emergency::{EmergencyChange, Outcome};
 use std::fmt;
 
 /// Returns the uncommitted changes of this node, followed by the dropped changes that are not acknowledged.
-pub(crate) fn all(context: &Context) -> Vec<EmergencyLine> {
+pub(crate) fn all(context: &Context, app: Option<&AppId>) -> Vec<EmergencyLine> {
     let view = context.cluster.emergency_view();
-    let pending = view.changes.iter().map(|pending| {
+    let is_wanted =
+        |change: &EmergencyChange| app.is_none_or(|app| change.concerns(app, &view.state));
+    let pending = view.changes.iter().filter(|it| is_wanted(&it.change)).map(|pending| {
         let (state, conflict) = match pending.outcome {
             Outcome::Applied => (EmergencyState::Active, None),
             Outcome::Expired => (EmergencyState::Expired, None),
@@ -18,15 +21,16 @@ pub(crate) fn all(context: &Context) -> Vec<EmergencyLine> {
         };
         line(&pending.change, state, conflict)
     });
-    let dropped = view.state.emergencies.dropped.iter().map(|dropped| {
-        line(&dropped.change, EmergencyState::Dropped, Some(dropped.detail.clone()))
-    });
+    let dropped =
+        view.state.emergencies.dropped.iter().filter(|it| is_wanted(&it.change)).map(|dropped| {
+            line(&dropped.change, EmergencyState::Dropped, Some(dropped.detail.clone()))
+        });
     pending.chain(dropped).collect()
 }
 
 /// Returns the changes that `status` shows: all but the expired and superseded ones.
 pub(crate) fn noteworthy(context: &Context) -> Vec<EmergencyLine> {
-    let mut lines = all(context);
+    let mut lines = all(context, None);
     lines.retain(|line| line.is_active() || line.conflict.is_some());
     lines
 }
@@ -50,7 +54,7 @@ fn line(
 }
 
 pub(crate) fn write_metrics(context: &Context, out: &mut Exposition<'_>) -> fmt::Result {
-    let lines = all(context);
+    let lines = all(context, None);
     let states = [EmergencyState::Active, EmergencyState::Conflicting, EmergencyState::Dropped];
     let counts = states.map(|state| {
         (state.to_string(), lines.iter().filter(|line| line.state == state).count() as f64)

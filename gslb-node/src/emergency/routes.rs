@@ -2,9 +2,11 @@
 
 use super::lines;
 use super::submit::delivery;
-use crate::context::{ApiError, Context, Read, Result, now_ms};
+use crate::context::Params;
+use crate::context::{ApiError, Context, Result, now_ms};
 use axum::Json;
 use axum::extract::Path;
+use gslb_api::SettingsParams;
 use gslb_api::{EmergencyDelivery, EmergencyReply};
 use gslb_state::emergency::EmergencyId;
 use std::sync::Arc;
@@ -12,10 +14,11 @@ use std::sync::Arc;
 /// `GET /v1/emergency-changes`: lists the emergency changes that are not committed yet, and those that were dropped.
 pub(crate) async fn list(
     context: Arc<Context>,
-    Read { state, read }: Read,
-) -> Json<EmergencyReply> {
-    let changes = lines::all(&context);
-    Json(EmergencyReply { revision: state.revision(), read, now_ms: now_ms(&state), changes })
+    Params(params): Params<SettingsParams>,
+) -> Result<Json<EmergencyReply>> {
+    let (state, read) = context.read_settings(&params).await?;
+    let changes = lines::all(&context, params.app.as_ref());
+    Ok(Json(EmergencyReply { revision: state.revision(), read, now_ms: now_ms(&state), changes }))
 }
 
 /// `GET /v1/emergency-changes/{id}`: returns the nodes that serve an uncommitted emergency change.

@@ -9,7 +9,8 @@ use axum::http::StatusCode;
 use futures::future::join_all;
 use gslb_api::{FrozenPool, ProbeLine, PulseReply, ReadParams, TurnLine, TurnsReply};
 use gslb_model::{EndpointId, PoolId};
-use gslb_state::{HealthTransition, Role, State};
+use gslb_state::access::Action;
+use gslb_state::{HealthTransition, State};
 use std::sync::Arc;
 use tokio::time::timeout;
 
@@ -49,15 +50,7 @@ pub(crate) async fn heartbeat(
     let id: EndpointId = endpoint.parse().map_err(|_| unknown())?;
     let (pool, declared) = state.config.endpoint(&id).ok_or_else(unknown)?;
     let region = declared.physical_region();
-    let grant = &operator.principal.grant;
-    let is_own = state.apps.owner_of_pool(&pool.id).is_some_and(|app| grant.apps.contains(app));
-    let is_outside = grant.is_limited() && !grant.regions.contains(region) && !is_own;
-    if grant.role < Role::Operator || (grant.role == Role::Operator && is_outside) {
-        let name = &operator.principal.name;
-        let message =
-            format!("{name} is {grant}; push reports need the role operator for {region}");
-        return Err(ApiError::forbidden(message));
-    }
+    operator.principal.permit(&state, Action::PushHealth(Some((&pool.id, region))))?;
     let own = probes.pushed.beat(&id).then_some(probes.context.node_id());
     let peers = responsive_peers(&probes.context);
     let forwarded = join_all(peers.map(|node| forward_heartbeat(&probes.context, node, &id))).await;

@@ -3,7 +3,9 @@
 use super::routes::frozen;
 use crate::context::text::{attribution, first_and_more, format_span, node_name};
 use gslb_api::{FrozenPool, NodeStatus, ProbeTiming};
+use gslb_model::AppId;
 use gslb_model::{EndpointId, PoolId, RegionId};
+use gslb_state::settings::SettingTarget;
 use gslb_state::{ProbePause, State};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,15 +95,17 @@ pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<String> {
 }
 
 pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let warning = |(region, pause): (&RegionId, &ProbePause)| {
+    let warning = |(region, app, pause): (&RegionId, Option<&AppId>, &ProbePause)| {
+        let target = SettingTarget::in_region(region, None, app);
+        let flag = app.map(|app| format!(" --app {app}")).unwrap_or_default();
         let remaining = format_span(pause.ends_ms.saturating_sub(now_ms).div_ceil(1_000));
         let by = attribution(&pause.owner, &pause.reason);
         format!(
-            "health checks of region {region} are paused for another {remaining}{by}: its endpoints keep \
-             their state. gslbctl pause-probes {region} --clear ends it"
+            "health checks of {target} are paused for another {remaining}{by}: its endpoints keep \
+             their state. gslbctl pause-probes {region}{flag} --clear ends it"
         )
     };
-    state.probe_pauses.iter().map(warning).collect()
+    state.all_probe_pauses().map(warning).collect()
 }
 
 /// Returns a warning for each frozen pool. `suspect` names the recent change after which a pool got worse, together with

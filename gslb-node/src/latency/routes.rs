@@ -10,7 +10,7 @@ use gslb_api::{
     RegionReports, RolledBack,
 };
 use gslb_model::latency::{Detour, Measured, Sample, min_rtt_tenths};
-use gslb_state::Role;
+use gslb_state::access::Action;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::timeout;
@@ -25,12 +25,8 @@ pub(crate) async fn report(
     Body(report): Body<LatencyReport>,
 ) -> Result<Json<LatencyTaken>> {
     let state = tables.context.cluster.state();
-    let (who, grant, id) = (&operator.principal.name, &operator.principal.grant, &report.region);
-    let is_outside = grant.is_limited() && !grant.regions.contains(id);
-    if grant.role == Role::Viewer || is_outside {
-        let message = format!("{who} is {grant}; this needs the role reporter for {id}");
-        return Err(ApiError::forbidden(message));
-    }
+    let (who, id) = (&operator.principal.name, &report.region);
+    operator.principal.permit(&state, Action::ReportRtts(Some(id)))?;
     let Some(region) = state.config.regions.get(id) else {
         return Err(ApiError::not_found(format!("there is no region {id}")));
     };

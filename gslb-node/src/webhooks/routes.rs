@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::Path;
 use gslb_api::{WebhookLine, WebhookTest, WebhooksReply};
 use gslb_model::AppId;
-use gslb_state::{Role, State};
+use gslb_state::State;
 use std::sync::Arc;
 
 /// `GET /v1/webhooks`: lists the webhooks, without their URLs and secrets.
@@ -37,12 +37,7 @@ pub(crate) async fn test(
     operator: Operator,
     Path(name): Path<String>,
 ) -> Result<Json<WebhookTest>> {
-    let (caller, role) = (&operator.principal.name, operator.principal.grant.role);
-    if role < Role::Admin {
-        return Err(ApiError::forbidden(format!(
-            "{caller} is {role}; testing a webhook needs the role admin"
-        )));
-    }
+    let caller = &operator.principal.name;
     // A webhook that was just added through another node must be known here.
     let state = context.cluster.linearizable().await.unwrap_or_else(|_| context.cluster.state());
     let unknown = || {

@@ -82,6 +82,8 @@ impl Cluster {
             reason: REASON.to_owned(),
             dial: true,
             limit: None,
+            app: None,
+            earlier: Vec::new(),
         }));
         format!("runtime weight of r{region}: {weight:?}")
     }

@@ -178,6 +178,8 @@ impl Change {
                 reason,
                 dial: false,
                 limit: Some(TimeLimit { for_ms, then: AfterExpiry::Previous }),
+                app: None,
+                earlier: Vec::new(),
             }),
             Self::DnsUpdate => {
                 let (owner, data) = (name(&format!("{tag}.{ZONE}")), b"\x01x".to_vec());

@@ -171,7 +171,7 @@ fn read_with_base(
         let policy = read_policy::policy(&fields, sources);
         insert(&mut config.policies, &fields, "id", policy.map(|p| (p.id.clone(), p)));
     }
-    read_names::names(&root.tables("names", "name"), &mut config.names);
+    let notes = read_names::names(&root.tables("names", "name"), &mut config.names);
     let mut places: Vec<LocationOverride> = root
         .tables("places", "prefix")
         .iter()
@@ -192,7 +192,7 @@ fn read_with_base(
         config_errors.0,
         check::check_new(config).0,
         check::warnings(config),
-        check::notes(config),
+        [notes, check::notes(config)].concat(),
     ];
     if found.iter().any(|found| !found.is_empty()) {
         let locator = ErrorLocator::new(config, text, file, &table, &errors.0);

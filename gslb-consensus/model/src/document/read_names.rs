@@ -6,18 +6,23 @@ use crate::filter::subnet::Network;
 use crate::limits;
 use crate::traffic::region_records;
 use crate::traffic::steered::SteeredName;
-use crate::{DnsName, PoolEntry};
+use crate::{DnsName, Fault, PoolEntry};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const POOL_WEIGHT_DEFAULT: u16 = 100;
 
-pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc<SteeredName>>) {
+/// Reads the names, and returns advice on them.
+pub(super) fn names(
+    tables: &[Fields<'_, '_>],
+    names: &mut BTreeMap<DnsName, Arc<SteeredName>>,
+) -> Vec<Fault> {
+    let mut notes = Vec::new();
     // Names declared with `same_as`, each with its table and the name that it refers to.
     let mut references: BTreeMap<DnsName, (&Fields<'_, '_>, DnsName)> = BTreeMap::new();
     for fields in tables {
         if !fields.has("same_as") {
-            let name = read_name(fields);
+            let name = read_name(fields, &mut notes);
             insert(names, fields, "name", name.map(|name| (name.name.clone(), name)));
             continue;
         }
@@ -52,19 +57,36 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
         }
         insert(names, fields, "name", found.map(|found| (name.clone(), found)));
     }
+    notes
 }
 
-fn read_name(fields: &Fields<'_, '_>) -> Option<SteeredName> {
-    let (name, pools) = (fields.required("name"), pools(fields));
+fn read_name(fields: &Fields<'_, '_>, notes: &mut Vec<Fault>) -> Option<SteeredName> {
+    let mut unweighted = Vec::new();
+    let (name, pools) = (fields.required("name"), pools(fields, &mut unweighted));
     let policy = fields.parsed("policy");
     let (ttl, ttl_min) = ttls(fields);
     let records = region_records::read(fields);
     let plain = SteeredName::new(name?, pools.first()?.pool.clone(), policy, ttl);
-    SteeredName { ttl_min, records, ..plain }.with_pools(pools)
+    let name = SteeredName { ttl_min, records, ..plain }.with_pools(pools)?;
+    for group in
+        name.groups().iter().filter(|it| !it.entries.iter().all(|entry| unweighted.contains(entry)))
+    {
+        let sum: u32 = group.entries.iter().map(|entry| u32::from(entry.weight)).sum();
+        for PoolEntry { pool, weight, .. } in
+            group.entries.iter().filter(|entry| unweighted.contains(entry))
+        {
+            let percent = u32::from(*weight) * 100 / sum;
+            let message = format!(
+                "pool {pool} has no `weight`, unlike the pools beside it: the default of {weight} gives it {percent} % of the answers"
+            );
+            notes.push(Fault::new(format!("names[{}]", name.name), message));
+        }
+    }
+    Some(name)
 }
 
-/// Reads `pools`, or its short form `pool`.
-fn pools(fields: &Fields<'_, '_>) -> Vec<PoolEntry> {
+/// Reads `pools`, or its short form `pool`. Adds the listed entries without a weight to `unweighted`.
+fn pools(fields: &Fields<'_, '_>, unweighted: &mut Vec<PoolEntry>) -> Vec<PoolEntry> {
     if !fields.has("pools") {
         let entry = |pool| PoolEntry { pool, weight: POOL_WEIGHT_DEFAULT, sources: Vec::new() };
         return Vec::from_iter(fields.required("pool").map(entry));
@@ -81,7 +103,11 @@ fn pools(fields: &Fields<'_, '_>) -> Vec<PoolEntry> {
         );
         return Vec::new();
     }
-    tables.iter().filter_map(pool_entry).collect()
+    let read = |table: &Fields<'_, '_>| {
+        pool_entry(table)
+            .inspect(|entry| unweighted.extend((!table.has("weight")).then(|| entry.clone())))
+    };
+    tables.iter().filter_map(read).collect()
 }
 
 fn pool_entry(fields: &Fields<'_, '_>) -> Option<PoolEntry> {

@@ -51,6 +51,8 @@ fn weigh(region: &str, weight: u16) -> Command {
         reason,
         dial: false,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     })
 }
 

@@ -1,5 +1,6 @@
 //! Access control: users, tokens, roles and the authorization of commands.
 
+mod action;
 mod authorize;
 mod put_token;
 mod put_user;
@@ -11,6 +12,7 @@ mod users;
 #[cfg(test)]
 mod authorize_tests;
 
+pub use action::Action;
 pub use put_token::PutToken;
 pub use put_user::PutUser;
 pub use remove_token::RemoveToken;

@@ -138,6 +138,14 @@ impl Grant {
         !(self.zones.is_empty() && self.regions.is_empty() && self.apps.is_empty())
     }
 
+    pub fn is_limited_to_apps(&self) -> bool {
+        !self.apps.is_empty()
+    }
+
+    pub fn is_admin(&self) -> bool {
+        self.role == Role::Admin
+    }
+
     /// Returns whether the grant allows changing the whole configuration, including monitors.
     pub fn covers_whole_config(&self) -> bool {
         self.role >= Role::Operator && !self.is_limited()

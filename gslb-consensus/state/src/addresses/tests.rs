@@ -166,7 +166,12 @@ fn votes_of_a_silent_node_are_dropped() {
 fn pause_freezes_addresses_and_lets_new_ones_in() {
     let mut bench = cluster();
     let (region, reason) = ("fra".parse().unwrap(), "test".to_owned());
-    bench.done(Command::PauseProbes(PauseProbes { region, for_ms: Some(1_000), reason }));
+    bench.done(Command::PauseProbes(PauseProbes {
+        region,
+        for_ms: Some(1_000),
+        reason,
+        app: None,
+    }));
     vote(&mut bench, &[1, 2, 3], false, &[A]);
     resolve(&mut bench, &[A, B, C]);
     assert_eq!(excluded(&bench.state), NONE);

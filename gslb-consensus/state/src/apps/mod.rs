@@ -13,7 +13,7 @@ mod merge;
 mod rights;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use merge::Ownership;
 

@@ -1,20 +1,32 @@
 //! Finds the apps that a command affects, and the limits of a caller whose rights come from an app.
 
+use crate::OverrideTarget;
 use crate::command::PutConfig;
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
 use crate::safety::Risk;
+use crate::settings::SettingTarget;
 use crate::{Command, Feature, Grant, Override, Proposal, State};
-use gslb_model::{AppId, PoolId, RegionId};
+use gslb_model::AppId;
 use std::collections::BTreeSet;
 
 impl State {
     /// Returns the scope of a command, narrowed to single pools where the command names them.
     pub(crate) fn scope_in_apps(&self, command: &Command) -> Scope {
-        let in_pool =
-            |pool: &Option<PoolId>, region: &RegionId| Some((pool.clone()?, region.clone()));
+        let in_pools = |target: SettingTarget| match target {
+            SettingTarget::Endpoints(OverrideTarget::Pool(pool, region)) => {
+                Some(vec![(pool, region)])
+            }
+            SettingTarget::App(app, region) => Some(
+                self.app_pools_in(&app, &region)
+                    .into_iter()
+                    .map(|pool| (pool, region.clone()))
+                    .collect(),
+            ),
+            _ => None,
+        };
         let pools = match command {
-            Command::StartDrill(start) => in_pool(&start.pool, &start.region).map(|it| vec![it]),
+            Command::StartDrill(start) => in_pools(start.target()),
             Command::Resume(resume) => resume
                 .pools(self)
                 .filter(|all| !all.is_empty())
@@ -24,11 +36,13 @@ impl State {
             }
             Command::StopDrill(stop) => {
                 let drill = self.drills.running.get(&stop.id);
-                drill.and_then(|drill| in_pool(&drill.pool, &drill.region)).map(|it| vec![it])
+                drill.and_then(|drill| in_pools(drill.target()))
             }
             Command::SetSchedule(set) => {
                 let old = self.drills.schedules.get(&set.name).map(|schedule| &schedule.plan);
-                set.plan.iter().chain(old).map(|plan| in_pool(&plan.pool, &plan.region)).collect()
+                let all: Option<Vec<_>> =
+                    set.plan.iter().chain(old).map(|plan| in_pools(plan.target())).collect();
+                all.map(|it| it.concat())
             }
             _ => None,
         };
@@ -67,9 +81,10 @@ impl State {
         }
     }
 
-    /// Describes an override from outside an app that would end because `put` removes its target.
+    /// Describes an override from outside an app that would end because `put` removes its target. From format generation 17
+    /// on, `protect_settings` finds it.
     fn dropped_override(&self, put: &PutConfig) -> Option<String> {
-        let app = put.app()?;
+        let app = put.app().filter(|_| !self.has(Feature::AppSettings))?;
         self.overrides.iter().filter(|(target, _)| !target.exists(&put.config)).find_map(
             |(target, top)| {
                 let Override { kind, owner, .. } =
@@ -95,7 +110,7 @@ impl State {
             // An automatic rollback may restore names that another caller had added.
             Command::PutConfig(put) if !proposal.is_rollback() => self.dropped_override(put).or_else(|| self.claim_refusal(actor, grant, put)),
             // A weight in one pool replaces the runtime weight of the whole region.
-            Command::SetWeight(set) if set.weight.is_some() && !grant.regions.contains(&set.region) => {
+            Command::SetWeight(set) if set.sets_any() && !grant.regions.contains(&set.region) => {
                 let site = self.weights.regions.get(&set.region)?;
                 Some(format!("{} has set the weight of the whole region {}", site.actor, set.region))
             }

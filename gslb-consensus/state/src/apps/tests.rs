@@ -31,7 +31,7 @@ ns 60 A 192.0.2.53
 "#;
 const POLICY: &str = "[[policies]]\nid = \"shared\"\nfilters = [{ kind = \"weighted\" }]\n";
 
-fn id(app: &str) -> AppId {
+pub(crate) fn id(app: &str) -> AppId {
     app.parse().unwrap()
 }
 
@@ -60,7 +60,7 @@ fn put_app_on(base: &Config, app: &str, text: &str) -> Proposal {
     proposal
 }
 
-fn put_app(app: &str, text: &str) -> Proposal {
+pub(crate) fn put_app(app: &str, text: &str) -> Proposal {
     put_app_on(&read(&[MAIN, POLICY].concat()), app, text)
 }
 
@@ -69,12 +69,12 @@ fn adopting(mut proposal: Proposal) -> Proposal {
     proposal
 }
 
-fn unconfirmed(mut proposal: Proposal) -> Proposal {
+pub(crate) fn unconfirmed(mut proposal: Proposal) -> Proposal {
     proposal.details.rollback = Some(Rollback::After(60_000));
     proposal
 }
 
-fn revert(app: Option<&str>, to: RevertTarget) -> Proposal {
+pub(crate) fn revert(app: Option<&str>, to: RevertTarget) -> Proposal {
     let revert = Revert { to, expect: None, reason: String::new(), overrules: false };
     let mut proposal = Proposal::from(Command::Revert(revert));
     proposal.details.app = app.map(id);
@@ -82,7 +82,7 @@ fn revert(app: Option<&str>, to: RevertTarget) -> Proposal {
 }
 
 /// Returns a cluster with the pool `web` in the main file, the apps `shop` and `pay`, and the user `team` for `shop`.
-fn cluster() -> Bench {
+pub(crate) fn cluster() -> Bench {
     let mut bench = Bench::new(Generation::NEWEST, 1, &[MAIN, &service("web", 1)].concat());
     bench.done(put_app("shop", &service("shop", 1)));
     bench.done(put_app("pay", &service("pay", 1)));
@@ -373,7 +373,7 @@ fn a_team_cannot_obstruct_operators() {
     bench.done(drain(endpoint("shop-iad")));
     let (code, message) = bench.refused_as(Proof::UserCertificate, "team", put_app("shop", ""));
     assert!(
-        code == RefusalCode::Forbidden && message.contains("would end the drain by ann"),
+        code == RefusalCode::Forbidden && message.contains("would end the drain on"),
         "{message}"
     );
     bench.done(clear(endpoint("shop-iad")));

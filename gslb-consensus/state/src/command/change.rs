@@ -95,10 +95,10 @@ impl Scope {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sender<'e> {
-    pub(crate) name: &'e str,
+pub struct Sender<'e> {
+    pub name: &'e str,
     /// How the sender authenticated. `None` for log entries of format 1, which do not record it.
-    pub(crate) caller: Option<&'e Caller>,
+    pub caller: Option<&'e Caller>,
 }
 
 impl<'e> Sender<'e> {

@@ -182,7 +182,7 @@ commands! {
     71 = SetSite(nodes::SetSite): ADMINISTRATION cluster final silent;
     // Safety rules do not apply when an operator accepts the failures that a mass-failure brake is holding back. The
     // command only lets probe results take effect.
-    72 = AcceptBrake(health::AcceptBrake): OPERATING cluster final reason;
+    72 = AcceptBrake(health::AcceptBrake): OPERATING own final reason;
     83 = StartDrill(drill::StartDrill): STEERING own final reason;
     84 = StopDrill(drill::StopDrill): OPERATING own final reason;
     85 = AbortDrill(drill::AbortDrill): REPORT cluster final silent;
@@ -267,7 +267,16 @@ impl Command {
         let of_kind = Generation::of_kind(self.kind());
         match self {
             Self::PutConfig(put) => of_kind.max(required_generation(&put.config)),
-            Self::Resume(resume) if resume.app.is_some() => Feature::ActiveSites.generation(),
+            Self::Resume(traffic::Resume { app: Some(_), .. })
+            | Self::SetWeight(traffic::SetWeight { app: Some(_), .. })
+            | Self::OverrideAddresses(traffic::OverrideAddresses { app: Some(_), .. })
+            | Self::StartDrill(drill::StartDrill { app: Some(_), .. })
+            | Self::PauseProbes(health::PauseProbes { app: Some(_), .. }) => {
+                Feature::AppSettings.generation()
+            }
+            Self::SetSchedule(set) if set.plan.iter().any(|it| it.app.is_some()) => {
+                Feature::AppSettings.generation()
+            }
             _ if self.write(&mut Vec::new()).is_err() => {
                 of_kind.max(Feature::ExtensibleFormats.generation())
             }

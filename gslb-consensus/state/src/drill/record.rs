@@ -2,14 +2,17 @@
 
 use super::condition::Condition;
 use super::plan::{FULL_SHARE, PlannedStep, ramp_back};
-use crate::Revision;
-use crate::formats::released::codec::append;
+use crate::formats::released::codec::write;
+use crate::formats::{oldest, optional};
+use crate::settings::SettingTarget;
+use crate::{Revision, State};
 use aws_lc_rs::digest::{SHA256, digest};
 use gslb_model::limits::DRILL_REFUSALS_MAX;
-use gslb_model::{PoolId, RegionId};
+use gslb_model::{AppId, Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drill {
@@ -47,6 +50,12 @@ pub struct Drill {
     pub record: u64,
     /// Whether an admin started the drill with a safety override. Overload does not abort such a drill.
     pub overrules: bool,
+    /// The app that the drill is limited to, with its pools in the region. Observers know no owners.
+    #[serde(with = "optional")]
+    pub app: Option<(AppId, Vec<PoolId>)>,
+    /// See [`crate::settings::Origin`].
+    #[serde(with = "optional")]
+    pub is_protected: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -164,6 +173,8 @@ impl Drill {
             ended: None,
             record: 0,
             overrules: false,
+            app: None,
+            is_protected: false,
         }
     }
 
@@ -178,14 +189,38 @@ impl Drill {
 
     /// Returns whether the drill applies to `region` in `pool`.
     pub fn applies_to(&self, pool: &PoolId, region: &RegionId) -> bool {
-        self.region == *region && self.pool.as_ref().is_none_or(|own| own == pool)
+        self.region == *region && self.covers(pool)
+    }
+
+    pub fn covers(&self, pool: &PoolId) -> bool {
+        self.pool.as_ref().is_none_or(|own| own == pool)
+            && self.app.as_ref().is_none_or(|(_, all)| all.binary_search(pool).is_ok())
+    }
+
+    pub fn covers_all_pools(&self) -> bool {
+        self.pool.is_none() && self.app.is_none()
+    }
+
+    /// Returns the pools with endpoints that the drill takes out.
+    pub fn pools<'c>(&self, config: &'c Config) -> impl Iterator<Item = &'c Arc<Pool>> {
+        config.pools.values().filter(|pool| self.covers(&pool.id) && pool.reaches(&self.region))
+    }
+
+    pub fn app_id(&self) -> Option<&AppId> {
+        self.app.as_ref().map(|(id, _)| id)
+    }
+
+    /// Limits the drill to the pools that an app has in `state`.
+    pub(crate) fn for_app(self, app: Option<&AppId>, state: &State) -> Self {
+        Self { app: app.map(|id| (id.clone(), state.app_pools_in(id, &self.region))), ..self }
+    }
+
+    pub fn target(&self) -> SettingTarget {
+        SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app_id())
     }
 
     pub fn scope(&self) -> String {
-        match &self.pool {
-            Some(pool) => format!("pool {pool} in region {}", self.region),
-            None => format!("region {}", self.region),
-        }
+        self.target().to_string()
     }
 
     /// Returns when the next step is due, in cluster time (ms since 1970).
@@ -246,7 +281,7 @@ impl Drill {
     /// Returns the hash of this report as recorded in the audit trail, which reveals any later modification.
     pub fn report_hash(&self) -> String {
         let unsealed = Self { record: 0, ..self.clone() };
-        hash_report(&append(&unsealed, b"gslb drill 1".to_vec()))
+        hash_report(&[b"gslb drill 1".to_vec(), oldest(&unsealed, write)].concat())
     }
 }
 

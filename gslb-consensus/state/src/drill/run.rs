@@ -45,8 +45,7 @@ impl State {
     fn forget_recovered(&mut self) {
         let mut recovered = Vec::new();
         for drill in self.drills.running.values().filter(|drill| !drill.down_before.is_empty()) {
-            let down: BTreeSet<_> =
-                self.other_regions_out(&drill.region, drill.pool.as_ref()).collect();
+            let down: BTreeSet<_> = self.other_regions_out(drill).collect();
             if !drill.down_before.is_subset(&down) {
                 recovered.push((drill.id, down));
             }
@@ -61,21 +60,21 @@ impl State {
     /// Returns the reason to abort a drill, considering only the replicated state.
     pub(crate) fn drill_abort_reason(&self, drill: &Drill) -> Option<String> {
         let config = &self.config;
-        let exists = match &drill.pool {
-            Some(pool) => config.pool_reaches(pool, &drill.region),
-            None => config.regions.contains_key(&drill.region),
+        let exists = match drill.covers_all_pools() {
+            true => config.regions.contains_key(&drill.region),
+            false => drill.pools(config).next().is_some(),
         };
         if !exists {
             return Some(format!("{} is no longer declared", drill.scope()));
         }
         let known = &drill.down_before;
-        let mut out = self.other_regions_out(&drill.region, drill.pool.as_ref());
+        let mut out = self.other_regions_out(drill);
         if let Some(other) = out.find(|one| !known.contains(one)) {
             return Some(self.describe_outage(&other));
         }
         // Abort the drill if no other region can take the traffic, which can happen after a change of overrides or
         // configuration.
-        if let Some(reason) = self.no_alternative_reason(&drill.region, drill.pool.as_ref()) {
+        if let Some(reason) = self.no_alternative_reason(drill) {
             return Some(reason);
         }
         let tests = drill.abort_if.as_ref().map_or(&[][..], Condition::tests);
@@ -141,7 +140,7 @@ impl State {
     fn file_report(&mut self, id: u64) {
         let drills = Arc::make_mut(&mut self.drills);
         let Some(mut drill) = drills.running.remove(&id) else { return };
-        drill.record = self.audit.count + 1;
+        (drill.record, drill.is_protected) = (self.audit.count + 1, false);
         self.audit_report(&drill, true);
         let ended = &mut Arc::make_mut(&mut self.drills).ended;
         push_newest(ended, Arc::new(drill), DRILL_REPORTS_MAX);
@@ -222,12 +221,12 @@ impl State {
             Command::OverrideApp(_) | Command::RestoreOverrides(_) => {
                 command.override_targets(self).iter().map(|target| target.scope(self)).collect()
             }
+            Command::SetWeight(set) => set.parts(self).iter().map(|it| it.scope(self)).collect(),
             _ => vec![command.scope(self)],
         };
         let conflicts = |drill: &Drill, scope: &Scope| {
             let Scope::Traffic(region, pool) = scope else { return false };
-            drill.region == *region
-                && (pool.is_none() || drill.pool.is_none() || *pool == drill.pool)
+            drill.region == *region && pool.as_ref().is_none_or(|pool| drill.covers(pool))
         };
         self.drills
             .running

@@ -11,8 +11,11 @@
 use super::condition::Condition;
 use super::start::StartDrill;
 use crate::command::change::or_none;
+use crate::formats::optional;
 use crate::safety::{Offset, WeekSpan, WeekTime};
+use crate::settings::SettingTarget;
 use crate::{Reply, State};
+use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -37,6 +40,9 @@ pub struct Plan {
     pub ramp_ms: u64,
     pub abort_if: Option<Condition>,
     pub reason: String,
+    /// Limits the drill to the pools of this app.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +52,9 @@ pub struct Schedule {
     /// Due time of the last drill that was started or skipped, in cluster time (ms since 1970).
     pub done_ms: u64,
     pub last_outcome: Option<ScheduleOutcome>,
+    /// See [`crate::settings::Origin`].
+    #[serde(with = "optional")]
+    pub is_protected: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,13 +77,17 @@ impl Schedule {
     }
 
     pub fn start(&self, name: &str, due_ms: u64) -> StartDrill {
-        let Plan { region, pool, for_ms, ramp_ms, abort_if, reason, .. } = self.plan.clone();
+        let Plan { region, pool, for_ms, ramp_ms, abort_if, reason, app, .. } = self.plan.clone();
         let due = Some((name.to_owned(), due_ms));
-        StartDrill { region, pool, for_ms, ramp_ms, abort_if, reason, due }
+        StartDrill { region, pool, for_ms, ramp_ms, abort_if, reason, due, app }
     }
 }
 
 impl Plan {
+    pub(crate) fn target(&self) -> SettingTarget {
+        SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app.as_ref())
+    }
+
     /// Returns whether a scheduled drill may start now. If the schedule has time windows, the whole drill must fit into
     /// one of them. Otherwise the start must be within the maximum delay after the due time.
     pub(super) fn fits(&self, due_ms: u64, now_ms: u64) -> bool {

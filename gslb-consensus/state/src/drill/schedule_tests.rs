@@ -20,6 +20,7 @@ fn schedule(change: impl FnOnce(&mut Plan)) -> Command {
         ramp_ms: 3_000,
         abort_if: None,
         reason: "weekly".to_owned(),
+        app: None,
     };
     change(&mut plan);
     let (name, reason) = ("w".to_owned(), String::new());

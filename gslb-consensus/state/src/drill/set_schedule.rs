@@ -38,6 +38,16 @@ impl Change for SetSchedule {
                 "a name is 1 to {ID_LEN_MAX} bytes, a reason at most {REASON_LEN_MAX}"
             );
         }
+        if let Some((grant, old)) = state.app_grant(by).zip(state.drills.schedules.get(name))
+            && !state.may_end(&grant, &old.plan.target(), old.is_protected)
+        {
+            refuse!(
+                Forbidden,
+                "{} is {grant}; schedule {name} was set from outside the app: ask {}",
+                by.name,
+                old.owner
+            );
+        }
         let Some(plan) = &self.plan else {
             return match Arc::make_mut(&mut state.drills).schedules.remove(name) {
                 Some(_) => Ok(None),
@@ -50,6 +60,7 @@ impl Change for SetSchedule {
             owner: by.name.to_owned(),
             done_ms: last,
             last_outcome: None,
+            is_protected: state.protects(by, &plan.target()),
         };
         let start = schedule.start(name, last);
         check_times(&start, state.generation)?;

@@ -5,9 +5,12 @@ use super::plan::{FULL_SHARE, plan};
 use super::record::Drill;
 use super::schedule::ScheduleOutcome;
 use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::formats::optional;
 use crate::safety::{Remaining, Risk, Violation};
+use crate::settings::SettingTarget;
 use crate::traffic::OutReason;
 use crate::{Command, EndpointState, Generation, OverrideTarget, Reply, State};
+use gslb_model::AppId;
 use gslb_model::limits::{DRILL_MS_MIN, DRILLS_MAX, OVERRIDE_MS_MAX, REASON_LEN_MAX};
 use gslb_model::{Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -27,11 +30,15 @@ pub struct StartDrill {
     pub reason: String,
     /// For a scheduled drill, the name of the schedule and the due time.
     pub due: Option<(String, u64)>,
+    /// Limits the drill to the pools of this app.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
 }
 
 impl Change for StartDrill {
     fn summary(&self, _: Generation) -> String {
-        let pool = self.pool.as_ref().map_or_else(String::new, |pool| format!(" for pool {pool}"));
+        let app = self.app.as_ref().map_or_else(String::new, |app| format!(" for app {app}"));
+        let pool = self.pool.as_ref().map_or(app, |pool| format!(" for pool {pool}"));
         format!("drill start {}{pool}", self.region)
     }
 
@@ -42,15 +49,21 @@ impl Change for StartDrill {
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         check_times(self, state.generation)?;
         state.check_drill_names(self)?;
-        state.check_other_drills(self)?;
-        state.check_drill_overrides(self)?;
-        if let Some(reason) = state.no_alternative_reason(&self.region, self.pool.as_ref()) {
+        let effect = self.effect(state);
+        state.check_other_drills(&effect)?;
+        state.check_drill_overrides(&effect)?;
+        if let Some(reason) = state.no_alternative_reason(&effect) {
             refuse!(Drill, reason);
         }
         let id = state.drills.last_id + 1;
-        let (region, pool) = (self.region.clone(), self.pool.clone());
+        // A scheduled drill belongs to the author of its schedule.
+        let schedule = self.due.as_ref().and_then(|(name, _)| state.drills.schedules.get(name));
         let drill = Drill {
-            owner: state.drill_owner(self, by.name),
+            id,
+            keep: FULL_SHARE,
+            owner: schedule.map_or(by.name, |it| &it.owner).to_owned(),
+            is_protected: schedule
+                .map_or_else(|| state.protects(by, &self.target()), |it| it.is_protected),
             reason: self.reason.clone(),
             schedule: self.due.as_ref().map(|(name, _)| name.clone()),
             for_ms: self.for_ms,
@@ -59,8 +72,8 @@ impl Change for StartDrill {
             started_ms: state.time_ms,
             started: state.revision(),
             ahead: plan(state.time_ms, self.for_ms, self.ramp_ms),
-            down_before: state.other_regions_out(&self.region, self.pool.as_ref()).collect(),
-            ..Drill::minimal(id, region, pool, FULL_SHARE)
+            down_before: state.other_regions_out(&effect).collect(),
+            ..effect
         };
         if let Some(reason) = state.drill_abort_reason(&drill) {
             refuse!(
@@ -81,6 +94,16 @@ impl Change for StartDrill {
 }
 
 impl StartDrill {
+    pub(crate) fn target(&self) -> SettingTarget {
+        SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app.as_ref())
+    }
+
+    /// Returns the drill once it has taken its region out, with the ID 0.
+    pub fn effect(&self, state: &State) -> Drill {
+        Drill::minimal(0, self.region.clone(), self.pool.clone(), 0)
+            .for_app(self.app.as_ref(), state)
+    }
+
     pub(crate) fn scope(&self, _: &State) -> Scope {
         Scope::Regions(vec![self.region.clone()])
     }
@@ -94,11 +117,21 @@ impl State {
         }
     }
 
-    /// Returns the owner of a new drill. A scheduled drill belongs to the owner of its schedule, and any other drill
-    /// belongs to `actor`.
-    fn drill_owner(&self, start: &StartDrill, actor: &str) -> String {
-        let schedule = start.due.as_ref().and_then(|(name, _)| self.drills.schedules.get(name));
-        schedule.map_or(actor, |schedule| schedule.owner.as_str()).to_owned()
+    /// Runs the rest of a drill that an undone apply has aborted, unless the drill could not start now. It gets a new ID,
+    /// because its report is sealed.
+    pub(crate) fn resume_drill(&mut self, aborted: Drill) {
+        let (id, app) = (self.drills.last_id + 1, aborted.app_id().cloned());
+        let drill = Drill { id, ..aborted.for_app(app.as_ref(), self) };
+        let is_free =
+            self.check_other_drills(&drill).and(self.check_drill_overrides(&drill)).is_ok();
+        if is_free
+            && drill.ends_ms() > Some(self.time_ms)
+            && self.drill_abort_reason(&drill).is_none()
+        {
+            let drills = Arc::make_mut(&mut self.drills);
+            drills.last_id = id;
+            drills.running.insert(id, drill);
+        }
     }
 
     pub(super) fn check_drill_names(&self, start: &StartDrill) -> Result<(), Reply> {
@@ -112,6 +145,7 @@ impl State {
             let region = &start.region;
             refuse!(NotFound, "there is no pool {pool} with endpoints in region {region}");
         }
+        self.check_app_in(start.app.as_ref(), &start.region)?;
         let named = start.abort_if.iter().flat_map(|condition| condition.regions());
         match named.into_iter().find(|id| !config.regions.contains_key(*id)) {
             Some(id) => refuse!(
@@ -125,10 +159,10 @@ impl State {
     }
 
     /// Refuses a drill that would shift traffic to the same regions as a running drill. The running drill continues.
-    fn check_other_drills(&self, start: &StartDrill) -> Result<(), Reply> {
-        let own = region_set(&self.config, &start.region, start.pool.as_ref());
+    fn check_other_drills(&self, new: &Drill) -> Result<(), Reply> {
+        let own = region_set(&self.config, new);
         for other in self.drills.running.values() {
-            let set = region_set(&self.config, &other.region, other.pool.as_ref());
+            let set = region_set(&self.config, other);
             if !set.is_disjoint(&own) {
                 let (id, scope) = (other.id, other.scope());
                 refuse!(
@@ -148,12 +182,10 @@ impl State {
     }
 
     /// Refuses a drill on a region that has an override. The override would either outlast the drill or counteract it.
-    fn check_drill_overrides(&self, start: &StartDrill) -> Result<(), Reply> {
+    fn check_drill_overrides(&self, new: &Drill) -> Result<(), Reply> {
         let conflicts = |target: &&OverrideTarget| match target {
-            OverrideTarget::Region(region) => *region == start.region,
-            OverrideTarget::Pool(pool, region) => {
-                *region == start.region && start.pool.as_ref().is_none_or(|own| own == pool)
-            }
+            OverrideTarget::Region(region) => *region == new.region,
+            OverrideTarget::Pool(pool, region) => new.applies_to(pool, region),
             OverrideTarget::Endpoint(_) => false,
         };
         let Some((target, existing)) = self.overrides.iter().find(|(target, _)| conflicts(target))
@@ -173,7 +205,7 @@ impl State {
     /// drill could then cause a real outage.
     pub(crate) fn other_region_out(&self, command: &Command) -> Option<Violation> {
         let Command::StartDrill(start) = command else { return None };
-        let out = self.other_regions_out(&start.region, start.pool.as_ref()).next()?;
+        let out = self.other_regions_out(&start.effect(self)).next()?;
         let reason = self.describe_outage(&out);
         let problem = worded!(
             self.generation,
@@ -189,11 +221,8 @@ impl State {
     }
 
     /// Returns an error message if a drilled pool currently has no other region that is up and receives traffic.
-    pub(super) fn no_alternative_reason(
-        &self,
-        region: &RegionId,
-        pool: Option<&PoolId>,
-    ) -> Option<String> {
+    pub(super) fn no_alternative_reason(&self, drill: &Drill) -> Option<String> {
+        let region = &drill.region;
         let has_no_alternative =
             |pool: &&Arc<Pool>| match self.remaining_with_peers(pool, Some(region)) {
                 Remaining::Region => false,
@@ -202,7 +231,7 @@ impl State {
                 Remaining::WithoutWeight => self.share(pool, region) > 0,
                 Remaining::Down | Remaining::Nothing => true,
             };
-        let lacking = self.drilled_pools(region, pool).into_iter().find(has_no_alternative)?;
+        let lacking = self.drilled_pools(drill).into_iter().find(has_no_alternative)?;
         let lacking = &lacking.id;
         Some(worded!(
             self.generation,
@@ -230,11 +259,11 @@ impl State {
     }
 
     /// Returns the other regions of the drilled pools that are down or taken out by an operator.
-    pub(super) fn other_regions_out(
+    pub(crate) fn other_regions_out(
         &self,
-        region: &RegionId,
-        pool: Option<&PoolId>,
+        drill: &Drill,
     ) -> impl Iterator<Item = (PoolId, RegionId)> {
+        let region = &drill.region;
         let out_in_pool = move |pool: &Arc<Pool>| {
             // The drill itself takes out the endpoints that have the drilled region as their site.
             let statuses = self.regions_if(pool, |endpoint| {
@@ -245,7 +274,7 @@ impl State {
             let out = others.filter(|(_, status)| status.out_reason().is_some());
             out.map(|(id, _)| (pool.id.clone(), id.clone())).collect::<Vec<_>>()
         };
-        pools_of(&self.config, region, pool).flat_map(out_in_pool)
+        drill.pools(&self.config).flat_map(out_in_pool)
     }
 }
 
@@ -279,11 +308,7 @@ pub(crate) fn pools_of<'c>(
 }
 
 /// Returns the drilled region and all regions that can take over its traffic.
-pub(super) fn region_set<'c>(
-    config: &'c Config,
-    region: &RegionId,
-    pool: Option<&PoolId>,
-) -> BTreeSet<&'c RegionId> {
-    let endpoints = pools_of(config, region, pool).flat_map(|pool| &pool.endpoints);
+fn region_set<'c>(config: &'c Config, drill: &Drill) -> BTreeSet<&'c RegionId> {
+    let endpoints = drill.pools(config).flat_map(|pool| &pool.endpoints);
     endpoints.flat_map(|endpoint| endpoint.regions()).collect()
 }

@@ -3,6 +3,7 @@
 use super::change::{Action, Seen};
 use super::merge::Moment;
 use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
+use crate::Sender;
 use crate::command::{AddressAction, AfterExpiry};
 use crate::safety::{Risk, Violation};
 use crate::{
@@ -78,6 +79,7 @@ impl Action {
                 range: change.range,
                 pool: change.pool.clone(),
                 endpoints: change.endpoints(state),
+                app: change.app.clone(),
                 kind: match change.action {
                     AddressAction::Set { kind, .. } => Some(kind),
                     _ => None,
@@ -91,6 +93,10 @@ impl Action {
             },
             Command::SetWeight(set) => Self::Weight {
                 key: set.key(),
+                app: set
+                    .app
+                    .as_ref()
+                    .map(|app| (app.clone(), state.app_pools_in(app, &set.region))),
                 weight: set.weight,
                 is_dial: set.is_dial(),
                 declared: state.config.regions.get(&set.region)?.weight,
@@ -110,17 +116,16 @@ impl EmergencyView {
         let (state, envelope) = (&*self.state, submission.envelope);
         let (command, now_ms) = (&envelope.proposal.command, envelope.stamp_ms);
         let for_ms = emergency_duration(command)?;
-        if !state.has(Feature::EmergencyChanges) {
-            refuse!(
-                UpgradeUnfinished,
-                "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
-            );
-        }
+        state.check_emergency_support(command)?;
         let proposal = &envelope.proposal;
         state.role_for(envelope)?;
         state.check_token_expiry(envelope)?;
-        let (after, found) =
-            state.rehearse_emergency(&envelope.actor, proposal, now_ms, submission.own_verdicts)?;
+        let (after, found) = state.rehearse_emergency(
+            Sender::from_envelope(envelope),
+            proposal,
+            now_ms,
+            submission.own_verdicts,
+        )?;
         if let Some(open) = found.iter().find(|found| !proposal.accepts(found.risk)) {
             return Err(open.refusal(state.generation));
         }
@@ -183,6 +188,22 @@ impl EmergencyView {
 }
 
 impl State {
+    fn check_emergency_support(&self, command: &Command) -> Result<(), Reply> {
+        if !self.has(Feature::EmergencyChanges) {
+            refuse!(
+                UpgradeUnfinished,
+                "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
+            );
+        }
+        if command.generation() > self.generation.max(Feature::Apps.generation()) {
+            refuse!(
+                UpgradeUnfinished,
+                "this use of --app needs gslbctl cluster finish-upgrade: use --pool"
+            );
+        }
+        Ok(())
+    }
+
     fn with_failures(mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Self {
         let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
         for (subject, _) in down {
@@ -206,7 +227,7 @@ impl State {
     /// Rehearses a change with the committed health, and adds the violations that the node's own failures cause.
     pub fn rehearse_emergency(
         &self,
-        actor: &str,
+        by: Sender<'_>,
         proposal: &Proposal,
         now_ms: u64,
         own_verdicts: &BTreeMap<Subject, bool>,
@@ -223,8 +244,8 @@ impl State {
             }
         }
         seen.rescue_all(own_verdicts, now_ms);
-        let (after, mut found) = seen.rehearse(actor, proposal, now_ms)?;
-        for mut own in seen.with_failures(own_verdicts).rehearse(actor, proposal, now_ms)?.1 {
+        let (after, mut found) = seen.rehearse(by, proposal, now_ms)?;
+        for mut own in seen.with_failures(own_verdicts).rehearse(by, proposal, now_ms)?.1 {
             if !found.iter().any(|known| known.risk == own.risk) {
                 own.problem.insert_str(0, "according to this node's own probes, ");
                 found.push(own);

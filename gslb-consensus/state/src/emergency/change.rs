@@ -5,6 +5,8 @@ use crate::command::{
     AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, OverrideApp, SetOverride,
     SetWeight, TimeLimit,
 };
+use crate::formats::optional;
+use crate::settings::SettingTarget;
 use crate::{
     AddressRange, Caller, Command, Feature, OverrideKind, OverrideTarget, Proposal, Revision,
     State, WeightKey,
@@ -66,7 +68,7 @@ impl EmergencyTarget {
     /// Returns the settings that `command` changes in `state`.
     pub(super) fn of_command(command: &Command, state: &State) -> Vec<Self> {
         match command {
-            Command::SetWeight(set) => vec![Self::Weight(set.key())],
+            Command::SetWeight(set) => set.keys(state).into_iter().map(Self::Weight).collect(),
             other => other.override_targets(state).into_iter().map(Self::Override).collect(),
         }
     }
@@ -126,6 +128,8 @@ pub(super) enum Action {
         /// The endpoints that the accepting node found in the range. All nodes change these endpoints.
         endpoints: Vec<EndpointId>,
         kind: Option<OverrideKind>,
+        #[serde(with = "optional")]
+        app: Option<AppId>,
     },
     Weight {
         key: WeightKey,
@@ -133,6 +137,9 @@ pub(super) enum Action {
         is_dial: bool,
         /// The region's declared weight on the accepting node.
         declared: u16,
+        /// The app that the weight is limited to, with the pools that it had on the accepting node.
+        #[serde(with = "optional")]
+        app: Option<(AppId, Vec<PoolId>)>,
     },
     /// Requires format generation 16.
     App {
@@ -196,7 +203,31 @@ impl EmergencyChange {
                 let target = |pool: &PoolId| OverrideTarget::Pool(pool.clone(), region.clone());
                 pools.iter().map(target).map(EmergencyTarget::Override).collect()
             }
+            Action::Weight { key: (_, region), app: Some((_, pools)), .. } => pools
+                .iter()
+                .map(|pool| EmergencyTarget::Weight((Some(pool.clone()), region.clone())))
+                .collect(),
             Action::Weight { key, .. } => vec![EmergencyTarget::Weight(key.clone())],
+        }
+    }
+
+    pub fn concerns(&self, app: &AppId, state: &State) -> bool {
+        self.targets().into_iter().any(|target| match target {
+            EmergencyTarget::Override(it) => SettingTarget::Endpoints(it).concerns(app, state),
+            EmergencyTarget::Weight((pool, region)) => {
+                SettingTarget::in_region(&region, pool.as_ref(), None).concerns(app, state)
+            }
+        })
+    }
+
+    /// Returns the app, the region and the known pools of a change for a whole app.
+    pub(super) fn app(&self) -> Option<(&AppId, &RegionId, &[PoolId])> {
+        match &self.action {
+            Action::App { app, region, pools, .. }
+            | Action::Weight { key: (_, region), app: Some((app, pools)), .. } => {
+                Some((app, region, pools))
+            }
+            _ => None,
         }
     }
 
@@ -220,17 +251,24 @@ impl EmergencyChange {
             Action::Override { target, kind: None } => {
                 Command::ClearOverride(ClearOverride { target, reason })
             }
-            Action::Addresses { range, pool, kind, .. } => {
+            Action::Addresses { range, pool, kind, app, .. } => {
                 let action =
                     kind.map_or(AddressAction::Clear, |kind| AddressAction::Set { kind, for_ms });
-                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })
+                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason, app })
             }
             Action::App { app, region, kind, .. } => {
                 Command::OverrideApp(OverrideApp { app, region, kind, for_ms, reason })
             }
-            Action::Weight { key: (pool, region), weight, is_dial, .. } => {
+            Action::Weight { key: (pool, region), weight, is_dial, app, .. } => {
                 let limit = for_ms.map(|for_ms| TimeLimit { for_ms, then: AfterExpiry::Previous });
-                Command::SetWeight(SetWeight { region, pool, weight, reason, dial: is_dial, limit })
+                Command::SetWeight(SetWeight {
+                    pool,
+                    reason,
+                    dial: is_dial,
+                    limit,
+                    app: app.map(|(id, _)| id),
+                    ..SetWeight::new(region, weight)
+                })
             }
         };
         let override_safety = self.overrides_safety.then(|| self.reason.clone());

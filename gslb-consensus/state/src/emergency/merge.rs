@@ -7,6 +7,7 @@ use super::outcome::Verdict;
 use super::{DropCause, EmergencyChange, EmergencyTarget, TargetHistory};
 use crate::command::change::Sender;
 use crate::safety::{Remaining, has_single_region};
+use crate::settings::{Origin, SettingTarget};
 use crate::traffic::{Edit, WeightExpiry};
 use crate::{Feature, Override, Proof, Reply, Revision, RuntimeWeight, State};
 use gslb_model::limits::OVERRIDES_MAX;
@@ -58,6 +59,9 @@ impl State {
         }
         if let Err(verdict) = after.confine_emergency(self, change, &targets) {
             return verdict;
+        }
+        if let Some((app, region, pools)) = change.app() {
+            after.cover_later_pools(app, region, pools);
         }
         if after.overrides.len() > OVERRIDES_MAX {
             let detail = format!("there would be more than {OVERRIDES_MAX} overrides");
@@ -139,7 +143,8 @@ impl State {
         }));
         let by = Sender { name: &change.author, caller: Some(&change.caller) };
         // Observers cannot clear only some overrides of a target, so a `clear` is not made in part either.
-        match self.confine_to_apps(before, &targets, Edit::Set, by) {
+        let confined = self.confine_to_apps(before, &targets, Edit::Set, by);
+        match confined.and_then(|()| self.protect_settings(before, &change.proposal(), by)) {
             Err(Reply::Refused { message, .. }) => {
                 Err(Verdict::dropped(DropCause::Forbidden, message))
             }
@@ -223,12 +228,21 @@ impl State {
         let expires_ms = change.for_ms.map(|for_ms| since_ms.saturating_add(for_ms));
         let (author, changed) = (change.author.clone(), at.revision);
         let mut previous = None;
+        let for_app =
+            change.app().map(|(app, ..)| app.clone()).filter(|_| self.has(Feature::AppSettings));
         match (&change.action, target) {
-            (Action::Weight { key, weight, is_dial, declared }, _) => {
+            (Action::Weight { weight, is_dial, declared, .. }, EmergencyTarget::Weight(key)) => {
+                let by = Sender { name: &change.author, caller: Some(&change.caller) };
+                let origin = self.origin(
+                    by,
+                    &SettingTarget::in_region(&key.1, key.0.as_ref(), None),
+                    &change.reason,
+                );
                 let runtime = weight.map(|weight| RuntimeWeight {
                     weight,
                     declared: *declared,
                     actor: author,
+                    origin: Origin { for_app, ..origin },
                     at_ms: since_ms,
                     changed,
                     ..RuntimeWeight::default()
@@ -242,7 +256,8 @@ impl State {
                 Some(kind) => {
                     let (reason, owner, rest) =
                         (change.reason.clone(), author, Override::anonymous(kind));
-                    let new = Override { reason, owner, since_ms, expires_ms, changed, ..rest };
+                    let new =
+                        Override { reason, owner, since_ms, expires_ms, changed, for_app, ..rest };
                     if let Err(Reply::Refused { message, .. }) = self.add_override(target, new) {
                         return Err(Verdict::dropped(DropCause::TooManyOverrides, message));
                     }

@@ -3,8 +3,10 @@
 use super::object::Object;
 use crate::dnssec::SignedZone;
 use crate::emergency::{EmergencyTarget, TargetHistory};
+use crate::formats::optional;
 use crate::secondary_zones::SecondaryZone;
 use crate::{Drill, Feature, Override, OverrideKind, Revision, RuntimeWeight, State};
+use gslb_model::AppId;
 use gslb_model::{DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -15,6 +17,8 @@ pub struct DrillEffect {
     pub(super) region: RegionId,
     pub(super) pool: Option<PoolId>,
     pub(super) per_mille: u16,
+    #[serde(with = "optional")]
+    pub(super) app: Option<(AppId, Vec<PoolId>)>,
 }
 
 /// A runtime weight, without the user who set it.
@@ -37,7 +41,12 @@ pub struct OverrideEffect {
 
 impl From<&Drill> for DrillEffect {
     fn from(drill: &Drill) -> Self {
-        Self { region: drill.region.clone(), pool: drill.pool.clone(), per_mille: drill.keep }
+        Self {
+            region: drill.region.clone(),
+            pool: drill.pool.clone(),
+            per_mille: drill.keep,
+            app: drill.app.clone(),
+        }
     }
 }
 

@@ -348,8 +348,8 @@ impl Object {
             }
             Self::Member(id, record) => put(&mut state.nodes, id, record),
             Self::Observer(id) => put(&mut state.observers, id, ObserverRecord::default()),
-            Self::Drill(id, DrillEffect { region, pool, per_mille }) => {
-                let drill = Drill::minimal(id, region, pool, per_mille);
+            Self::Drill(id, DrillEffect { region, pool, per_mille, app }) => {
+                let drill = Drill { app, ..Drill::minimal(id, region, pool, per_mille) };
                 Arc::make_mut(&mut state.drills).running.insert(id, drill);
             }
             Self::LoadShedding(region, kept) => put(&mut state.load_shedding, region, kept),

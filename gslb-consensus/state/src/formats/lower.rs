@@ -91,6 +91,10 @@ impl State {
         if !self.has(Feature::ActiveSites) {
             self.active_sites = Arc::default();
         }
+        if !self.has(Feature::AppSettings) {
+            self.forget_origins();
+            Arc::make_mut(&mut self.applied).lower();
+        }
         if !self.has(Feature::SiteVotes) {
             self.mark_votes(|_| Some(false));
             self.settled_failovers = Arc::default();

@@ -1,7 +1,10 @@
 //! Applies probe results that the mass-failure brake has frozen.
 
 use super::Brake;
+use crate::Feature;
+use crate::command::change::Scope;
 use crate::command::change::{Change, Sender, describe_both};
+use crate::config::ChangedObject;
 use crate::{Generation, Reply, State, SwitchCause};
 use gslb_model::{Pool, PoolId};
 use serde::{Deserialize, Serialize};
@@ -49,6 +52,13 @@ impl Change for AcceptBrake {
             state.update_slow_starts(pool);
         }
         Ok(None)
+    }
+}
+
+impl AcceptBrake {
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        let app = state.apps.owner_of_pool(&self.pool).filter(|_| state.has(Feature::AppSettings));
+        app.map_or(Scope::Cluster, |app| Scope::Objects(vec![ChangedObject::App(app.clone())]))
     }
 }
 

@@ -2,8 +2,12 @@
 
 use crate::command::change::{Change, Scope, Sender, describe_both, or_none};
 use crate::expiry::Expired;
+use crate::formats::optional;
+use crate::settings::SettingTarget;
 use crate::{Command, Generation, Reply, State};
+use crate::{Feature, Revision};
 use gslb_model::limits::{OVERRIDE_MS_MAX, REASON_LEN_MAX};
+use gslb_model::{AppId, Endpoint};
 use gslb_model::{EndpointId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -15,6 +19,9 @@ pub struct PauseProbes {
     /// Duration of the pause, in ms. `None` resumes the probes.
     pub for_ms: Option<u64>,
     pub reason: String,
+    /// Limits the pause to the pools of this app.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,16 +29,21 @@ pub struct ProbePause {
     pub owner: String,
     pub reason: String,
     pub ends_ms: u64,
+    /// See [`crate::settings::Origin`].
+    #[serde(with = "optional")]
+    pub is_protected: bool,
+    #[serde(with = "optional")]
+    pub changed: Revision,
 }
 
 impl Change for PauseProbes {
     fn summary(&self, _: Generation) -> String {
         let action = if self.for_ms.is_some() { "pause" } else { "resume" };
-        format!("{action} probes of region {}", self.region)
+        format!("{action} probes of {}", self.target())
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        describe_both(before, after, |state| state.describe_probe_pause(&self.region))
+        describe_both(before, after, |state| or_none(self.current(state).map(ProbePause::describe)))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -40,8 +52,8 @@ impl Change for PauseProbes {
             refuse!(NotFound, "there is no region {region}");
         }
         let Some(for_ms) = self.for_ms else {
-            if Arc::make_mut(&mut state.probe_pauses).remove(region).is_none() {
-                refuse!(NotFound, "the probes of region {region} are not paused");
+            if state.put_probe_pause(region, self.app.as_ref(), None).is_none() {
+                refuse!(NotFound, "the probes of {} are not paused", self.target());
             }
             state.apply_region_votes(region);
             return Ok(None);
@@ -54,15 +66,43 @@ impl Change for PauseProbes {
             );
         }
         let (owner, reason) = (by.name.to_owned(), self.reason.clone());
-        let pause = ProbePause { owner, reason, ends_ms: state.time_ms.saturating_add(for_ms) };
-        Arc::make_mut(&mut state.probe_pauses).insert(region.clone(), pause);
+        state.check_app_in(self.app.as_ref(), region)?;
+        let changed =
+            if state.has(Feature::AppSettings) { state.revision() } else { Revision::default() };
+        let (ends_ms, is_protected) =
+            (state.time_ms.saturating_add(for_ms), state.protects(by, &self.target()));
+        state.put_probe_pause(
+            region,
+            self.app.as_ref(),
+            Some(ProbePause { owner, reason, ends_ms, is_protected, changed }),
+        );
         Ok(None)
     }
 }
 
+impl ProbePause {
+    fn describe(&self) -> String {
+        format!("until {} ms, by {}: {}", self.ends_ms, self.owner, self.reason)
+    }
+}
+
 impl PauseProbes {
-    pub(crate) fn scope(&self, _: &State) -> Scope {
-        Scope::Within(self.region.clone(), None)
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        match &self.app {
+            Some(app) => state.scope_of_app(app, &self.region),
+            None => Scope::Within(self.region.clone(), None),
+        }
+    }
+
+    fn target(&self) -> SettingTarget {
+        SettingTarget::in_region(&self.region, None, self.app.as_ref())
+    }
+
+    fn current<'s>(&self, state: &'s State) -> Option<&'s ProbePause> {
+        state
+            .all_probe_pauses()
+            .find(|(region, app, _)| **region == self.region && *app == self.app.as_ref())
+            .map(|it| it.2)
     }
 
     /// Shortens the pause by `passed_ms` so that it keeps its original end.
@@ -72,38 +112,73 @@ impl PauseProbes {
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let previous = before.probe_pauses.get(&self.region);
+        let previous = self.current(before);
         let for_ms = previous.map(|previous| previous.ends_ms.saturating_sub(before.time_ms));
         let reason = previous.map_or_else(String::new, |previous| previous.reason.clone());
-        Some(Command::PauseProbes(Self { region: self.region.clone(), for_ms, reason }))
+        Some(Command::PauseProbes(Self { for_ms, reason, ..self.clone() }))
     }
 }
 
 impl State {
     /// Returns whether an endpoint's probes are paused, which freezes its committed health.
     pub fn is_probe_paused(&self, endpoint: &EndpointId) -> bool {
-        let is_paused = |region| self.probe_pauses.contains_key(region);
-        !self.probe_pauses.is_empty()
-            && self
-                .config
-                .endpoint(endpoint)
-                .is_some_and(|(_, endpoint)| is_paused(&endpoint.region))
+        let found = self.all_probe_pauses().next().and_then(|_| self.config.endpoint(endpoint));
+        found.is_some_and(|(pool, Endpoint { region, .. })| {
+            let is_paused =
+                |app: &AppId| self.app_probe_pauses.contains_key(&(region.clone(), app.clone()));
+            self.probe_pauses.contains_key(region)
+                || self.apps.owner_of_pool(&pool.id).is_some_and(is_paused)
+        })
+    }
+
+    /// Returns each pause with its region, and the app that it is limited to.
+    pub fn all_probe_pauses(
+        &self,
+    ) -> impl Iterator<Item = (&RegionId, Option<&AppId>, &ProbePause)> {
+        let of_apps =
+            self.app_probe_pauses.iter().map(|((region, app), pause)| (region, Some(app), pause));
+        self.probe_pauses.iter().map(|(region, pause)| (region, None, pause)).chain(of_apps)
+    }
+
+    /// Sets or ends a pause, and returns the previous one.
+    fn put_probe_pause(
+        &mut self,
+        region: &RegionId,
+        app: Option<&AppId>,
+        pause: Option<ProbePause>,
+    ) -> Option<ProbePause> {
+        match (region.clone(), app.cloned(), pause) {
+            (region, None, Some(pause)) => {
+                Arc::make_mut(&mut self.probe_pauses).insert(region, pause)
+            }
+            (region, None, None) => Arc::make_mut(&mut self.probe_pauses).remove(&region),
+            (region, Some(app), Some(pause)) => {
+                Arc::make_mut(&mut self.app_probe_pauses).insert((region, app), pause)
+            }
+            (region, Some(app), None) => {
+                Arc::make_mut(&mut self.app_probe_pauses).remove(&(region, app))
+            }
+        }
     }
 
     pub(crate) fn next_probe_pause_expiry(&self) -> Option<u64> {
-        self.probe_pauses.values().map(|pause| pause.ends_ms).min()
+        self.all_probe_pauses().map(|(.., pause)| pause.ends_ms).min()
     }
 
     pub(crate) fn expire_probe_pauses(&mut self) -> Vec<Expired> {
-        let ended = self.probe_pauses.iter().filter(|(_, pause)| pause.ends_ms <= self.time_ms);
-        let ended: Vec<RegionId> = ended.map(|(region, _)| region.clone()).collect();
-        let end = |region: RegionId| {
-            let previous = self.describe_probe_pause(&region);
-            Arc::make_mut(&mut self.probe_pauses).remove(&region);
-            self.apply_region_votes(&region);
-            Expired::removed(format!("pause of the probes of region {region}"), previous)
-        };
-        ended.into_iter().map(end).collect()
+        let (before, mut ended) = (self.clone(), Vec::new());
+        for (region, app, pause) in
+            before.all_probe_pauses().filter(|(.., it)| it.ends_ms <= before.time_ms)
+        {
+            self.put_probe_pause(region, app, None);
+            self.apply_region_votes(region);
+            let target = SettingTarget::in_region(region, None, app);
+            ended.push(Expired::removed(
+                format!("pause of the probes of {target}"),
+                pause.describe(),
+            ));
+        }
+        ended
     }
 
     /// Recomputes the health of a region's endpoints after a pause. This applies the results of probes that were in
@@ -112,13 +187,6 @@ impl State {
         let own = self.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
         let own: BTreeSet<EndpointId> = own.map(|(_, endpoint)| endpoint.id.clone()).collect();
         self.recompute_health(&own);
-    }
-
-    fn describe_probe_pause(&self, region: &RegionId) -> String {
-        let pause = self.probe_pauses.get(region);
-        or_none(pause.map(|pause| {
-            format!("until {} ms, by {}: {}", pause.ends_ms, pause.owner, pause.reason)
-        }))
     }
 }
 
@@ -132,7 +200,7 @@ mod tests {
         let mut bench = cluster(3, "", "");
         let pause = |for_ms: Option<u64>, reason: &str| {
             let (region, reason) = ("fra".parse().unwrap(), reason.to_owned());
-            Command::PauseProbes(PauseProbes { region, for_ms, reason })
+            Command::PauseProbes(PauseProbes { region, for_ms, reason, app: None })
         };
         for bad in [pause(Some(0), "x"), pause(Some(1_000), " "), pause(None, "")] {
             bench.refused(bad);

@@ -17,6 +17,7 @@
 //! [`RecentChanges`] finds the changes after which answers got worse. It only reads the state.
 
 mod applied;
+mod dropped;
 mod inverse;
 mod later_failovers;
 mod recent;

@@ -1,17 +1,14 @@
 //! The reverse delta, which turns a configuration back into its predecessor.
 
+use super::dropped::DroppedSettings;
 use super::summary::summarize;
 use crate::config::changes::Changes;
 use crate::config::delta;
 use crate::formats::released::codec::{append, write};
-use crate::formats::{Encoding, oldest, optional};
+use crate::formats::{Encoding, oldest};
 use crate::traffic::WeightExpiries;
-use crate::traffic::weights::{WeightKey, describe_weight};
-use crate::{ChunkBytes, Feature, Override, OverrideTarget, RuntimeWeight, State};
+use crate::{ChunkBytes, Feature, State};
 use gslb_model::Config;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::iter::repeat;
 
 /// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
 /// with a new format generation.
@@ -45,14 +42,25 @@ impl ReverseDelta {
     /// Returns the encoded [`UndoRecord`] that reverts `after` to `before`. From format generation 15 on, the summary of
     /// the change and the expiries of the dropped weights follow the record. Older versions ignore these trailing bytes.
     pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
-        let ended = DroppedSettings::new(before, after);
+        self.pack_with(DroppedSettings::new(before, after), after.has(Feature::ChangeSummaries))
+    }
+
+    /// Returns a record without the data that needs format generation 17, or `None` if it has no such data.
+    pub(super) fn lowered(bytes: &ChunkBytes) -> Option<ChunkBytes> {
+        let UndoRecord { changes, ended, delta } = UndoRecord::unpack(bytes).ok()?;
+        let lowered = Some(ended.clone().lowered()).filter(|it| *it != ended)?;
+        let (packed_changes, summary) = (append(&changes, Vec::new()), unpack_summary(bytes)?);
+        Some(Self { changes, packed_changes, delta, summary }.pack_with(lowered, true))
+    }
+
+    fn pack_with(&self, ended: DroppedSettings, has_summary: bool) -> ChunkBytes {
         let record = ((&self.changes, &ended, &self.delta), &self.summary);
         let bytes = oldest(&record, |_, bytes| {
             let mut ended = ended.clone();
             let expiries = std::mem::take(&mut ended.weight_expiries);
             bytes.extend(&self.packed_changes);
             write(&(&ended, &self.delta), bytes)?;
-            if after.has(Feature::ChangeSummaries) {
+            if has_summary {
                 write(&self.summary, bytes)?;
                 if !expiries.is_empty() {
                     write(&expiries, bytes)?;
@@ -70,43 +78,6 @@ pub(super) fn unpack_summary(bytes: &ChunkBytes) -> Option<String> {
     let (encoding, mut rest) = Encoding::detect(bytes.as_slice());
     let (changes, _, _): (Changes, DroppedSettings, &[u8]) = encoding.take(&mut rest).ok()?;
     Some(encoding.take(&mut rest).unwrap_or_else(|_| summarize(&changes, None)))
-}
-
-/// The overrides and runtime weights that a new configuration dropped, because it changed or removed their targets.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct DroppedSettings {
-    /// The dropped overrides, with their original expiry.
-    pub(super) overrides: BTreeMap<OverrideTarget, Override>,
-    pub(super) weights: BTreeMap<WeightKey, (RuntimeWeight, bool)>,
-    /// The original expiries of the dropped weights that were temporary.
-    #[serde(with = "optional")]
-    pub(super) weight_expiries: WeightExpiries,
-}
-
-impl DroppedSettings {
-    /// Collects the overrides and runtime weights that exist in `before` but not in `after`.
-    fn new(before: &State, after: &State) -> Self {
-        let mut overrides = (*before.overrides).clone();
-        overrides.retain(|target, _| !after.overrides.contains_key(target));
-        let is_dropped = |key: &WeightKey| after.weights.get(key).is_none();
-        let weights = before.weights.iter().filter(|(key, _)| is_dropped(key));
-        let weights = weights.map(|(key, set)| (key, (set.plain(), set.is_dial))).collect();
-        let expiries = before.weights.expiries().filter(|(key, _)| is_dropped(key));
-        let weight_expiries = expiries.map(|(key, expiry)| (key, expiry.clone())).collect();
-        Self { overrides, weights, weight_expiries }
-    }
-
-    pub(super) fn describe(&self) -> Vec<String> {
-        let overrides =
-            self.overrides.iter().flat_map(|(target, top)| repeat(target).zip(top.all()));
-        let overrides = overrides.map(|(target, entry)| {
-            format!("the {} on {target} (by {}: {})", entry.kind, entry.owner, entry.reason)
-        });
-        let weights = self.weights.iter().map(|(key, (runtime, _))| {
-            format!("the {} (by {})", describe_weight(key, runtime.weight), runtime.actor)
-        });
-        overrides.chain(weights).collect()
-    }
 }
 
 impl UndoRecord {

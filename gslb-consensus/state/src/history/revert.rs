@@ -1,17 +1,10 @@
 //! Undoes one applied configuration, or restores an earlier one.
 
 use super::reverse_delta::UndoRecord;
-use crate::audit::cluster_action;
+use crate::Generation;
 use crate::command::PutConfig;
-use crate::command::change::{Change, NONE, Scope, Sender};
-use crate::traffic::WeightExpiry;
-use crate::traffic::weights::{WeightKey, describe_weight};
-use crate::{
-    AuditEntry, Command, Override, OverrideTarget, Proposal, RefusalCode, Reply, Revision,
-    RuntimeWeight, State,
-};
-use crate::{Feature, Generation};
-use gslb_model::limits::OVERRIDES_MAX;
+use crate::command::change::{Change, Scope, Sender};
+use crate::{Command, Proposal, RefusalCode, Reply, Revision, State};
 use gslb_model::{AppId, Config};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -143,64 +136,5 @@ impl State {
             refuse!(Conflict, "{revision} cannot be undone alone: {path} was changed since{by}");
         }
         Ok(())
-    }
-
-    /// Restores the overrides and runtime weights that an undone configuration had dropped. Skips those that have been
-    /// set again since.
-    pub(crate) fn restore_dropped_settings(&mut self, past: Option<RevertTarget>) {
-        let Some(RevertTarget::Undo(revision)) = past else { return };
-        let Some(applied) = self.applied.at(revision) else { return };
-        let (Ok(back), at_ms) = (applied.undo_record(), applied.at_ms) else { return };
-        for (target, dropped) in back.ended.overrides {
-            self.restore_override(target, dropped, at_ms);
-        }
-        for (key, (weight, is_dial)) in back.ended.weights {
-            // A temporary weight gets the time that it had left. A cluster that was restored from a backup of format
-            // generation 14 cannot store an expiry yet.
-            let expiry = back.ended.weight_expiries.get(&key);
-            if expiry.is_some() && !self.has(Feature::TemporaryWeights) {
-                continue;
-            }
-            let expiry = expiry.map(|expiry| WeightExpiry {
-                at_ms: self.time_ms.saturating_add(expiry.at_ms.saturating_sub(at_ms)),
-                previous: expiry.previous.clone(),
-            });
-            self.restore_weight(key, weight, is_dial, expiry);
-        }
-    }
-
-    /// Restores a dropped runtime weight, unless the region's configured weight has changed since the runtime weight
-    /// was set.
-    fn restore_weight(
-        &mut self,
-        key: WeightKey,
-        runtime: RuntimeWeight,
-        is_dial: bool,
-        expiry: Option<WeightExpiry>,
-    ) {
-        let (pool, region) = &key;
-        let is_same =
-            self.config.regions.get(region).is_some_and(|now| now.weight == runtime.declared);
-        let exists = pool.as_ref().is_none_or(|pool| self.config.pool_reaches(pool, region));
-        if !is_same || !exists || self.weights.get(&key).is_some() {
-            return;
-        }
-        let change = format!("{} is back in effect", describe_weight(&key, runtime.weight));
-        let after = format!("weight {}", runtime.weight);
-        self.audit_action(AuditEntry { after, ..cluster_action(change, NONE.to_owned()) });
-        let runtime = RuntimeWeight { changed: self.revision(), ..runtime };
-        Arc::make_mut(&mut self.weights).set(key, Some(runtime), is_dial, expiry);
-    }
-
-    /// Restores an override that was dropped at `ended_ms`, for the duration that it had left at that time.
-    fn restore_override(&mut self, target: OverrideTarget, dropped: Override, ended_ms: u64) {
-        let is_free = !self.overrides.contains_key(&target) && self.overrides.len() < OVERRIDES_MAX;
-        if !is_free || !target.exists(&self.config) {
-            return;
-        }
-        let change = format!("{} {target} is back in effect", dropped.kind);
-        self.put_back(&target, dropped, ended_ms);
-        let after = self.describe_override(&target);
-        self.audit_action(AuditEntry { after, ..cluster_action(change, NONE.to_owned()) });
     }
 }

@@ -94,6 +94,8 @@ fn weigh(region: &str, pool: Option<&str>, weight: u16) -> Command {
         reason,
         dial: true,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     })
 }
 

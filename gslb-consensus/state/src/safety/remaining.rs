@@ -4,6 +4,8 @@
 //! predictions belong in the `outlook` module of the data path.
 
 use super::{Risk, Violation};
+use crate::Drill;
+use crate::command::OverrideApp;
 use crate::command::{SetOverride, SetWeight};
 use crate::drill::StartDrill;
 use crate::drill::pools_of;
@@ -83,12 +85,8 @@ impl State {
     ///
     /// If `region` is the only region in each of its pools, returns all those pools, so that the drill is refused.
     /// Before format generation 14, single-region pools are never left out.
-    pub(crate) fn drilled_pools(
-        &self,
-        region: &RegionId,
-        pool: Option<&PoolId>,
-    ) -> Vec<&Arc<Pool>> {
-        let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
+    pub(crate) fn drilled_pools(&self, drill: &Drill) -> Vec<&Arc<Pool>> {
+        let (region, mut pools) = (&drill.region, Vec::from_iter(drill.pools(&self.config)));
         if self.has(Feature::DrillsSpareLocalPools) && self.can_leave(&pools, region) {
             pools.retain(|pool| !self.is_confined_to(pool, region));
         }
@@ -125,8 +123,11 @@ impl State {
     pub(crate) fn nothing_moves(&self, command: &Command) -> Result<Option<Violation>, Reply> {
         let Some((region, pool)) = taken_out(command) else { return Ok(None) };
         let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if let Command::OverrideApp(change) = command {
-            pools.retain(|pool| self.apps.owner_of_pool(&pool.id) == Some(&change.app));
+        if let Command::OverrideApp(OverrideApp { app, .. })
+        | Command::SetWeight(SetWeight { app: Some(app), .. })
+        | Command::StartDrill(StartDrill { app: Some(app), .. }) = command
+        {
+            pools.retain(|pool| self.apps.owner_of_pool(&pool.id) == Some(app));
         }
         if self.can_leave(&pools, region) {
             return Ok(None);

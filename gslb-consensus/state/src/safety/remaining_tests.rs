@@ -173,7 +173,9 @@ fn clear_that_leaves_only_standbys_has_no_finding() {
     let mut state = state(&[("web", "fra4 iad4")]).dry_run(weigh("iad", 0)).unwrap();
     mark_down(&mut state, "web-fra4");
     let forced = state.dry_run(set_override(region("fra"), OverrideKind::ForceUp, 60_000)).unwrap();
-    let (cleared, found) = forced.rehearse("", &clear(region("fra")).into(), 0).unwrap();
+    let (cleared, found) = forced
+        .rehearse(crate::Sender { name: "", caller: None }, &clear(region("fra")).into(), 0)
+        .unwrap();
     assert_eq!(cleared.remaining(&state.config.pools["web"], None), Remaining::WithoutWeight);
     assert!(found.is_empty());
 }

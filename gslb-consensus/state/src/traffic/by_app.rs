@@ -1,13 +1,14 @@
 //! Sets or clears the override of one region in every pool of an app.
 
 use super::set_override::check_reason_and_duration;
+use crate::Feature;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Generation, Override, OverrideKind, OverrideTarget, Reply, State};
 use gslb_model::limits::{OVERRIDES_MAX, REASON_LEN_MAX};
 use gslb_model::{AppId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 
-/// Changes the override of a region in each pool that an app has there when the command is applied.
+/// Changes the override of a region in each pool that an app has there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverrideApp {
     pub app: AppId,
@@ -32,12 +33,7 @@ impl Change for OverrideApp {
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (targets, Self { app, region, .. }) = (self.targets(state), self);
-        if targets.is_empty() {
-            refuse!(
-                NotFound,
-                "there is no app {app} with endpoints in region {region}: see gslbctl app list"
-            );
-        }
+        state.check_app_in(Some(app), region)?;
         let Some(kind) = self.kind else {
             if self.reason.len() > REASON_LEN_MAX {
                 refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
@@ -48,7 +44,8 @@ impl Change for OverrideApp {
             return Ok(None);
         };
         check_reason_and_duration(&self.reason, self.for_ms)?;
-        let new = Override::new(kind, &self.reason, self.for_ms, state, by);
+        let for_app = state.has(Feature::AppSettings).then(|| app.clone());
+        let new = Override { for_app, ..Override::new(kind, &self.reason, self.for_ms, state, by) };
         targets.iter().try_for_each(|target| state.add_override(target, new.clone()))?;
         if state.overrides.len() > OVERRIDES_MAX {
             refuse!(
@@ -63,8 +60,7 @@ impl Change for OverrideApp {
 impl OverrideApp {
     /// Returns the pools of the app that have endpoints in the region.
     pub fn pools(&self, state: &State) -> Vec<PoolId> {
-        let pools = state.apps.pools_of(&self.app);
-        pools.filter(|pool| state.config.pool_reaches(pool, &self.region)).cloned().collect()
+        state.app_pools_in(&self.app, &self.region)
     }
 
     pub(crate) fn targets(&self, state: &State) -> Vec<OverrideTarget> {

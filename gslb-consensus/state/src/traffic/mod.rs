@@ -55,7 +55,7 @@ pub use set_weight::{AfterExpiry, SetWeight, TimeLimit};
 pub use shift_pool::{ShiftPool, ShiftTo};
 pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
-pub(crate) use stack::Edit;
 pub use stack::RestoreOverrides;
+pub(crate) use stack::{APP_OVERRIDES_MAX, Edit};
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

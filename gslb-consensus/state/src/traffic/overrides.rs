@@ -23,7 +23,7 @@ pub enum OverrideTarget {
     Pool(PoolId, RegionId),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OverrideKind {
     ForceUp,
@@ -48,13 +48,16 @@ pub struct Override {
     /// The app by whose rights the author set the override. The callers of an app can end no other overrides.
     #[serde(with = "optional")]
     pub app: Option<AppId>,
+    /// The app, if the override was set for all its pools.
+    #[serde(with = "optional")]
+    pub for_app: Option<AppId>,
 }
 
 impl Override {
     /// Returns an override without an author, a reason or an expiry.
     pub fn anonymous(kind: OverrideKind) -> Self {
         let (reason, owner, since_ms, expires_ms, changed, stacked, app) = Default::default();
-        Self { kind, reason, owner, since_ms, expires_ms, changed, stacked, app }
+        Self { kind, reason, owner, since_ms, expires_ms, changed, stacked, app, for_app: None }
     }
 
     /// Returns an override that the current command sets for `for_ms`, or until it is cleared.
@@ -73,6 +76,12 @@ impl Override {
             changed: state.revision(),
             ..Self::anonymous(kind)
         }
+    }
+
+    /// Compares two overrides without their revisions, which an undo can renew.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        (self.kind, &self.owner, &self.reason, self.expires_ms)
+            == (other.kind, &other.owner, &other.reason, other.expires_ms)
     }
 
     pub(crate) fn has_expired(&self, now_ms: u64) -> bool {

@@ -1,13 +1,17 @@
 //! Sets or clears a runtime weight.
 
+use super::OverrideAddresses;
 use super::{PreviousWeight, RuntimeWeight, WeightExpiry, WeightKey};
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
+use crate::settings::SettingTarget;
 use crate::{Command, Feature, Generation, Reply, Revision, State};
+use gslb_model::AppId;
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::{OVERRIDE_MS_MAX, WEIGHT_MAX};
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +28,12 @@ pub struct SetWeight {
     /// Makes the weight temporary.
     #[serde(with = "optional")]
     pub limit: Option<TimeLimit>,
+    /// Limits the weight to the pools of this app.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
+    /// For an undo within an app, the weight that each pool gets back instead of `weight`, with its author.
+    #[serde(with = "optional")]
+    pub earlier: Vec<(PoolId, Option<RuntimeWeight>)>,
 }
 
 /// The duration of a temporary weight, and the weight that follows it.
@@ -45,19 +55,26 @@ pub enum AfterExpiry {
 
 impl Change for SetWeight {
     fn summary(&self, _: Generation) -> String {
-        let pool = self.pool.as_ref().map_or(String::new(), |pool| format!(" for pool {pool}"));
+        let app = self.app.as_ref().map_or(String::new(), |app| format!(" for app {app}"));
+        let pool = self.pool.as_ref().map_or(app, |pool| format!(" for pool {pool}"));
         let limit = self.limit.as_ref().map_or(String::new(), |limit| match limit.then {
             AfterExpiry::Previous => format!(" --for {}", format_ms(limit.for_ms)),
             AfterExpiry::Fixed(_) => " until its original expiry".to_owned(),
         });
         match self.weight {
             Some(weight) => format!("set-weight {} {weight}{pool}{limit}", self.region),
+            None if self.sets_any() => format!("restore the weights of {}", self.target()),
             None => format!("set-weight {} --clear{pool}", self.region),
         }
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        describe_both(before, after, |state| state.describe_weight_of(&self.key()))
+        describe_both(before, after, |state| {
+            let texts = BTreeSet::from_iter(
+                self.keys(state).iter().map(|key| state.describe_weight_of(key)),
+            );
+            OverrideAddresses::list(&Vec::from_iter(texts))
+        })
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -65,36 +82,115 @@ impl Change for SetWeight {
             refuse!(NotFound, "there is no region {}", self.region);
         };
         self.check(state)?;
+        let declared = region.weight;
+        if !self.earlier.is_empty() {
+            self.restore(state, declared);
+            return Ok(None);
+        }
         let runtime = self.weight.map(|weight| RuntimeWeight {
             weight,
-            declared: region.weight,
+            declared,
+            origin: state.origin(by, &self.target(), &self.reason),
             actor: by.name.to_owned(),
             at_ms: state.time_ms,
             changed: state.revision(),
             ..RuntimeWeight::default()
         });
-        let expiry = self.limit.as_ref().map(|limit| WeightExpiry {
-            at_ms: state.time_ms.saturating_add(limit.for_ms),
-            previous: self.returning_weight(state),
-        });
-        Arc::make_mut(&mut state.weights).set(self.key(), runtime, self.is_dial(), expiry);
+        for part in self.parts(state) {
+            let expiry = self.limit.as_ref().map(|limit| WeightExpiry {
+                at_ms: state.time_ms.saturating_add(limit.for_ms),
+                previous: part.returning_weight(state),
+            });
+            Arc::make_mut(&mut state.weights).set(
+                part.key(),
+                runtime.clone(),
+                self.is_dial(),
+                expiry,
+            );
+        }
         Ok(None)
     }
 }
 
 impl SetWeight {
-    pub(crate) fn scope(&self, _: &State) -> Scope {
-        Scope::Traffic(self.region.clone(), self.pool.clone())
+    /// Returns the command that sets or clears the traffic dial of a whole region.
+    pub fn new(region: RegionId, weight: Option<u16>) -> Self {
+        let (pool, reason, limit, app, earlier) = Default::default();
+        Self { region, pool, weight, reason, dial: true, limit, app, earlier }
+    }
+
+    pub fn target(&self) -> SettingTarget {
+        SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app.as_ref())
+    }
+
+    /// Returns one command for each pool of the app, or else this command.
+    pub fn parts(&self, state: &State) -> Vec<Self> {
+        let Some(app) = &self.app else { return vec![self.clone()] };
+        let plain = Self { app: None, earlier: Vec::new(), ..self.clone() };
+        state
+            .app_pools_in(app, &self.region)
+            .into_iter()
+            .map(|pool| Self { pool: Some(pool), ..plain.clone() })
+            .collect()
+    }
+
+    pub(crate) fn keys(&self, state: &State) -> Vec<WeightKey> {
+        self.parts(state).iter().map(Self::key).collect()
+    }
+
+    pub(crate) fn sets_any(&self) -> bool {
+        self.weight.is_some() || self.earlier.iter().any(|(_, it)| it.is_some())
+    }
+
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        match &self.app {
+            Some(app) => state.scope_of_app(app, &self.region),
+            None => Scope::Traffic(self.region.clone(), self.pool.clone()),
+        }
+    }
+
+    /// Gives each pool its earlier weight. A later pool of the app gets the earlier weight of the whole app.
+    fn restore(&self, state: &mut State, declared: u16) {
+        let of_app = self
+            .earlier
+            .iter()
+            .find(|(_, it)| it.as_ref().is_some_and(|it| it.origin.for_app.is_some()));
+        let (now_ms, changed) = (state.time_ms, state.revision());
+        for key in self.keys(state) {
+            let found =
+                self.earlier.iter().find(|(pool, _)| key.0.as_ref() == Some(pool)).or(of_app);
+            let weight = found.and_then(|(_, it)| it.clone()).and_then(|mut it| {
+                match it.expiry.take_if(|end| end.at_ms <= now_ms) {
+                    Some(expired) => expired.into_previous(),
+                    None => Some(it),
+                }
+            });
+            Arc::make_mut(&mut state.weights)
+                .put(key, weight.map(|it| RuntimeWeight { declared, changed, ..it }));
+        }
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
+        let is_in_app =
+            before.has(Feature::AppSettings) && self.target().app_and_region(before).0.is_some();
+        let keys = self.keys(before).into_iter().filter(|_| is_in_app);
+        let earlier = keys
+            .filter_map(|key| Some((key.0.clone()?, before.weights.get(&key).cloned())))
+            .collect();
+        if self.app.is_some() {
+            return Some(Command::SetWeight(Self {
+                app: self.app.clone(),
+                earlier,
+                ..Self::new(self.region.clone(), None)
+            }));
+        }
         let dial = before.weights.is_dial(&self.key());
         let (weight, reason) = (self.current(before).map(|was| was.weight), String::new());
         let limit = before.weights.expiry(&self.key()).map(|expiry| TimeLimit {
             for_ms: expiry.at_ms.saturating_sub(before.time_ms),
             then: AfterExpiry::Fixed(expiry.previous.clone().map(Box::new)),
         });
-        Some(Command::SetWeight(Self { weight, reason, dial, limit, ..self.clone() }))
+        Some(Command::SetWeight(Self { weight, reason, dial, limit, earlier, ..self.clone() }))
     }
 
     /// Shortens the temporary weight of an undo by `passed_ms`, so that the weight keeps its original expiry. If that
@@ -120,6 +216,7 @@ impl SetWeight {
         }
     }
 
+    /// Returns the key of a command without an app; see [`Self::parts`].
     pub fn key(&self) -> WeightKey {
         (self.pool.clone(), self.region.clone())
     }
@@ -128,8 +225,9 @@ impl SetWeight {
         self.dial && self.weight.is_some()
     }
 
+    /// Returns the newest of the weights that the command replaces.
     pub fn current<'s>(&self, state: &'s State) -> Option<&'s RuntimeWeight> {
-        state.weights.get(&self.key())
+        self.keys(state).iter().filter_map(|key| state.weights.get(key)).max_by_key(|it| it.changed)
     }
 
     fn check(&self, state: &State) -> Result<(), Reply> {
@@ -141,6 +239,7 @@ impl SetWeight {
         {
             refuse!(NotFound, "there is no pool {pool} with endpoints in region {}", self.region);
         }
+        state.check_app_in(self.app.as_ref(), &self.region)?;
         let Some(limit) = &self.limit else { return Ok(()) };
         if !state.has(Feature::TemporaryWeights) {
             refuse!(

@@ -3,6 +3,7 @@
 use super::shifts::{Shift, WHOLE_SHARE, shifted_groups};
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::config::changed_objects::ChangedObject;
+use crate::settings::SettingTarget;
 use crate::{Command, Generation, Reply, Revision, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::OVERRIDE_MS_MAX;
@@ -58,13 +59,19 @@ impl Change for ShiftPool {
                 actor: by.name.to_owned(),
                 at_ms: now_ms,
                 changed,
+                origin: state.origin(
+                    by,
+                    &SettingTarget::Share(self.name.clone(), self.pool.clone()),
+                    &self.reason,
+                ),
             }],
             ShiftTo::Declared => Vec::new(),
             ShiftTo::Earlier(shifts) => shifts.clone(),
         };
         let is_temporary = matches!(self.to, ShiftTo::Share { for_ms: Some(_), .. });
+        let own = self.own_shifts(state);
         state.edit_shifts(&self.name, |shifts| {
-            shifts.retain(|it| it.pool != self.pool || (is_temporary && it.expires_ms.is_none()));
+            shifts.retain(|it| !own.contains(it) || (is_temporary && it.expires_ms.is_none()));
             shifts
                 .extend(added.into_iter().filter(|it| it.expires_ms.is_none_or(|at| at > now_ms)));
             shifts.sort_by_key(|shift| shift.changed);
@@ -74,11 +81,13 @@ impl Change for ShiftPool {
 }
 
 impl ShiftPool {
-    /// Returns the state after the shift, regardless of safety rules. Returns `None` if the shift is invalid.
-    pub fn result(&self, state: &State) -> Option<State> {
-        let mut after = State { index: state.index + 1, ..state.clone() };
-        self.apply(&mut after, Sender { name: "", caller: None }).ok()?;
-        Some(after)
+    /// Returns the shifts of the pool, and those of other pools that were pinned to them.
+    fn own_shifts(&self, state: &State) -> Vec<Shift> {
+        let all = state.shifts_of(&self.name);
+        all.iter()
+            .filter(|it| all.iter().any(|own| own.pool == self.pool && own.changed == it.changed))
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
@@ -87,8 +96,7 @@ impl ShiftPool {
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let own = before.shifts_of(&self.name).iter().filter(|shift| shift.pool == self.pool);
-        let (to, reason) = (ShiftTo::Earlier(own.cloned().collect()), String::new());
+        let (to, reason) = (ShiftTo::Earlier(self.own_shifts(before)), String::new());
         Some(Command::ShiftPool(Self { to, reason, ..self.clone() }))
     }
 

@@ -3,10 +3,13 @@
 //! The newest shift of a group gets its share first. The pools without a shift divide the rest by their declared weights.
 //! A temporary shift hides an earlier shift of the same pool until it expires.
 
+use crate::Feature;
 use crate::expiry::Expired;
+use crate::formats::optional;
+use crate::settings::Origin;
 use crate::{Revision, State};
 use gslb_model::percent::format_per_mille;
-use gslb_model::{Config, DnsName, PoolEntry, PoolGroup, PoolId, SteeredName};
+use gslb_model::{DnsName, PoolEntry, PoolGroup, PoolId, SteeredName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,6 +29,8 @@ pub struct Shift {
     pub actor: String,
     pub at_ms: u64,
     pub changed: Revision,
+    #[serde(with = "optional")]
+    pub origin: Origin,
 }
 
 impl Shift {
@@ -33,13 +38,21 @@ impl Shift {
     pub(crate) fn from_feed(shares: Vec<(PoolId, u16)>) -> Vec<Self> {
         let shift = |(pool, per_mille)| {
             let (actor, changed) = (String::new(), Revision::default());
-            Self { pool, per_mille, expires_ms: None, actor, at_ms: 0, changed }
+            Self {
+                pool,
+                per_mille,
+                expires_ms: None,
+                actor,
+                at_ms: 0,
+                changed,
+                origin: Origin::default(),
+            }
         };
         shares.into_iter().map(shift).collect()
     }
 
-    /// Returns whether the shift outlasts a change of its name. A shift ends if the pools or weights of its groups change.
-    pub fn survives(&self, old: &SteeredName, new: Option<&SteeredName>) -> bool {
+    /// Returns whether a change of its name leaves the pools and weights of the shift's groups as they are.
+    pub fn has_same_weights(&self, old: &SteeredName, new: Option<&SteeredName>) -> bool {
         new.is_some_and(|new| weights_beside(old, &self.pool) == weights_beside(new, &self.pool))
     }
 }
@@ -54,6 +67,15 @@ pub fn shifted_groups<'n>(name: &'n SteeredName, pool: &PoolId) -> Vec<PoolGroup
 fn weights_beside<'n>(name: &'n SteeredName, pool: &PoolId) -> BTreeMap<&'n PoolId, u16> {
     let entries = shifted_groups(name, pool).into_iter().flat_map(|group| group.entries);
     entries.map(|entry| (&entry.pool, entry.weight)).collect()
+}
+
+/// Returns whether two sets of weights give each pool the same share.
+fn has_same_shares(old: &BTreeMap<&PoolId, u16>, new: &BTreeMap<&PoolId, u16>) -> bool {
+    let scaled = |own: &BTreeMap<&PoolId, u16>, other: &BTreeMap<&PoolId, u16>, pool: &PoolId| {
+        u32::from(own.get(pool).copied().unwrap_or(0))
+            * other.values().copied().map(u32::from).sum::<u32>().max(1)
+    };
+    old.keys().chain(new.keys()).all(|pool| scaled(old, new, pool) == scaled(new, old, pool))
 }
 
 fn position(name: &SteeredName, group: &PoolGroup<'_>, pool: &PoolId) -> Option<usize> {
@@ -115,14 +137,63 @@ impl State {
         }
     }
 
-    /// Drops the shifts that do not survive the change from the configuration `old` to the current one.
-    pub(crate) fn reconcile_shifts(&mut self, old: &Config) {
-        let (shifts, config) = (Arc::clone(&self.shifts), Arc::clone(&self.config));
-        for name in shifts.keys() {
-            let (old, new) = (old.names.get(name), config.names.get(name).map(AsRef::as_ref));
-            let survives = |shift: &Shift| old.is_some_and(|old| shift.survives(old, new));
+    /// Returns the millionths that a pool gets of the group that its shift applies to.
+    pub(crate) fn millionths_of(&self, name: &DnsName, pool: &PoolId) -> u32 {
+        let share = |name: &Arc<SteeredName>| {
+            let group = shifted_groups(name, pool).into_iter().next()?;
+            self.pool_millionths(name, &group).get(position(name, &group, pool)?).copied()
+        };
+        self.config.names.get(name).and_then(share).unwrap_or(0)
+    }
+
+    /// Drops the shifts whose pools have other declared shares than in `before`. A rollback keeps these shifts too,
+    /// because nobody attends it.
+    pub(crate) fn reconcile_shifts(&mut self, before: &Self, is_rollback: bool) {
+        let (config, keeps_shares) = (Arc::clone(&self.config), self.has(Feature::KeptSettings));
+        for name in before.shifts.keys() {
+            let both = before.config.names.get(name).zip(config.names.get(name));
+            let survives = |shift: &Shift| {
+                both.is_some_and(|(old, new)| {
+                    let [old, new] = [old, new].map(|name| weights_beside(name, &shift.pool));
+                    old == new
+                        || (keeps_shares
+                            && !new.is_empty()
+                            && (is_rollback || has_same_shares(&old, &new)))
+                })
+            };
             self.edit_shifts(name, |shifts| shifts.retain(survives));
+            if let Some((_, new)) = both.filter(|_| keeps_shares && !is_rollback) {
+                self.pin_standbys(before, new);
+            }
         }
+    }
+
+    /// Keeps a new standby from taking clients that a shift has pushed to the other standbys. Each of those gets a shift
+    /// of the same revision, which ends with the original.
+    fn pin_standbys(&mut self, before: &Self, name: &SteeredName) {
+        let mut pins = Vec::new();
+        for entry in name
+            .pools
+            .iter()
+            .filter(|it| it.weight == 0 && self.shift_of(&name.name, &it.pool).is_none())
+        {
+            let [was, is] =
+                [before, self].map(|state| state.millionths_of(&name.name, &entry.pool));
+            let beside = weights_beside(name, &entry.pool);
+            let cause = self
+                .shifts_of(&name.name)
+                .iter()
+                .rfind(|it| is < was && beside.contains_key(&it.pool));
+            pins.extend(cause.map(|it| Shift {
+                pool: entry.pool.clone(),
+                per_mille: was.div_ceil(1_000) as u16,
+                ..it.clone()
+            }));
+        }
+        self.edit_shifts(&name.name, |shifts| {
+            shifts.splice(..0, pins);
+            shifts.sort_by_key(|shift| shift.changed);
+        });
     }
 
     /// Describes the shifts of one pool for the audit trail.

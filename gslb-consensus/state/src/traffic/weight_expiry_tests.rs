@@ -25,7 +25,16 @@ fn bench() -> Bench {
 fn timed(pool: Option<&str>, weight: Option<u16>, for_ms: u64) -> Command {
     let (region, pool) = ("fra".parse().unwrap(), pool.map(|id| id.parse().unwrap()));
     let limit = Some(TimeLimit { for_ms, then: AfterExpiry::Previous });
-    Command::SetWeight(SetWeight { region, pool, weight, reason: String::new(), dial: true, limit })
+    Command::SetWeight(SetWeight {
+        region,
+        pool,
+        weight,
+        reason: String::new(),
+        dial: true,
+        limit,
+        app: None,
+        earlier: Vec::new(),
+    })
 }
 
 fn weigh_for(weight: u16, for_ms: u64) -> Command {

@@ -6,6 +6,7 @@
 
 use super::WeightExpiry;
 use crate::formats::optional;
+use crate::settings::Origin;
 use crate::{Revision, State};
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{Config, Pool, PoolId, RegionId};
@@ -29,6 +30,8 @@ pub struct RuntimeWeight {
     /// The end of a temporary weight.
     #[serde(with = "optional")]
     pub expiry: Option<Box<WeightExpiry>>,
+    #[serde(with = "optional")]
+    pub origin: Origin,
 }
 
 impl RuntimeWeight {
@@ -245,6 +248,8 @@ mod tests {
             reason: String::new(),
             dial,
             limit: None,
+            app: None,
+            earlier: Vec::new(),
         })
     }
 

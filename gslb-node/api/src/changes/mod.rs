@@ -49,6 +49,7 @@ pub use zones::secondary::{RemoveSecondaryRequest, SecondaryRequest};
 pub use zones::tsig_key::{KeyRequest, RemoveKeyRequest};
 
 use super::{ErrorBody, ErrorCode, ParentLine};
+use gslb_model::PoolId;
 use gslb_model::document::units::parse_ms;
 use gslb_model::{AppId, DnsName, SigningAlgorithm};
 use gslb_state::dnssec::Zsk;
@@ -392,6 +393,14 @@ fn parse_expect(expect: Option<&String>) -> Result<Option<LastChange>> {
     let bad =
         |expected| RequestError::bad_request(format!("`expect` is {text:?}: {expected}, or none"));
     text.parse::<Revision>().map(|at| Some(LastChange::At(at))).map_err(bad)
+}
+
+/// Returns `app`, unless the request also names a pool.
+fn app_without_pool(app: Option<AppId>, pool: Option<&PoolId>) -> Result<Option<AppId>> {
+    match app.is_some() && pool.is_some() {
+        true => Err(RequestError::bad_request("set either `app` or `pool`")),
+        false => Ok(app),
+    }
 }
 
 fn zone_name(text: &str) -> Result<DnsName> {

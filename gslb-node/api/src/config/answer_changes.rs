@@ -55,6 +55,9 @@ pub struct AnswerChange {
     /// The name, address or TTL that explains the effect, such as the missing target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
+    /// The prefix in `sources`, if the change affects only resolvers within it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sources: Option<String>,
     /// Whether the name itself is removed. `confirmed` covers such a loss.
     pub is_removal: bool,
     /// The queries per second for these types of the name, averaged over the last ten minutes.
@@ -142,6 +145,9 @@ impl fmt::Display for AnswerChange {
             _ if types.is_empty() => write!(f, "{name} {singular}{rest}")?,
             _ if self.types.len() == 1 => write!(f, "{types} of {name} {singular}{rest}")?,
             _ => write!(f, "{types} of {name} {plural}{rest}")?,
+        }
+        if let Some(prefix) = &self.sources {
+            write!(f, " for resolvers in {prefix}")?;
         }
         if self.queries > 0.0 {
             write!(f, " ({} queries/s)", format_rate(self.queries))?;

@@ -47,6 +47,9 @@ pub struct PlanReply {
     /// The reason why the change would be refused, such as a region's capacity or the quorum. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
+    /// The rights that the caller lacks for the change, if any. `notes` has this text too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forbidden: Option<String>,
     /// All findings for which the change would be refused now, including a change freeze.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SafetyFinding>,
@@ -81,6 +84,9 @@ pub struct Forecast {
     pub regions: BTreeMap<RegionId, RegionLoad>,
     /// The queries per second that would move to another region, by client country. `--` is an unknown country.
     pub moved: BTreeMap<String, f64>,
+    /// The share of each pool, for the 20 busiest names whose clients would move between pools.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolForecast>,
 }
 
 /// The load of a region before and after a change, in queries per second.
@@ -89,5 +95,18 @@ pub struct RegionLoad {
     /// The current queries per second.
     pub now: f64,
     /// The queries per second after the change.
+    pub after: f64,
+}
+
+/// The share of one pool in the queries for a name, before and after a change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PoolForecast {
+    /// The steered name.
+    pub name: String,
+    /// The ID of the pool.
+    pub pool: String,
+    /// The current share, from 0 to 1.
+    pub now: f64,
+    /// The share after the change, from 0 to 1.
     pub after: f64,
 }

@@ -1,6 +1,7 @@
 //! The status and reports of drills.
 
 use crate::{ReadLabel, StayingNames, revision};
+use gslb_model::AppId;
 use gslb_state::Revision;
 use gslb_state::drill::End;
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,9 @@ pub struct DrillReport {
     pub site: Option<String>,
     /// The pool that the drill is limited to; null if it applies to all pools.
     pub pool: Option<String>,
+    /// The app that the drill is limited to, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The user who started the drill.
     pub owner: String,
     /// The reason given for the drill.

@@ -1,6 +1,7 @@
 //! Weekly drill schedules.
 
 use crate::{ReadLabel, revision};
+use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +35,9 @@ pub struct ScheduleLine {
     pub region: String,
     /// The pool that the drill is limited to; null if it applies to all pools.
     pub pool: Option<String>,
+    /// The app that the drill is limited to, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The duration of the drill including both ramps, in ms.
     pub for_ms: u64,
     /// The duration of each ramp, in ms.

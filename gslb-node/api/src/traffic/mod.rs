@@ -15,6 +15,7 @@ mod load;
 mod names;
 mod queries;
 mod region_loss;
+mod settings;
 mod stuck_names;
 mod weights;
 
@@ -29,5 +30,6 @@ pub use load::*;
 pub use names::*;
 pub use queries::*;
 pub use region_loss::*;
+pub use settings::*;
 pub use stuck_names::*;
 pub use weights::*;

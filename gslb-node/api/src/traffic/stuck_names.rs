@@ -79,6 +79,11 @@ impl StayingNames {
         sentences.collect()
     }
 
+    /// Returns the sentences of [`Self::describe`] about clients that get no answer.
+    pub fn warnings(all: &[Self]) -> Vec<String> {
+        Self::describe(&Vec::from_iter(all.iter().filter(|it| !it.are_answered()).cloned()))
+    }
+
     fn describe_pool(&self) -> String {
         // Show names without the trailing dot, as users type them.
         let names = self.names.iter().map(|name| name.strip_suffix('.').unwrap_or(name).to_owned());

@@ -99,7 +99,12 @@ fn tally(state: &State) -> Tally {
             sample.add(
                 1,
                 10,
-                &[SampledQuery { name: Steered::key_of(name.wire()), client, qtype: 1 }],
+                &[SampledQuery {
+                    name: Steered::key_of(name.wire()),
+                    client,
+                    qtype: 1,
+                    source: ClientPrefix::from_address([192, 0, 2, 53].into()),
+                }],
             );
         }
     }

@@ -21,6 +21,7 @@ pub struct SampleRing {
 struct SampleSlot {
     name: AtomicU64,
     client: AtomicU64,
+    source: AtomicU64,
     qtype: AtomicU32,
 }
 
@@ -50,6 +51,7 @@ impl SampleRing {
                 into.push(SampledQuery {
                     name: slot.name.load(Ordering::Relaxed),
                     client: ClientPrefix(slot.client.load(Ordering::Relaxed)),
+                    source: ClientPrefix(slot.source.load(Ordering::Relaxed)),
                     // The cast is lossless, because the value was stored from a `u16`.
                     qtype: slot.qtype.load(Ordering::Relaxed) as u16,
                 });
@@ -68,6 +70,7 @@ impl SampleRing {
         if let Some(slot) = self.slot(at) {
             slot.name.store(sampled.name, Ordering::Relaxed);
             slot.client.store(sampled.client.0, Ordering::Relaxed);
+            slot.source.store(sampled.source.0, Ordering::Relaxed);
             slot.qtype.store(sampled.qtype.into(), Ordering::Relaxed);
             self.written.store(at.wrapping_add(1), Ordering::Release);
         }

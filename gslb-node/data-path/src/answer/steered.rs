@@ -49,7 +49,12 @@ pub(super) fn steer<'a>(
     };
     let region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
     worker.counters.count_region(region);
-    worker.maybe_sample(steered.key, subnet.map_or(meta.source, |(address, _)| address), qtype);
+    worker.maybe_sample(
+        steered.key,
+        subnet.map_or(meta.source, |(address, _)| address),
+        &meta.source,
+        qtype,
+    );
     let mut reply = match answer {
         Some(id) => Reply::body(steered.bodies.get(id), scope),
         None => match denial(steered, drawn.answers) {

@@ -2,8 +2,11 @@
 
 use super::answers::{ADDRESSES, Answers, Failure, Rrset};
 use super::data::{Data, Fractions};
+use super::sources;
 use super::targets::{is_missing, targets};
 use super::view::View;
+use crate::demand::SourceRange;
+use geo::Prefix;
 use gslb_api::{AnswerChange, AnswerEffect};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
@@ -34,6 +37,8 @@ pub(super) struct Finding {
     pub(super) is_removal: bool,
     /// The fractions of the records that are replaced, and the steered name whose regions they refer to.
     pub(super) replaced: Option<(Fractions, Option<DnsName>)>,
+    /// If only some resolvers are affected: their prefix in `sources`, and the affected parts of it.
+    pub(super) sources: Option<(Prefix, Vec<SourceRange>)>,
 }
 
 impl Finding {
@@ -84,6 +89,14 @@ impl<'v, 's> Judge<'v, 's> {
             None if pair.old.works() => self.by_type(&pair),
             None => Vec::new(),
         };
+        if !findings.iter().any(|it| it.effect.is_loss()) {
+            let is_reported = !findings.is_empty();
+            findings.extend(
+                sources::findings([self.old, self.new], name)
+                    .into_iter()
+                    .filter(|it| it.effect.is_loss() || !is_reported),
+            );
+        }
         let is_unlisted = pair.old.encloser != *name && pair.new.encloser != *name;
         let is_removed = |owner: &DnsName| !self.new.declares(owner) && self.old.declares(owner);
         for finding in &mut findings {

@@ -25,8 +25,10 @@ impl Comparison {
     ) -> LostAnswers {
         let mut all = Vec::new();
         for (name, findings) in &self.findings {
-            let losses =
-                findings.iter().filter(|one| one.effect.is_loss() && include(one.is_removal));
+            // A record has no sources, so the return of such an answer could not be detected.
+            let losses = findings.iter().filter(|one| {
+                one.effect.is_loss() && one.sources.is_none() && include(one.is_removal)
+            });
             let rated = losses.map(|finding| (finding.rate(name, rates), name, finding));
             all.extend(rated.filter(|(queries, ..)| *queries > 0.0));
         }

@@ -22,6 +22,7 @@ mod losses;
 mod name_servers;
 mod pointers;
 mod report;
+mod sources;
 mod steered;
 mod targets;
 mod view;

@@ -140,7 +140,9 @@ impl Comparison {
 impl Finding {
     /// Returns the queries per second that the finding affects.
     pub(super) fn rate(&self, name: &DnsName, rates: &QueryRates) -> f64 {
-        let all = rates.name_rate(name);
+        let of_sources =
+            self.sources.as_ref().and_then(|(_, ranges)| rates.source_rate(name, ranges));
+        let all = of_sources.unwrap_or_else(|| rates.name_rate(name));
         if self.types.is_empty() || self.affects_all_queries {
             return self.dependents.iter().fold(all, |sum, other| sum + rates.name_rate(other));
         }
@@ -182,6 +184,7 @@ impl Finding {
             types: types.map(|record_type| type_mnemonic(*record_type)).collect(),
             effect: if is_whole { AnswerEffect::Replaced } else { self.effect.clone() },
             detail: self.detail.clone(),
+            sources: self.sources.as_ref().map(|(prefix, _)| prefix.to_string()),
             is_removal: self.is_removal,
             queries,
             share: share.filter(|_| !is_whole),

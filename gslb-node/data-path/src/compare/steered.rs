@@ -2,6 +2,7 @@
 
 use super::data::{Data, Values};
 use super::fences::Fenced;
+use super::sources::BySource;
 use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group};
 use crate::outlook::{Outlook, SampleClient};
@@ -20,6 +21,7 @@ pub(super) struct SteeredAnswers {
     /// The A, AAAA and CNAME data. A type without endpoints has no entry.
     pub(super) by_type: BTreeMap<u16, Rc<Data>>,
     pub(super) hosts: Hosts,
+    pub(super) by_source: BySource,
 }
 
 /// The host names without addresses, among those that the nodes resolve for an answer.
@@ -82,8 +84,26 @@ impl SteeredAnswers {
                 Some(_) => answers.hosts.missing.insert(host.clone()),
             };
         }
-        let is_private = name.public_pools().next().is_none();
+        let (is_private, groups) = (name.public_pools().next().is_none(), name.groups());
         let kinds = [(rtype::A, Kind::V4), (rtype::AAAA, Kind::V6), (rtype::CNAME, Kind::Alias)];
+        for (at, outlook) in outlooks.iter().enumerate() {
+            let served = kinds
+                .into_iter()
+                .filter(|(_, kind)| !(is_resolved && *kind == Kind::Alias))
+                .map(|(record_type, kind)| {
+                    (
+                        record_type,
+                        Values::from_iter(
+                            outlook.sources().flat_map(|it| values(&it.view.pool, kind)),
+                        ),
+                    )
+                });
+            answers.by_source.groups.push(served.filter(|(_, all)| !all.is_empty()).collect());
+            let sources = groups.get(at).map_or(&[][..], |group| &group.sources);
+            let prefixes =
+                sources.iter().copied().map(Some).chain(sources.is_empty().then_some(None));
+            answers.by_source.prefixes.extend(prefixes.map(|prefix| (prefix, at)));
+        }
         for (record_type, kind) in kinds {
             let own =
                 Values::from_iter(outlook.sources().flat_map(|it| values(&it.view.pool, kind)));

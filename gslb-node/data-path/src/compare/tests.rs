@@ -388,3 +388,38 @@ fn fence_around_drained_region_is_a_loss() {
     assert!(!compare_answers(&old, &fenced(r#"["fra", "iad"]"#)).has_losses());
     assert!(!compare_answers(&new, &old).has_losses());
 }
+
+#[test]
+fn only_the_sources_that_send_queries_can_lose_an_answer_in_use() {
+    let with = |sources: &str, others: &str| {
+        let sources = Vec::from_iter(sources.split(' '));
+        state(&format!(
+            "{}\n[[names]]\nname = \"wiki.s\"\npools = [{{ pool = \"web\", sources = {sources:?} }}{others}]\n",
+            traffic_file()
+        ))
+    };
+    let (old, mut sample) = (with("10.1.0.0/16 10.2.0.0/16 fd00::/8", ""), Sample::default());
+    // The client subnet is outside, and does not count.
+    let mut query = sampled_a_query(Steered::key_of(name("wiki.s").wire()), "198.51.100.1");
+    query.source = sampled_a_query(0, "10.1.7.53").client;
+    sample.add(1, 1, &[query]);
+    let tally = Tally::by_subnet_rule(&sample, &geo::PlaceTable::empty(), &old);
+    let rates = Tally::decode(&tally.encode()).unwrap().query_rates();
+    for (sources, others, is_lost) in [
+        ("10.11.0.0/16 10.2.0.0/16", "", true),
+        ("10.1.0.0/24", "", true),
+        ("10.1.7.0/24", "", false),
+        ("10.0.0.0/8", "", false),
+        ("10.1.7.0/25 10.1.7.128/25", "", false),
+        ("10.11.0.0/16", ", { pool = \"web\" }", false),
+    ] {
+        let losses =
+            compare_answers(&old, &with(sources, others)).with_rates(&rates).losses_in_use();
+        let expected = if is_lost {
+            "A, AAAA of wiki.s become empty for resolvers in 10.1.0.0/16"
+        } else {
+            ""
+        };
+        assert_eq!(lines(&losses), expected, "{sources}");
+    }
+}

@@ -108,7 +108,16 @@ fn unknown_location_or_no_policy_uses_weights() {
     assert_eq!(fixture.shares("x.any.g.example", "10.1.2.3"), even);
     let region = "fra".parse().unwrap();
     let (weight, reason) = (Some(0), String::new());
-    let weight = SetWeight { region, pool: None, weight, reason, dial: false, limit: None };
+    let weight = SetWeight {
+        region,
+        pool: None,
+        weight,
+        reason,
+        dial: false,
+        limit: None,
+        app: None,
+        earlier: Vec::new(),
+    };
     fixture.state = fixture.state.dry_run(Command::SetWeight(weight)).unwrap();
     assert_eq!(fixture.shares("x.any.g.example", "10.1.2.3"), only("iad"));
     assert_eq!(fixture.shares("near.g.example", "10.1.2.3"), only("iad"));

@@ -275,6 +275,8 @@ mod tests {
             reason: "t".into(),
             dial: false,
             limit: None,
+            app: None,
+            earlier: Vec::new(),
         };
         let active = state(&two_regions()).dry_run(Command::SetWeight(set)).unwrap();
         let latest =

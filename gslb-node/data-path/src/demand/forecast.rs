@@ -4,8 +4,11 @@ use super::projector::Projector;
 use super::shift::{Shift, country_code};
 use super::tally::Tally;
 use gslb_api::Forecast;
+use gslb_api::{PoolForecast, RegionLoad};
 use gslb_state::State;
 use std::collections::BTreeMap;
+
+const NAMES_WITH_POOLS_MAX: usize = 20;
 
 /// Forecasts how the measured demand moves when the state changes from `now` to `after`.
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
@@ -27,7 +30,47 @@ pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
         queries: shift.queries,
         regions: shift.regions,
         moved,
+        pools: pools(tally, before, later),
     }
+}
+
+/// Returns the shares of the pools of the busiest names whose clients move between pools.
+fn pools(tally: &Tally, mut before: Projector<'_>, mut later: Projector<'_>) -> Vec<PoolForecast> {
+    let mut names = BTreeMap::<_, (f64, BTreeMap<_, RegionLoad>)>::new();
+    for (key, client, rate) in tally.lines() {
+        let (Some(name), Some(old), Some(new)) =
+            (before.name(key), before.pools(key), later.pools(key))
+        else {
+            continue;
+        };
+        if old.len() > 1 || old != new {
+            let (queries, loads) = names.entry(name).or_default();
+            *queries += rate;
+            before
+                .pool_shares(key, client)
+                .into_iter()
+                .for_each(|(pool, share)| loads.entry(pool).or_default().now += share * rate);
+            later
+                .pool_shares(key, client)
+                .into_iter()
+                .for_each(|(pool, share)| loads.entry(pool).or_default().after += share * rate);
+        }
+    }
+    names.retain(|_, (queries, loads)| {
+        loads.values().any(|it| (it.after - it.now).abs() > *queries / 2_000.0)
+    });
+    let mut names = Vec::from_iter(names);
+    names.sort_unstable_by(|a, b| b.1.0.total_cmp(&a.1.0));
+    let lines =
+        names.into_iter().take(NAMES_WITH_POOLS_MAX).flat_map(|(name, (queries, loads))| {
+            loads.into_iter().map(move |(pool, load)| PoolForecast {
+                name: name.to_string(),
+                pool: pool.to_string(),
+                now: load.now / queries,
+                after: load.after / queries,
+            })
+        });
+    lines.collect()
 }
 
 #[cfg(test)]
@@ -158,6 +201,8 @@ mod tests {
             reason: String::new(),
             dial: false,
             limit: None,
+            app: None,
+            earlier: Vec::new(),
         };
         let after = state.dry_run(Command::SetWeight(weight)).unwrap();
         for name in ["near.g.example", "*.any.g.example"] {

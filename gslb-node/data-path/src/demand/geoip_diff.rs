@@ -45,6 +45,7 @@ pub fn geoip_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
         seen: sample.represented_queries(),
         queries: shift.queries,
         regions: shift.regions,
+        pools: Vec::new(),
         moved,
     };
     let moves = moves.into_iter().map(|((from, to), queries)| RegionMove { from, to, queries });

@@ -54,6 +54,7 @@ pub use query_rates::QueryRates;
 pub use question_counts::{QuestionCounts, SERVFAIL_WINDOW_S};
 pub use sample::{SAMPLE_MAX, Sample, WINDOW_S};
 pub use sampled_query::{ClientPrefix, SampledQuery, SampledQuestion};
+pub(crate) use sampled_query::{SourceRange, source_range};
 pub use shift::{Shift, Shifts};
 pub use spread::{KeptShares, capacities, overloaded, spread};
 pub use tally::Tally;

@@ -1,11 +1,55 @@
-//! Finds the `subnet` rule that matches a sampled query, so that a tally needs no client addresses.
+//! Finds the `subnet` rule or the `sources` that match a sampled query, so that a tally needs no client addresses.
 
 use super::sampled_query::SampledQuery;
+use super::{ClientPrefix, Sample};
 use crate::compile::Steered;
 use geo::Prefix;
 use gslb_model::{Filter, Policy, PolicyId};
 use gslb_state::{Feature, State};
+use std::collections::BTreeMap;
 use std::collections::{BTreeSet, HashMap};
+
+/// Maximum number of source networks in the tally of one node.
+const SOURCE_RATES_MAX: usize = 2_048;
+
+/// The key of a name, a source network, and queries per second. `None` stands for all sources that are not listed.
+pub(super) type SourceRate = (u64, Option<ClientPrefix>, f32);
+
+/// Sums the queries for the names with `sources`. A name that exceeds the limit is omitted as a whole.
+pub(super) fn source_rates(sample: &Sample, state: &State) -> Vec<SourceRate> {
+    let mut names = HashMap::new();
+    for name in state
+        .config
+        .names
+        .values()
+        .filter(|name| name.pools.iter().any(|it| !it.sources.is_empty()))
+    {
+        let key = Steered::key_of(name.name.wire());
+        for (at, group) in name.groups().into_iter().enumerate() {
+            names.insert(Steered::key_of_group(key, at), (key, group.sources));
+        }
+    }
+    let mut sums = BTreeMap::<u64, BTreeMap<Option<ClientPrefix>, f64>>::new();
+    for (sampled, rate) in sample.rates().take_while(|_| !names.is_empty()) {
+        let Some((name, sources)) = names.get(&sampled.name) else { continue };
+        let is_listed = |it: &Prefix| {
+            it.contains(sampled.source.address())
+                || ClientPrefix::from_address(it.address()) == sampled.source
+        };
+        *sums
+            .entry(*name)
+            .or_default()
+            .entry(sources.iter().any(is_listed).then_some(sampled.source))
+            .or_default() += rate;
+    }
+    let mut all = Vec::new();
+    for (name, rates) in sums {
+        if all.len() + rates.len() <= SOURCE_RATES_MAX {
+            all.extend(rates.into_iter().map(|(source, rate)| (name, source, rate as f32)));
+        }
+    }
+    all
+}
 
 /// The prefixes of the `subnet` rules of each steered name.
 #[derive(Default)]

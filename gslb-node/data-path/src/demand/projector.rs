@@ -3,6 +3,7 @@
 use crate::compile::{Group, Steered, names_with_groups};
 use crate::outlook::{Outlook, Shares};
 use crate::steer::Ranks;
+use gslb_model::PoolId;
 use gslb_model::{Client, DnsName, SteeredName};
 use gslb_state::State;
 use std::collections::HashMap;
@@ -41,6 +42,22 @@ impl<'s> Projector<'s> {
     pub(super) fn ranks(&mut self, name: u64, client: Client<'_>) -> Option<(Group<'s>, Ranks)> {
         let (group, outlook) = self.outlook(name)?;
         Some((group, outlook.ranks(client)))
+    }
+
+    /// Returns the pools of a name, or `None` if the name is not steered.
+    pub(super) fn pools(&self, name: u64) -> Option<Vec<&'s PoolId>> {
+        Some(self.names.get(&name)?.1.pools_in(&self.state.config))
+    }
+
+    /// Returns the pool of each endpoint in the answers to a client, with the endpoint's share.
+    pub(super) fn pool_shares(&mut self, name: u64, client: Client<'_>) -> Vec<(PoolId, f64)> {
+        let answer =
+            self.outlook(name).and_then(|(_, it)| it.answers(&it.ranks(client)).into_iter().next());
+        answer
+            .iter()
+            .flat_map(|it| it.endpoints_in_pools())
+            .map(|(pool, _, share)| (pool.id.clone(), share))
+            .collect()
     }
 
     fn outlook(&mut self, name: u64) -> Option<(Group<'s>, &Outlook)> {

@@ -1,5 +1,7 @@
 //! The recent query rates of the whole cluster, by name and query type.
 
+use super::SourceRange;
+use super::networks::SourceRate;
 use crate::compile::Steered;
 use crate::wire::code::rcode;
 use gslb_model::DnsName;
@@ -29,7 +31,10 @@ pub(super) struct QuestionRate {
 /// encloser. A query for an alias counts for the alias. If the alias resolves to a steered name, the query also counts
 /// for that name.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct QueryRates(HashMap<u64, Vec<QuestionRate>>);
+pub struct QueryRates {
+    questions: HashMap<u64, Vec<QuestionRate>>,
+    sources: HashMap<u64, Vec<SourceRate>>,
+}
 
 impl QueryRates {
     /// Returns the queries per second for one name and type. Queries of unknown type count for every type.
@@ -61,8 +66,25 @@ impl QueryRates {
         total(self.of(name).filter(has_failed))
     }
 
+    /// Returns the queries per second for a name from the listed sources within `ranges`. Returns `None` if no node has
+    /// sampled the sources of the name.
+    pub(crate) fn source_rate(&self, name: &DnsName, ranges: &[SourceRange]) -> Option<f64> {
+        let overlaps = |own: SourceRange| {
+            ranges.iter().any(|it| it.start() <= own.end() && own.start() <= it.end())
+        };
+        let all = self.sources.get(&Steered::key_of(name.wire()))?.iter();
+        Some(
+            all.filter(|(_, source, _)| source.is_some_and(|it| overlaps(it.range())))
+                .fold(0.0, |sum, (.., rate)| sum + f64::from(*rate)),
+        )
+    }
+
+    pub(super) fn add_source(&mut self, rate: SourceRate) {
+        self.sources.entry(rate.0).or_default().push(rate);
+    }
+
     pub(super) fn add(&mut self, rate: QuestionRate) {
-        let rates = self.0.entry(rate.name).or_default();
+        let rates = self.questions.entry(rate.name).or_default();
         match rates.iter_mut().find(|known| (known.qtype, known.rcode) == (rate.qtype, rate.rcode))
         {
             Some(known) => known.queries += rate.queries,
@@ -71,7 +93,7 @@ impl QueryRates {
     }
 
     fn of(&self, name: &DnsName) -> impl Iterator<Item = &QuestionRate> {
-        self.0.get(&Steered::key_of(name.wire())).into_iter().flatten()
+        self.questions.get(&Steered::key_of(name.wire())).into_iter().flatten()
     }
 }
 

@@ -198,7 +198,17 @@ mod tests {
                 sample.add(
                     now_s,
                     queries,
-                    &vec![SampledQuery { name: 1, client, qtype: 1 }; queries.min(10) as usize],
+                    &vec![
+                        SampledQuery {
+                            name: 1,
+                            client,
+                            qtype: 1,
+                            source: crate::demand::ClientPrefix::from_address(
+                                [192, 0, 2, 53].into()
+                            )
+                        };
+                        queries.min(10) as usize
+                    ],
                 );
                 sample.note_short_ttls(&HashMap::from_iter(
                     (shortened > 0.0).then_some((1, shortened)),

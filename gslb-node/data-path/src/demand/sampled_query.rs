@@ -1,7 +1,9 @@
 //! The samples that workers take: a steered query with its client, and any question with its response code.
 
 use gslb_model::DnsName;
+use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::RangeInclusive;
 
 /// Number of leading bits of a client address that are kept.
 const V4_BITS: u8 = 24;
@@ -10,7 +12,7 @@ const V6_BITS: u8 = 56;
 const V6_MARK: u64 = 1 << 63;
 
 /// The /24 or /56 prefix of a client, packed into a `u64`. Longer prefixes are never stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClientPrefix(pub(crate) u64);
 
 impl ClientPrefix {
@@ -26,6 +28,10 @@ impl ClientPrefix {
         if self.0 & V6_MARK == 0 { V4_BITS } else { V6_BITS }
     }
 
+    pub(super) fn range(self) -> SourceRange {
+        source_range(self.address(), self.length())
+    }
+
     pub fn address(self) -> IpAddr {
         if self.0 & V6_MARK == 0 {
             // An IPv4 prefix has only 24 bits, so the cast is lossless.
@@ -37,6 +43,17 @@ impl ClientPrefix {
     }
 }
 
+/// Consecutive addresses as numbers. IPv4 addresses are mapped into IPv6 (RFC 4291 2.5.5.2).
+pub(crate) type SourceRange = RangeInclusive<u128>;
+
+pub(crate) fn source_range(network: IpAddr, length: u8) -> SourceRange {
+    let (first, length) = match network {
+        IpAddr::V4(v4) => (v4.to_ipv6_mapped().to_bits(), length + 96),
+        IpAddr::V6(v6) => (v6.to_bits(), length),
+    };
+    first..=first | u128::MAX.checked_shr(length.into()).unwrap_or(0)
+}
+
 /// One query for a steered name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampledQuery {
@@ -45,6 +62,8 @@ pub struct SampledQuery {
     pub name: u64,
     /// The client's prefix, from the ECS option or else from the source address.
     pub client: ClientPrefix,
+    /// The prefix of the source address.
+    pub source: ClientPrefix,
     pub qtype: u16,
 }
 

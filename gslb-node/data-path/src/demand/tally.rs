@@ -1,6 +1,8 @@
-//! Demand by name, client location, query type and response code. It has no client addresses, so it can be sent to other nodes.
+//! Demand by name, client location, query type and response code. Other nodes receive it, so its only addresses
+//! are the networks of the resolvers that `sources` lists.
 
 use super::networks::RuleNetworks;
+use super::networks::{SourceRate, source_rates};
 use super::query_rates::{QueryRates, QuestionRate, UNKNOWN_TYPE};
 use super::question_counts::QuestionCounts;
 use super::sample::Sample;
@@ -25,6 +27,9 @@ pub struct Tally {
     /// can decode the other fields and ignore it.
     #[serde(skip)]
     questions: Vec<QuestionRate>,
+    /// The rates of the names with `sources`. This list is also encoded separately.
+    #[serde(skip)]
+    sources: Vec<SourceRate>,
 }
 
 /// Maximum number of names that are not steered in the list for older versions.
@@ -53,6 +58,7 @@ impl Tally {
     /// Sums a sample by name, location and matching `subnet` rule of `state`.
     pub fn by_subnet_rule(sample: &Sample, geoip: &PlaceTable, state: &State) -> Self {
         type Key<'p> = (u64, &'p Place, Option<Prefix>);
+        let sources = source_rates(sample, state);
         let (sample, mut networks) = (sample.load(), RuleNetworks::new(state));
         let mut sums: HashMap<Key<'_>, f64> = HashMap::new();
         for (sampled, rate) in sample.rates() {
@@ -71,6 +77,7 @@ impl Tally {
             seen: sample.represented_queries(),
             lines: sums.into_iter().map(line).collect(),
             questions: Vec::new(),
+            sources,
         }
         .with_untyped(&[])
     }
@@ -118,7 +125,8 @@ impl Tally {
     /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
         let networks: Vec<Option<Prefix>> = self.lines.iter().map(|line| line.network).collect();
-        postcard::to_stdvec(&(self, self.statics(), &self.questions, networks)).unwrap_or_default()
+        postcard::to_stdvec(&(self, self.statics(), &self.questions, networks, &self.sources))
+            .unwrap_or_default()
     }
 
     /// Decodes the output of [`Self::encode`], from this version or an older one.
@@ -128,7 +136,9 @@ impl Tally {
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (questions, rest): (Vec<QuestionRate>, _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let networks: Vec<Option<Prefix>> = postcard::from_bytes(rest).unwrap_or_default();
+        let (networks, rest): (Vec<Option<Prefix>>, _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        tally.sources = postcard::from_bytes(rest).unwrap_or_default();
         tally.lines.iter_mut().zip(networks).for_each(|(line, network)| line.network = network);
         Some(Self { questions, ..tally }.with_untyped(&statics))
     }
@@ -163,6 +173,7 @@ impl Tally {
         self.covers_s = self.covers_s.max(other.covers_s);
         self.samples += other.samples;
         self.seen += other.seen;
+        self.sources.extend(other.sources);
 
         // Drop invalid rates from the other node, so that sums stay finite.
         let is_rate = |line: &Line| line.queries.is_finite() && line.queries >= 0.0;
@@ -180,6 +191,7 @@ impl Tally {
     pub fn query_rates(&self) -> QueryRates {
         let mut rates = QueryRates::default();
         self.questions.iter().for_each(|rate| rates.add(*rate));
+        self.sources.iter().for_each(|rate| rates.add_source(*rate));
         rates
     }
 

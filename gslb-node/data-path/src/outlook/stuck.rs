@@ -78,7 +78,9 @@ fn stuck_regions<'o>(
             let is_planned = allowed.values().all(|status| !status.servable);
             let all =
                 pools.iter().flat_map(|pool| pool.endpoints.iter().map(move |it| (*pool, it)));
-            causes.extend(all.filter(|(_, it)| is_planned && allowed.contains_key(&it.region)));
+            causes.extend(all.filter(|(_, it)| {
+                (is_planned || state.health.is_up(&it.id)) && allowed.contains_key(&it.region)
+            }));
         }
         for region in causes.into_iter().filter_map(|(pool, it)| taken_out(state, pool, it)) {
             if *found.entry(region).or_insert(get) != get {

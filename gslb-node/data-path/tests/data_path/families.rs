@@ -99,6 +99,8 @@ fn aaaa_follows_the_share_that_leaves_the_tier() {
         reason,
         dial: true,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     }));
     zone.expect(AAAA, CLIENT, &[("NODATA", 70), ("2001:db8::2", 30)]);
 }

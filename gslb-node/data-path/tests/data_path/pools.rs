@@ -109,6 +109,8 @@ fn shifts_and_runtime_weights_change_the_shares() {
         reason,
         dial: true,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     }));
     zone.expect(A, OTHER, &[(BLUE, 44), (SPARE, 56)]);
 }

@@ -73,6 +73,8 @@ pub(crate) fn published(regions: u8) -> Published {
         reason: String::new(),
         dial: true,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     };
     let mut state = State { config, ..State::default() }.dry_run(Command::SetWeight(dial)).unwrap();
     Arc::make_mut(&mut state.drills)

@@ -2,19 +2,22 @@
 //! command line.
 
 use crate::traffic::shift::per_mille;
+use gslb_api::{AcceptRequest, PauseProbesRequest};
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
     ResumeRequest, ShiftRequest, WeightRequest,
 };
-use gslb_model::{AppId, RegionId};
+use gslb_model::RegionId;
 use serde::Deserialize;
+use std::fmt::Display;
+use std::str::FromStr;
 
 /// The fields of the change form, as the browser submits them.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct ChangeForm {
     #[serde(default)]
     pub(crate) region: String,
-    /// Limits an override to the region's endpoints in this app.
+    /// Limits the change to the region's endpoints in this app.
     #[serde(default)]
     pub(crate) app: String,
     /// The endpoint that an override applies to, instead of the region.
@@ -25,6 +28,7 @@ pub(crate) struct ChangeForm {
     #[serde(default)]
     pub(crate) weight: String,
     /// The steered name and the pool of a shift. `weight` is then the share in percent, or empty to clear the shift.
+    /// For other actions, `pool` limits the change.
     #[serde(default)]
     pub(crate) name: String,
     #[serde(default)]
@@ -50,13 +54,16 @@ pub(crate) struct ChangeForm {
 const SHIFT: &str = "shift";
 
 /// The actions on a region, as pairs of URL parameter value and label.
-pub(crate) const ACTIONS: [(&str, &str); 7] = [
+pub(crate) const ACTIONS: [(&str, &str); 10] = [
     ("drain", "Drain"),
     ("weight", "Set weight"),
     ("down", "Force down"),
     ("up", "Force up"),
     ("clear", "Clear drain or force"),
+    ("unweight", "Clear weight"),
     ("resume", "Fail back"),
+    ("unfreeze", "Release the brake of a pool"),
+    ("unpause", "Resume probes"),
     ("drill", "Drill"),
 ];
 
@@ -70,19 +77,46 @@ pub(crate) const TIMES: [&str; 6] = ["30m", "1h", "2h", "4h", "24h", "72h"];
 impl ChangeForm {
     /// Returns whether the action can be an emergency change.
     pub(crate) fn allows_emergency(&self) -> bool {
-        !matches!(self.action.as_str(), "resume" | "drill" | SHIFT)
+        !matches!(self.action.as_str(), "resume" | "drill" | "unfreeze" | "unpause" | SHIFT)
     }
 
     pub(crate) fn is_shift(&self) -> bool {
         self.action == SHIFT
     }
 
-    /// Returns the target and the app. The browser also submits the hidden fields of other actions, which are ignored.
-    fn target(&self) -> (String, Option<String>) {
+    /// Returns the endpoint or else the region. The browser also submits the hidden fields of other actions.
+    fn target(&self) -> String {
         let is_override = matches!(self.action.as_str(), "drain" | "down" | "up" | "clear");
-        let [endpoint, app] =
-            [&self.endpoint, &self.app].map(|it| non_blank(it).filter(|_| is_override));
-        (endpoint.unwrap_or_else(|| self.region.clone()), app)
+        non_blank(&self.endpoint).filter(|_| is_override).unwrap_or_else(|| self.region.clone())
+    }
+
+    /// Returns the pool or else the app that limits the change, with the name of its option.
+    fn limit(&self) -> Option<(&'static str, String)> {
+        let pool = non_blank(&self.pool).filter(|_| self.action != "unpause");
+        let limit = pool.map(|id| ("pool", id)).or_else(|| Some(("app", non_blank(&self.app)?)));
+        limit.filter(|_| !self.is_shift())
+    }
+
+    fn limited_to<Id: FromStr<Err: Display>>(&self, kind: &str) -> Result<Option<Id>, String> {
+        let found = self.limit().filter(|(own, _)| *own == kind);
+        found
+            .map(|(_, id)| id.parse().map_err(|error| format!("{kind} {id:?}: {error}")))
+            .transpose()
+    }
+
+    fn override_request(&self, kind: OverrideWord) -> Result<ChangeRequest, String> {
+        Ok(ChangeRequest::Override(OverrideRequest {
+            target: self.target(),
+            pool: self.limited_to("pool")?,
+            app: self.limited_to("app")?,
+            kind,
+            reason: self.reason.trim().to_owned(),
+            lasts: non_blank(&self.lasts),
+            permanent: false,
+            expect: None,
+            override_safety: self.override_safety.is_some(),
+            emergency: self.is_emergency(),
+        }))
     }
 
     fn shift_request(&self) -> Result<ChangeRequest, String> {
@@ -111,34 +145,20 @@ impl ChangeForm {
         let (reason, override_safety) =
             (self.reason.trim().to_owned(), self.override_safety.is_some());
         let emergency = self.is_emergency();
-        let (target, app) = self.target();
-        let app = app
-            .map(|app| app.parse::<AppId>().map_err(|error| format!("app {app:?}: {error}")))
-            .transpose()?;
-        let override_request = |kind| {
-            ChangeRequest::Override(OverrideRequest {
-                target: target.clone(),
-                pool: None,
-                app: app.clone(),
-                kind,
-                reason: reason.clone(),
-                lasts: non_blank(&self.lasts),
-                permanent: false,
-                expect: None,
-                override_safety,
-                emergency,
-            })
-        };
+        let (target, pool, app) =
+            (self.target(), self.limited_to("pool")?, self.limited_to("app")?);
+        let weight = (self.action == "weight").then(|| self.parse_weight()).transpose()?;
         Ok(match self.action.as_str() {
-            "drain" => override_request(OverrideWord::Drain),
-            "down" => override_request(OverrideWord::ForceDown),
-            "up" => override_request(OverrideWord::ForceUp),
-            "weight" => ChangeRequest::Weight(WeightRequest {
+            "drain" => self.override_request(OverrideWord::Drain)?,
+            "down" => self.override_request(OverrideWord::ForceDown)?,
+            "up" => self.override_request(OverrideWord::ForceUp)?,
+            "weight" | "unweight" => ChangeRequest::Weight(WeightRequest {
                 region,
-                pool: None,
-                weight: Some(self.parse_weight()?),
+                pool,
+                app,
+                weight,
                 percent: None,
-                lasts: non_blank(&self.lasts).filter(|_| emergency),
+                lasts: non_blank(&self.lasts).filter(|_| emergency && weight.is_some()),
                 reason,
                 expect: None,
                 override_safety,
@@ -146,22 +166,27 @@ impl ChangeForm {
             }),
             "clear" => ChangeRequest::Clear(ClearRequest {
                 target,
+                pool,
                 app,
                 reason,
                 override_safety,
                 emergency,
-                ..ClearRequest::default()
+                expect: None,
             }),
-            "resume" => ChangeRequest::Resume(ResumeRequest {
-                region,
-                app: None,
-                pool: None,
+            "unfreeze" => ChangeRequest::Accept(AcceptRequest {
+                pool: pool.ok_or("a pool is missing")?,
                 reason,
-                override_safety,
             }),
+            "unpause" => {
+                ChangeRequest::PauseProbes(PauseProbesRequest { region, app, lasts: None, reason })
+            }
+            "resume" => {
+                ChangeRequest::Resume(ResumeRequest { region, app, pool, reason, override_safety })
+            }
             "drill" => ChangeRequest::Drill(DrillRequest {
                 region,
-                pool: None,
+                pool,
+                app,
                 lasts: self.lasts.clone(),
                 ramp: non_blank(&self.ramp),
                 abort_if: non_blank(&self.abort_if),
@@ -191,10 +216,8 @@ impl ChangeForm {
     pub(crate) fn title(&self) -> String {
         let action = ACTIONS.iter().find(|(word, _)| *word == self.action);
         let action = action.map_or("Change", |(_, title)| title);
-        let region = match self.target() {
-            (target, Some(app)) => format!("app {app} in {target}"),
-            (target, None) => target,
-        };
+        let region = self.limit().map(|(kind, id)| format!("{kind} {id} in ")).unwrap_or_default()
+            + &self.target();
         match self.action.as_str() {
             "weight" if self.is_emergency() => {
                 format!("Set the weight of {region} to {} for {}", self.weight, self.lasts)
@@ -205,6 +228,9 @@ impl ChangeForm {
                 None => format!("Clear the shift of {} in {}", self.pool, self.name),
             },
             "clear" => format!("Clear the override of {region}"),
+            "unweight" => format!("Clear the weight of {region}"),
+            "unfreeze" => format!("Release the brake of pool {}", self.pool),
+            "unpause" => format!("Resume the probes of {region}"),
             "resume" => format!("Fail back to {region}"),
             "drill" => format!("Start a drill on {region} for {}", self.lasts),
             _ => format!("{action} {region} for {}", self.lasts),
@@ -217,7 +243,7 @@ impl ChangeForm {
         let (all, moved) = (plan.forecast.queries, plan.forecast.moved.values().sum::<f64>());
         match () {
             () if is_refused => format!("{title}: this would be refused."),
-            () if self.is_shift() => format!("{title}."),
+            () if self.is_shift() || plan.settings.is_some() => format!("{title}."),
             () if all <= 0.0 => format!("{title}: no recent queries, so the effect is unknown."),
             () if plan.answers.is_some() => {
                 format!("{title}: clients stay in their regions, but some answers change.")
@@ -228,11 +254,10 @@ impl ChangeForm {
     }
 
     pub(crate) fn command(&self) -> String {
-        let (target, app) = self.target();
-        let (region, app) = (
-            quoted(&target),
-            app.map(|app| format!(" --app {}", quoted(&app))).unwrap_or_default(),
-        );
+        let (region, limit) =
+            (quoted(&self.target()), self.limit().filter(|_| self.action != "unfreeze"));
+        let limit =
+            limit.map(|(kind, id)| format!(" --{kind} {}", quoted(&id))).unwrap_or_default();
         let reason = match self.reason.trim() {
             "" => "\"...\"".to_owned(),
             reason => quoted(reason),
@@ -260,6 +285,9 @@ impl ChangeForm {
                 format!("shift {} {} {share}", quoted(&self.name), quoted(&self.pool))
             }
             "clear" => format!("clear {region}"),
+            "unweight" => format!("set-weight {region} --clear"),
+            "unfreeze" => format!("unfreeze {}", quoted(&self.pool)),
+            "unpause" => format!("pause-probes {region} --clear"),
             "resume" => format!("failback {region}"),
             "drill" => {
                 let ramp = non_blank(&self.ramp).map(|ramp| format!(" --ramp {}", quoted(&ramp)));
@@ -272,7 +300,7 @@ impl ChangeForm {
         };
         let safety = if self.override_safety.is_some() { " --override-safety" } else { "" };
         let emergency = if self.is_emergency() { " --emergency" } else { "" };
-        format!("gslbctl {arguments}{app} --reason {reason}{safety}{emergency} --wait")
+        format!("gslbctl {arguments}{limit} --reason {reason}{safety}{emergency} --wait")
     }
 }
 
@@ -332,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn only_overrides_are_limited_to_an_app_or_endpoint() {
+    fn changes_are_limited_to_an_app_and_only_overrides_to_an_endpoint() {
         let of_app = |action| ChangeForm { app: "shop".into(), ..form(action) };
         let ChangeRequest::Override(drain) = of_app("drain").request().unwrap() else { panic!() };
         assert_eq!((drain.target.as_str(), drain.app), ("fra", "shop".parse().ok()));
@@ -340,8 +368,14 @@ mod tests {
         assert!(of_app("clear").command().starts_with("gslbctl clear fra --app shop --reason"));
         let of_endpoint = |action| ChangeForm { endpoint: "web-1".into(), ..form(action) };
         assert!(of_endpoint("down").command().starts_with("gslbctl force web-1 down"));
-        for other in [of_app("weight"), of_endpoint("weight")] {
-            assert_eq!(other.command(), form("weight").command());
+        assert_eq!(of_endpoint("weight").command(), form("weight").command());
+        for action in ["weight", "unweight", "resume", "drill", "unpause"] {
+            assert!(of_app(action).command().contains(" --app shop "), "{action}");
+            assert!(
+                serde_json::to_string(&of_app(action).request().unwrap())
+                    .unwrap()
+                    .contains(r#""app":"shop""#)
+            );
         }
     }
 

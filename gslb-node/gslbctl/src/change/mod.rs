@@ -21,10 +21,12 @@ pub(crate) use plan::{print as print_plan, print_answers};
 pub(crate) use routes::route;
 pub(crate) use wait::{Wait, check_served, print as print_wait, retry_until};
 
+use crate::print::Tone;
 use crate::print::{Output, format_timestamps};
 use crate::unsupported::{explained, new_change, send_change};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::StayingNames;
 use gslb_api::{Applied, ChangeRequest, PlanReply, WaitReply};
 use serde::Serialize;
 
@@ -170,7 +172,20 @@ fn print_outcome(applied: &Applied, outcome: &str, o: Output) {
         o.line(&effect.summary);
     }
     o.line(outcome);
-    applied.notes.iter().for_each(|note| o.line(&format!("note: {note}")));
+    print_notes(&applied.notes, &applied.stays, o);
+}
+
+/// Prints notes. Those about clients that lose their answer are warnings.
+pub(crate) fn print_notes(notes: &[String], stays: &[StayingNames], o: Output) {
+    labelled(notes, stays).for_each(|(tone, line)| o.styled_line(tone, &line));
+}
+
+fn labelled(notes: &[String], stays: &[StayingNames]) -> impl Iterator<Item = (Tone, String)> {
+    let warnings = StayingNames::warnings(stays);
+    notes.iter().map(move |note| match warnings.contains(note) {
+        true => (Tone::Bad, format!("warning: {note}")),
+        false => (Tone::Plain, format!("note: {note}")),
+    })
 }
 
 #[cfg(test)]

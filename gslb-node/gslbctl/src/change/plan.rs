@@ -12,7 +12,7 @@ const COUNTRIES_MAX: usize = 6;
 pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Output) {
     let headline = format!("plan: {}; nothing was changed", format_timestamps(&reply.change));
     o.paragraph(Tone::Strong, &headline);
-    reply.notes.iter().for_each(|note| o.paragraph(Tone::Plain, &format!("note: {note}")));
+    super::labelled(&reply.notes, &reply.stays).for_each(|(tone, line)| o.paragraph(tone, &line));
     if let Some(Settings { now, after }) = &reply.settings {
         o.line(&format!("  now:   {}", format_timestamps(now)));
         o.line(&format!("  after: {}", format_timestamps(after)));
@@ -24,6 +24,9 @@ pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Outpu
     let forecast = &reply.forecast;
     if forecast.queries > 0.0 {
         o.table_below(&regions(forecast, &reply.capacities));
+        if !forecast.pools.is_empty() {
+            o.table_below(&pools(forecast));
+        }
         o.line("");
         o.paragraph(Tone::Plain, &movement(forecast, answers.or(reply.answers.as_ref())));
         let over = |(region, load): (&RegionId, &RegionLoad)| {
@@ -118,6 +121,15 @@ pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>)
     table
 }
 
+fn pools(forecast: &Forecast) -> Table {
+    let mut table = Table::new(&["NAME", "POOL", "NOW", "AFTER"]);
+    for line in &forecast.pools {
+        let [now, after] = [line.now, line.after].map(|share| format!("{:.1} %", 100.0 * share));
+        table.row(&[&line.name.trim_end_matches('.'), &line.pool, &now, &after]);
+    }
+    table
+}
+
 /// Formats a rate in queries per second, with three digits.
 pub(crate) fn rate(queries: f64) -> String {
     let digits = if queries < 9.995 { 2 } else { usize::from(queries < 99.95) };
@@ -169,6 +181,7 @@ mod tests {
     fn forecast() -> Forecast {
         let load = |now, after| RegionLoad { now, after };
         Forecast {
+            pools: Vec::new(),
             covers_s: 90,
             samples: 9_000,
             seen: 18_000,

@@ -7,6 +7,7 @@
 //! ```
 
 mod accept;
+mod missing_app;
 mod overview;
 mod synonyms;
 mod tips;
@@ -75,6 +76,8 @@ pub struct Cli {
     pub wide: bool,
     #[arg(skip)]
     pub accepted: Option<Accepted>,
+    #[arg(skip)]
+    missing_app: Option<missing_app::MissingApp>,
     /// The command to run.
     #[command(subcommand)]
     pub command: Command,
@@ -181,6 +184,7 @@ fn parse(root: &mut clap::Command, args: &mut Vec<OsString>) -> Result<Cli, clap
             Ok(matches) => {
                 return Ok(Cli {
                     accepted: accept::read(&matches),
+                    missing_app: missing_app::MissingApp::find(&matches),
                     ..Cli::from_arg_matches(&matches)?
                 });
             }
@@ -205,7 +209,12 @@ pub fn run(mut args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     let result = match runtime {
         // Box the future, so that the commands are not compiled once for each runtime flavor.
         Ok(runtime) => {
-            let run = Box::pin(cli.command.run(&session));
+            let run = Box::pin(async {
+                match (Box::pin(cli.command.run(&session)).await, &cli.missing_app) {
+                    (Err(error), Some(missing)) => Err(missing.advise(&session, error).await),
+                    (result, _) => result,
+                }
+            });
             runtime.block_on(run as Pin<Box<dyn Future<Output = _>>>)
         }
         Err(error) => Err(CtlError::File(format!("cannot start the event loop: {error}"))),

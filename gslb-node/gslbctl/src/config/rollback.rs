@@ -1,5 +1,6 @@
 //! The `gslbctl confirm` command, and the output for a pending automatic rollback.
 
+use crate::app::InApp;
 use crate::change::SettingArgs;
 use crate::print::{Output, Tone, span, utc};
 use crate::{Result, Session};
@@ -19,11 +20,23 @@ pub struct Confirm {
     /// The revision of the apply.
     revision: String,
     #[command(flatten)]
+    app: InApp,
+    #[command(flatten)]
     setting: SettingArgs,
 }
 
 impl Confirm {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        self.app
+            .check(session, &format!("apply {} to confirm", self.revision), &|app| {
+                let mut newest = app
+                    .rollback
+                    .iter()
+                    .map(|it| it.revision)
+                    .chain(app.applied.iter().map(|it| it.revision));
+                newest.any(|it| [it.to_string(), it.index.to_string()].contains(&self.revision))
+            })
+            .await?;
         let SettingArgs { reason, preview } = self.setting;
         let change = ChangeRequest::Confirm(ConfirmRequest { revision: self.revision, reason });
         session.set(&change, preview, "").await

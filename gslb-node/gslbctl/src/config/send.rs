@@ -91,7 +91,8 @@ impl Source {
         params.confirm_losses |= losses.is_some() && preview.findings.is_empty();
         accepted.risks.extend(losses.as_ref().map(|_| Risk::LostAnswers));
         let mut others = Vec::new();
-        for risk in [Risk::EndsDrain, Risk::SwitchesSite] {
+        let unlisted = losses.is_none().then_some(Risk::LostAnswers);
+        for risk in [Risk::EndsDrain, Risk::SwitchesSite].into_iter().chain(unlisted) {
             if let Some(found) =
                 preview.findings.iter().find(|it| may_prompt && it.code == risk.code())
             {

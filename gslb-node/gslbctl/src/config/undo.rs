@@ -23,8 +23,8 @@ const AUDIT_SEARCHED: usize = 100;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 You can undo an apply, a DNS update, or a change to a weight, shift, override, safety rule, drill schedule, autopilot \
-setting, record, key, or the role of a user or node. Undoing an apply also restores the overrides and runtime \
-weights that the apply ended.
+setting, record, key, or the role of a user or node. Undoing an apply also restores the runtime \
+settings that the apply ended.
 
 Later changes are kept. The undo is refused if a later change affects the same objects. To redo a change, undo the \
 undo.

@@ -2,6 +2,7 @@
 
 use super::filter::Filter;
 use super::serve::Console;
+use super::serve::home;
 use crate::CtlError;
 use crate::client::Client;
 use crate::config::rollback::time_left;
@@ -15,6 +16,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use gslb_api::{StatusReply, WarningCode};
+use gslb_state::Revision;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -93,6 +95,11 @@ impl Visit {
 
     pub(super) fn frame<'s>(&'s self, page: &'static str, status: &'s StatusReply) -> Frame<'s> {
         Frame { console: &self.console, page, status, filter: &self.filter }
+    }
+
+    /// Redirects the browser to the user's start page, which confirms the change of `revision`.
+    pub(super) fn done(&self, revision: Revision) -> Page {
+        self.redirect(&format!("{}?done={revision}", home(&self.console.who)))
     }
 
     /// Redirects the browser to `url`, and keeps the filter.

@@ -127,7 +127,7 @@ pub(super) struct Key {
 
 /// Handles `GET /enter`: exchanges the one-time key for a session cookie.
 pub(super) async fn enter(
-    State(guard): State<Arc<Guard>>,
+    State((guard, home)): State<(Arc<Guard>, String)>,
     Query(given): Query<Key>,
 ) -> Result<Response, Failure> {
     let mut key = guard.key.lock().ignore_poison();
@@ -136,6 +136,6 @@ pub(super) async fn enter(
     }
     *key = None;
     let cookie = cookie(guard.port, &guard.session) + "; Path=/; HttpOnly; SameSite=Strict";
-    let headers = [(SET_COOKIE, cookie), (LOCATION, "/".to_owned())];
+    let headers = [(SET_COOKIE, cookie), (LOCATION, home)];
     Ok((StatusCode::SEE_OTHER, headers).into_response())
 }

@@ -4,6 +4,7 @@ use super::delta::{SentPages, send_differences};
 use super::frame::{Failure, retry_unreachable};
 use super::guard::{Guard, enter, guard as check};
 use super::live;
+use super::pages::apps;
 use super::pages::{
     audit, change, drills, emergency, explain, names, nodes, overview, region, undo, zones,
 };
@@ -47,6 +48,15 @@ impl Console {
     }
 }
 
+/// Returns the page on which a user starts. A team starts at its apps.
+pub(super) fn home(who: &WhoReply) -> String {
+    match who.grant.apps.as_slice() {
+        [] => "/".to_owned(),
+        [only] => format!("/apps/{only}"),
+        _ => "/apps".to_owned(),
+    }
+}
+
 /// A local console that is bound to its port but not yet serving.
 pub struct ConsoleSite {
     listener: TcpListener,
@@ -82,9 +92,10 @@ impl ConsoleSite {
 
 /// Builds the router of the local single-user console.
 fn routes(console: Arc<Console>, guard: Arc<Guard>) -> Router {
+    let entry = (Arc::clone(&guard), home(&console.who));
     pages()
         .with_state(console)
-        .merge(Router::new().route("/enter", get(enter)).with_state(Arc::clone(&guard)))
+        .merge(Router::new().route("/enter", get(enter)).with_state(entry))
         .merge(assets())
         .layer(from_fn_with_state(guard, check))
 }
@@ -92,6 +103,8 @@ fn routes(console: Arc<Console>, guard: Arc<Guard>) -> Router {
 pub(super) fn pages() -> Router<Arc<Console>> {
     Router::new()
         .route("/", get(overview::overview))
+        .route("/apps", get(apps::list))
+        .route("/apps/{app}", get(apps::app))
         .route("/regions", get(region::first))
         .route("/regions/{region}", get(region::region))
         .route("/explain", get(explain::explain))

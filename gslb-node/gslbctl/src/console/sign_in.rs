@@ -2,6 +2,7 @@
 
 use super::frame::{Failure, Page, render};
 use super::guard::{cookie, cookie_value, secret, session_cookie};
+use super::serve::home;
 use super::serve::{Console, pages};
 use super::sessions::{SESSION_LIFETIME, Session};
 use super::team::{PeerAddress, Team, client_address};
@@ -41,6 +42,10 @@ impl Next {
             && !self.next.starts_with("/live")
             && self.next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
         if is_own { &self.next } else { "/" }
+    }
+
+    fn path_for(&self, who: &WhoReply) -> String {
+        if self.path() == "/" { home(who) } else { self.path().to_owned() }
     }
 }
 
@@ -117,9 +122,9 @@ pub(super) async fn with_token(
         }
     };
     drop(attempt);
+    let next = given.next.path_for(&who);
     let cookie = start_session(&team, client, who, SESSION_LIFETIME)?;
-    Ok((StatusCode::SEE_OTHER, [(SET_COOKIE, cookie), (LOCATION, given.next.path().to_owned())])
-        .into_response())
+    Ok((StatusCode::SEE_OTHER, [(SET_COOKIE, cookie), (LOCATION, next)]).into_response())
 }
 
 /// Returns the start of the cookie that holds a started sign-in. The prefix keeps other hosts from setting it.
@@ -174,11 +179,11 @@ pub(super) async fn callback(
     let lifetime =
         Duration::from_millis(signed_in.expires_ms.saturating_sub(crate::print::now_ms()));
     let client = client_for(&team, &signed_in.token, from, &headers)?;
+    let next = next.path_for(&signed_in.who);
     let session = start_session(&team, client, signed_in.who, lifetime)?;
     let used = format!("{}; Max-Age=0; {ATTEMPT_ATTRIBUTES}", attempt_cookie(team.port));
     // A redirect would continue the provider's navigation, to which the browser adds no `Strict` cookie.
-    let headers =
-        [(SET_COOKIE, session), (SET_COOKIE, used), (REFRESH, format!("0; url={}", next.path()))];
+    let headers = [(SET_COOKIE, session), (SET_COOKIE, used), (REFRESH, format!("0; url={next}"))];
     Ok((AppendHeaders(headers), "You are signed in.").into_response())
 }
 

@@ -1,7 +1,7 @@
 //! The `gslbctl drill report` command.
 
 use crate::print::{Cell, Output, Table, Tone, ago, span, utc};
-use crate::read::{Read, print_staleness};
+use crate::read::{ReadSettings, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{DrillReport, DrillStep, DrillsReply};
@@ -25,7 +25,7 @@ pub struct Report {
     /// The drill's number [default: list the drills that have ended].
     id: Option<u64>,
     #[command(flatten)]
-    read: Read,
+    read: ReadSettings,
 }
 
 impl Report {
@@ -168,6 +168,7 @@ pub(super) fn describe_target(drill: &DrillReport) -> String {
     match (&drill.site, &drill.pool) {
         (Some(site), _) => format!("site {site}"),
         (None, Some(pool)) => format!("pool {pool} in {}", drill.region),
+        (None, None) if let Some(app) = &drill.app => format!("app {app} in {}", drill.region),
         (None, None) => format!("region {}", drill.region),
     }
 }
@@ -210,6 +211,7 @@ mod tests {
             ended: None,
             record: 0,
             seal: None,
+            app: None,
         }
     }
 

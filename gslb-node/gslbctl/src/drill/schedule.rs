@@ -2,13 +2,14 @@
 
 use crate::change::{Preview, SettingArgs};
 use crate::print::{Table, ago, span, utc};
-use crate::read::{Read, print_staleness};
+use crate::read::{ReadSettings, print_staleness};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{
     ChangeRequest, RemoveScheduleRequest, ScheduleLine, ScheduleRequest, SchedulesReply,
 };
+use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::Condition;
 use gslb_state::safety::week::{Offset, WeekSpan, WeekTime};
@@ -46,6 +47,9 @@ pub struct Add {
     /// Drill only this pool in the region.
     #[arg(long)]
     pool: Option<PoolId>,
+    /// Drill only the pools of this app.
+    #[arg(long, conflicts_with = "pool")]
+    app: Option<AppId>,
     /// The weekly start time, such as 'tue 10:00'.
     #[arg(long, value_name = "DAY TIME", value_parser = canonical::<WeekTime>)]
     pub(crate) at: String,
@@ -81,6 +85,7 @@ impl Add {
             windows: self.window,
             region: self.region,
             pool: self.pool,
+            app: self.app,
             lasts: self.lasts,
             ramp: self.ramp,
             abort_if: self.abort_if,
@@ -119,7 +124,7 @@ impl Remove {
 )]
 pub struct List {
     #[command(flatten)]
-    read: Read,
+    read: ReadSettings,
 }
 
 impl List {
@@ -139,6 +144,7 @@ fn table(reply: &SchedulesReply) -> Table {
     for schedule in &reply.schedules {
         let target = match &schedule.pool {
             Some(pool) => format!("pool {pool} in {}", schedule.region),
+            None if let Some(app) = &schedule.app => format!("app {app} in {}", schedule.region),
             None => format!("region {}", schedule.region),
         };
         let (at, duration) =
@@ -190,6 +196,7 @@ mod tests {
             last_ms: Some(60_000),
             last_drill: Some(3),
             skipped: None,
+            app: None,
         };
         assert_eq!(last_result(&line, 120_000), "drill 3, 1m ago");
         let skipped = ScheduleLine { last_drill: None, skipped: Some("a drain".into()), ..line };

@@ -1,11 +1,13 @@
 //! The `gslbctl drill start` command.
 
 use super::report::shares;
+use crate::change::print_notes;
 use crate::change::{PlanOrWait, check_served, print_wait};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, DrillRequest, DrillStarted, StayingNames};
+use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::Condition;
 
@@ -46,6 +48,9 @@ pub struct Start {
     /// Drill only this pool in the region.
     #[arg(long)]
     pool: Option<PoolId>,
+    /// Drill only the pools of this app.
+    #[arg(long, conflicts_with = "pool")]
+    app: Option<AppId>,
     /// The total duration, including both ramps, such as 30m; 1s to 72h.
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     lasts: String,
@@ -67,10 +72,11 @@ pub struct Start {
 
 impl Start {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { region, pool, lasts, ramp, abort_if, reason, override_safety, how } = self;
+        let Self { region, pool, app, lasts, ramp, abort_if, reason, override_safety, how } = self;
         let change = ChangeRequest::Drill(DrillRequest {
             region,
             pool,
+            app,
             lasts,
             ramp,
             abort_if,
@@ -96,8 +102,7 @@ impl Start {
                     shares(&started.projected)
                 ));
             }
-            let stays = StayingNames::describe(&started.stays);
-            stays.iter().for_each(|note| output.line(&format!("note: {note}")));
+            print_notes(&StayingNames::describe(&started.stays), &started.stays, output);
         }
         let waited = how.wait.until_served(&client, started.revision).await?;
         output.show(&started, |o| print_wait(waited.as_ref(), o))?;

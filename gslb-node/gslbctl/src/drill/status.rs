@@ -2,7 +2,7 @@
 
 use super::report::describe_target;
 use crate::print::{Cell, Output, Table, Tone, ago, span};
-use crate::read::{Read, print_staleness};
+use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::DrillsReply;
@@ -15,7 +15,7 @@ use gslb_model::percent::format_per_mille;
 )]
 pub struct Status {
     #[command(flatten)]
-    read: Read,
+    read: ReadSettings,
 }
 
 impl Status {

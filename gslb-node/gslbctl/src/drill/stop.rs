@@ -4,7 +4,9 @@ use crate::change::PlanOrWait;
 use crate::traffic::active_settings;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::SettingsParams;
 use gslb_api::{ChangeRequest, DrillReport, DrillsReply, StopRequest};
+use gslb_model::AppId;
 
 /// Stop a running drill.
 #[derive(Debug, Args)]
@@ -18,6 +20,9 @@ Examples:
 pub struct Stop {
     /// The drill's number or region; optional if only one drill is running.
     drill: Option<String>,
+    /// Choose only among the drills of this app and its pools.
+    #[arg(long)]
+    app: Option<AppId>,
     /// Return the traffic in steps instead of immediately.
     #[arg(long)]
     ramp: bool,
@@ -30,7 +35,7 @@ pub struct Stop {
 
 impl Stop {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let id = find_drill(session, self.drill.as_deref()).await?;
+        let id = find_drill(session, self.drill.as_deref(), self.app).await?;
         let stop = StopRequest { id, ramp: self.ramp, reason: self.reason };
         session.change(&ChangeRequest::StopDrill(stop), &self.how).await
     }
@@ -38,16 +43,23 @@ impl Stop {
 
 /// Finds the ID of the drill to stop. `selector` is a drill number, a region or a site. If it is `None`, exactly one
 /// drill must be running.
-async fn find_drill(session: &Session, selector: Option<&str>) -> Result<u64> {
+async fn find_drill(session: &Session, selector: Option<&str>, app: Option<AppId>) -> Result<u64> {
     let selector = selector.map(|text| text.trim().to_ascii_lowercase());
-    if let Some(id) = selector.as_ref().and_then(|text| text.parse().ok()) {
+    if let Some(id) = selector.as_ref().and_then(|text| text.parse().ok()).filter(|_| app.is_none())
+    {
         return Ok(id);
     }
     let client = session.client()?;
-    let reply: DrillsReply = client.get("/v1/drills", &()).await?;
+    let params = SettingsParams { app, ..SettingsParams::default() };
+    let mut reply: DrillsReply = client.get("/v1/drills", &params).await?;
+    reply
+        .running
+        .retain(|drill| params.app.is_none() || drill.app.is_some() || drill.pool.is_some());
     let target = |drill: &DrillReport| drill.site.as_ref().unwrap_or(&drill.region).clone();
     let is_selected = |drill: &&DrillReport| {
-        selector.as_ref().is_none_or(|name| target(drill).eq_ignore_ascii_case(name))
+        selector.as_ref().is_none_or(|name| {
+            target(drill).eq_ignore_ascii_case(name) || drill.id.to_string() == *name
+        })
     };
     let selected: Vec<&DrillReport> = reply.running.iter().filter(is_selected).collect();
     match (&selected[..], selector) {

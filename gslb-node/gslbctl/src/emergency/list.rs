@@ -1,7 +1,7 @@
 //! The `gslbctl emergency list` command.
 
 use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps, span};
-use crate::read::{Read, print_staleness};
+use crate::read::{ReadSettings, print_staleness};
 use crate::unsupported::explained;
 use crate::{Result, Session};
 use clap::Args;
@@ -18,7 +18,7 @@ Examples:
   gslbctl emergency list --json | jq '.changes[] | select(.state == \"dropped\")'")]
 pub struct List {
     #[command(flatten)]
-    read: Read,
+    read: ReadSettings,
 }
 
 impl List {

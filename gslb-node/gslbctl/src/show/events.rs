@@ -6,10 +6,12 @@ use crate::print::{Output, Tone, format_timestamps, plural, utc};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::StatusParams;
 use gslb_api::{
     AuditLine, AuditParams, AuditReply, EventsReply, HealthState, PastEventKind, ReadParams,
     StatusReply, TurnLine, TurnsReply,
 };
+use gslb_model::AppId;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -103,7 +105,7 @@ impl Events {
             return print_stored(&reply, output);
         }
         let (read, limit) = (self.read.params(), self.limit.map_or(DEFAULT_LIMIT, usize::from));
-        let mut last = observe(&client, &read, CHANGES_MAX, REQUEST_TIMEOUT).await?;
+        let mut last = observe(&client, &read, None, CHANGES_MAX, REQUEST_TIMEOUT).await?;
         let past = last.events.iter().rev().take(limit).collect::<Vec<_>>();
         if limit > 0 && last.events.len() > limit {
             output.cut_note("older events are omitted: raise --limit, or use --since");
@@ -122,7 +124,7 @@ impl Events {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let now = match observe(&client, &read, CHANGES_MAX, REQUEST_TIMEOUT).await {
+            let now = match observe(&client, &read, None, CHANGES_MAX, REQUEST_TIMEOUT).await {
                 Ok(now) => now,
                 // Keep polling until a node responds again.
                 Err(error @ CtlError::Unreachable(_)) => {
@@ -143,18 +145,21 @@ impl Events {
 pub(crate) async fn observe(
     client: &Client,
     read: &ReadParams,
+    app: Option<AppId>,
     changes: usize,
     timeout: Duration,
 ) -> Result<Observation> {
     let newest = AuditParams {
         limit: Some(changes),
         consistency: read.consistency,
+        app: app.clone(),
         ..AuditParams::default()
     };
+    let of_app = StatusParams { consistency: read.consistency, app };
     let (transitions, audit, status) = tokio::join!(
         client.get_with_timeout::<TurnsReply>("/v1/turns", read, timeout),
         client.get_with_timeout::<AuditReply>("/v1/audit", &newest, timeout),
-        client.get_with_timeout::<StatusReply>("/v1/status", read, timeout),
+        client.get_with_timeout::<StatusReply>("/v1/status", &of_app, timeout),
     );
     let transitions = transitions?.turns.into_iter().map(|transition| Event {
         at_ms: transition.at_ms,

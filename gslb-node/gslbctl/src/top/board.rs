@@ -155,7 +155,8 @@ impl InputState {
                     _ => return Action::Nothing,
                 };
                 let (region, action) = (region.clone(), action.to_owned());
-                self.form = ChangeForm { region, action, ..ChangeForm::default() };
+                let app = std::mem::take(&mut self.form.app);
+                self.form = ChangeForm { region, action, app, ..ChangeForm::default() };
                 self.edit_field(field, text);
             }
             _ => {}

@@ -5,6 +5,7 @@ use crate::client::{Client, STATUS_TIMEOUT};
 use crate::print::utc;
 use crate::show::events::{self, Observation};
 use gslb_api::{LoadParams, LoadReply, ReadParams, RegionHistory};
+use gslb_model::AppId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -12,8 +13,8 @@ use std::time::{Duration, Instant};
 const CHANGES_MAX: usize = 50;
 
 /// Fetches the frequently changing data: the status and the recent events.
-pub(super) async fn poll(client: &Client) -> Result<Observation> {
-    events::observe(client, &ReadParams::default(), CHANGES_MAX, STATUS_TIMEOUT).await
+pub(super) async fn poll(client: &Client, app: Option<AppId>) -> Result<Observation> {
+    events::observe(client, &ReadParams::default(), app, CHANGES_MAX, STATUS_TIMEOUT).await
 }
 
 /// The sparkline characters, from the lowest load to the highest.
@@ -32,9 +33,9 @@ pub(super) struct ClusterData {
 }
 
 impl ClusterData {
-    pub(super) async fn fetch(client: &Client) -> Result<Self> {
+    pub(super) async fn fetch(client: &Client, app: Option<AppId>) -> Result<Self> {
         let (latest, days) =
-            (poll(client).await?, fetch_sparklines(client).await.unwrap_or_default());
+            (poll(client, app).await?, fetch_sparklines(client).await.unwrap_or_default());
         Ok(Self { latest, days, updated_at: Instant::now(), failed: None })
     }
 

@@ -9,6 +9,7 @@ use crate::show::events::Observation;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{Applied, ExplainParams, ExplainReply, PlanReply};
+use gslb_model::AppId;
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
 use std::future::pending;
@@ -39,7 +40,11 @@ Before each change, `top` prompts for a reason and shows where the traffic would
 Examples:
   gslbctl top
   gslbctl --context prod/ctl.toml top")]
-pub struct Top;
+pub struct Top {
+    /// Show the status of this app, and limit all changes to it.
+    #[arg(long)]
+    app: Option<AppId>,
+}
 
 impl Top {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
@@ -48,7 +53,7 @@ impl Top {
             return Err(CtlError::Usage(message.to_owned()));
         }
         let client = session.client()?;
-        let facts = ClusterData::fetch(&client).await?;
+        let facts = ClusterData::fetch(&client, self.app).await?;
         let failed = |error: std::io::Error| CtlError::File(format!("the terminal: {error}"));
         let mut terminal = ratatui::try_init().map_err(failed)?;
         let ended = follow(&client, facts, &mut terminal).await;
@@ -72,15 +77,20 @@ async fn follow(
         }
     });
     let (update_sender, updates) = mpsc::channel(1);
-    let refresh = Notify::new();
+    let (refresh, app) = (Notify::new(), facts.latest.status.app.clone());
     tokio::select! {
-        () = poll_loop(client, &refresh, update_sender) => Ok(()),
+        () = poll_loop(client, app, &refresh, update_sender) => Ok(()),
         ended = ui_loop(client, facts, terminal, keys, updates, &refresh) => ended,
     }
 }
 
 /// Polls the cluster in a loop, separately from drawing, so that slow responses do not freeze the screen.
-async fn poll_loop(client: &Client, refresh: &Notify, updates: mpsc::Sender<Update>) {
+async fn poll_loop(
+    client: &Client,
+    app: Option<AppId>,
+    refresh: &Notify,
+    updates: mpsc::Sender<Update>,
+) {
     let (mut ticks, mut count) = (interval(POLL_INTERVAL), 0_u32);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -88,7 +98,7 @@ async fn poll_loop(client: &Client, refresh: &Notify, updates: mpsc::Sender<Upda
             _ = ticks.tick() => {}
             () = refresh.notified() => {}
         }
-        if updates.send(Update::Status(Box::new(poll(client).await))).await.is_err() {
+        if updates.send(Update::Status(Box::new(poll(client, app.clone()).await))).await.is_err() {
             return;
         }
         count += 1;
@@ -114,6 +124,7 @@ async fn ui_loop(
     refresh: &Notify,
 ) -> std::io::Result<()> {
     let (mut board, mut ticks) = (InputState::default(), interval(REDRAW_INTERVAL));
+    board.form.app = facts.latest.status.app.iter().map(AppId::as_str).collect();
     // The pending request that a key press started. `None` once the cluster has responded.
     let mut in_flight: Option<Pin<Box<dyn Future<Output = Mode> + '_>>> = None;
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -56,8 +56,16 @@ impl Clear {
             return Err(with_hints(error, &settings));
         }
         let Ok(region) = target.parse() else { return Err(error) };
-        let set =
-            SetWeight { region, weight: None, lasts: None, clear: true, pool, reason, steering };
+        let set = SetWeight {
+            region,
+            weight: None,
+            lasts: None,
+            clear: true,
+            pool,
+            app,
+            reason,
+            steering,
+        };
         set.run(session).await
     }
 }

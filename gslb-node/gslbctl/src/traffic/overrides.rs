@@ -1,9 +1,10 @@
 //! The `gslbctl overrides` command.
 
 use crate::print::{Cell, Table, Tone, ago, span};
-use crate::read::{Read, print_staleness};
+use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::SettingsReply;
 use gslb_api::{HealthReply, OverrideLine, OverrideWord};
 
 /// List the overrides (drains and forced states), and when they end.
@@ -17,22 +18,57 @@ A target has one row for each author. It stays out until the last drain or `forc
 
 Examples:
   gslbctl overrides
+  gslbctl overrides --all --app shop
   gslbctl overrides --json | jq '.[].target'")]
 pub struct Overrides {
+    /// Also list weights, shifts, drills and paused probes.
+    #[arg(long)]
+    all: bool,
     #[command(flatten)]
-    read: Read,
+    read: ReadSettings,
 }
 
 impl Overrides {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let (client, params) = (session.client()?, self.read.params());
+        if self.all {
+            let reply: SettingsReply = client.get("/v1/settings", &params).await?;
+            return session.output.show(&reply.settings, |o| {
+                o.table(&all_settings(&reply));
+                print_staleness(o, reply.revision, &reply.read);
+            });
+        }
         // Fetch the whole health response, because it has the node's time. Ages based on the local clock could be
         // wrong.
-        let reply: HealthReply = session.client()?.get("/v1/health", &self.read.params()).await?;
+        let mut reply: HealthReply = client.get("/v1/health", &params).await?;
+        if params.app.is_some() {
+            reply.overrides = client.get("/v1/overrides", &params).await?;
+        }
         session.output.show(&reply.overrides, |o| {
             o.table(&table(&reply.overrides, reply.now_ms));
             print_staleness(o, reply.revision, &reply.read);
         })
     }
+}
+
+fn all_settings(reply: &SettingsReply) -> Table {
+    let headings = ["TARGET", "SETTING", "LEFT", "SET AT", "WHO", "WHY"];
+    let mut table = Table::new(&headings).optional(&["SET AT"]).if_empty("no runtime settings");
+    for line in &reply.settings {
+        let (setting, left) = (
+            Cell::new(Tone::Warn, line.description.as_str()),
+            time_left(line.expires_ms, reply.now_ms),
+        );
+        table.row(&[
+            &line.describe_target(),
+            &setting,
+            &left,
+            &line.changed,
+            &line.owner,
+            &line.reason,
+        ]);
+    }
+    table
 }
 
 fn table(overrides: &[OverrideLine], now_ms: u64) -> Table {
@@ -43,7 +79,7 @@ fn table(overrides: &[OverrideLine], now_ms: u64) -> Table {
         table.row(&[
             &target(entry),
             &kind,
-            &time_left(entry, now_ms),
+            &time_left(entry.expires_ms, now_ms),
             &since,
             &entry.owner,
             &entry.reason,
@@ -74,7 +110,7 @@ pub(crate) fn describe_override(entry: &OverrideLine, now_ms: u64) -> String {
 }
 
 fn describe_one(entry: &OverrideLine, now_ms: u64) -> String {
-    let left = time_left(entry, now_ms);
+    let left = time_left(entry.expires_ms, now_ms);
     let ends = if entry.expires_ms.is_some() { format!("{left} left") } else { left };
     // An observer receives neither owners nor reasons.
     if entry.owner.is_empty() {
@@ -83,11 +119,9 @@ fn describe_one(entry: &OverrideLine, now_ms: u64) -> String {
     format!("{} by {} ({ends}): {}", word(entry.kind), entry.owner, entry.reason)
 }
 
-/// Formats the remaining duration of an override.
-fn time_left(entry: &OverrideLine, now_ms: u64) -> String {
-    entry
-        .expires_ms
-        .map_or_else(|| "until cleared".to_owned(), |at| span(at.saturating_sub(now_ms)))
+/// Formats the remaining duration of a setting.
+pub(crate) fn time_left(expires_ms: Option<u64>, now_ms: u64) -> String {
+    expires_ms.map_or_else(|| "until cleared".to_owned(), |at| span(at.saturating_sub(now_ms)))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, PauseProbesRequest};
+use gslb_model::AppId;
 use gslb_model::RegionId;
 
 /// Pause the health checks of a region; its endpoints keep their current state.
@@ -20,6 +21,9 @@ Examples:
 pub struct PauseProbes {
     /// The region.
     region: RegionId,
+    /// Pause only the health checks of this app.
+    #[arg(long)]
+    app: Option<AppId>,
     /// The duration, such as 30m or 2h; at most 72h.
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     #[arg(required_unless_present = "clear", conflicts_with = "clear")]
@@ -36,9 +40,9 @@ pub struct PauseProbes {
 
 impl PauseProbes {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { region, lasts, clear: _, reason, how } = self;
+        let Self { region, app, lasts, clear: _, reason, how } = self;
         let reason = reason.unwrap_or_default();
-        let pause = PauseProbesRequest { region, lasts, reason };
+        let pause = PauseProbesRequest { region, app, lasts, reason };
         session.change(&ChangeRequest::PauseProbes(pause), &how).await
     }
 }

@@ -5,6 +5,7 @@ use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, WeightRequest};
+use gslb_model::AppId;
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{PoolId, RegionId};
 
@@ -41,6 +42,9 @@ pub struct SetWeight {
     /// Set the weight only in this pool.
     #[arg(long)]
     pub pool: Option<PoolId>,
+    /// Set the weight only in the pools of this app.
+    #[arg(long, conflicts_with = "pool")]
+    pub app: Option<AppId>,
     /// The reason, for the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub reason: String,
@@ -87,6 +91,7 @@ impl SetWeight {
         let change = ChangeRequest::Weight(WeightRequest {
             region: self.region,
             pool: self.pool,
+            app: self.app,
             weight,
             percent,
             lasts: self.lasts,

@@ -1,5 +1,6 @@
 //! The `gslbctl shift` command.
 
+use crate::app::InApp;
 use crate::change::{Expect, PlanOrWait};
 use crate::values::duration;
 use crate::{Result, Session};
@@ -12,7 +13,7 @@ use gslb_model::{DnsName, PoolId};
 #[command(after_help = "\
 The name must list several `pools` for the same clients. The other pools divide the rest by their declared weights. If \
 several pools are shifted, the newest shift gets its share first. A pool with 0% is a standby, and a pool without a \
-healthy endpoint passes its share on. The share stays until you clear it or the traffic file changes the weights of \
+healthy endpoint passes its share on. The share stays until you clear it or the traffic file changes the shares of \
 these pools. `gslbctl weights` lists the shifts, and `gslbctl undo REVISION` reverts one.
 
 Examples:
@@ -35,6 +36,8 @@ pub struct Shift {
     /// End the shift of this pool.
     #[arg(long)]
     pub clear: bool,
+    #[command(flatten)]
+    app: InApp,
     /// The reason, for the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub reason: String,
@@ -63,6 +66,7 @@ pub(crate) fn per_mille(text: &str) -> Result<u16, String> {
 
 impl Shift {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        self.app.check_pool(session, &self.pool).await?;
         let Self { name, pool, per_mille, lasts, reason, override_safety, expect, how, .. } = self;
         let expect = expect.expect;
         let request =

@@ -18,7 +18,7 @@ pub struct Target {
     /// Limit the change of a region, address or prefix to this pool.
     #[arg(long)]
     pub pool: Option<PoolId>,
-    /// Limit the change of a region to the pools of this app.
+    /// Limit the change to the pools of this app.
     #[arg(long, conflicts_with = "pool")]
     pub app: Option<AppId>,
 }

@@ -1,5 +1,6 @@
 //! The `gslbctl unfreeze` command.
 
+use crate::app::InApp;
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
@@ -27,11 +28,14 @@ pub struct Unfreeze {
     #[arg(long)]
     reason: String,
     #[command(flatten)]
+    app: InApp,
+    #[command(flatten)]
     how: PlanOrWait,
 }
 
 impl Unfreeze {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        self.app.check_pool(session, &self.pool).await?;
         let accept = AcceptRequest { pool: self.pool, reason: self.reason };
         session.change(&ChangeRequest::Accept(accept), &self.how).await
     }

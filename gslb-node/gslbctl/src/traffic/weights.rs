@@ -1,7 +1,7 @@
 //! The `gslbctl weights` command.
 
 use crate::print::{Table, ago, span};
-use crate::read::{Read, print_staleness};
+use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{RuntimeWeightLine, ShiftLine, WeightLine, WeightsReply};
@@ -14,7 +14,7 @@ use gslb_model::percent::format_per_mille;
 )]
 pub struct Weights {
     #[command(flatten)]
-    read: Read,
+    read: ReadSettings,
 }
 
 impl Weights {

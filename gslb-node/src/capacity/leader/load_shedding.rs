@@ -58,7 +58,7 @@ async fn abort_overloading_drills(capacity: &Capacity, cells: &Cells, state: &St
     for drill in state.drills.running.values().filter(is_abortable) {
         let mut before = state.without_slow_starts();
         Arc::make_mut(&mut before.drills).running.remove(&drill.id);
-        let with_drill = with_region_out(&before, drill.id, &drill.region, drill.pool.as_ref());
+        let with_drill = with_region_out(&before, drill.clone());
 
         let Some(reason) = overload((cells, &before), (cells, &with_drill)) else { continue };
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);

@@ -16,6 +16,7 @@ use gslb_data_path::compare::{
 use gslb_data_path::demand::QueryRates;
 use gslb_data_path::outlook::{LostSettings, lost_settings};
 use gslb_model::DnsName;
+use gslb_model::check::opened_pools;
 use gslb_state::command::PutConfig;
 use gslb_state::history::RevertTarget;
 use gslb_state::safety::{LossDetails, Risk, Rule};
@@ -70,6 +71,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         let (summary, details) = (losses.summarize_losses(), losses.describe_losses());
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, summary, &details);
     }
+    check_opened_pools(case).await?;
     if reports_all {
         case.report.answers = Some(answers);
     } else if is_config && case.before.has(Feature::ApplyDetails) {
@@ -83,6 +85,18 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         let losses = case.compute(record).await?;
         case.report.notes.extend(losses.unconfirmed.listed.first().map(|_| alarm::note()));
         case.proposal.details.losses = losses;
+    }
+    Ok(())
+}
+
+/// Refuses to give a pool with `sources` to everybody, whether or not its name is in use.
+async fn check_opened_pools(case: &mut Case) -> Result<()> {
+    let is_checked =
+        case.before.rule(&Rule::ProtectAnswers).is_some() && !case.accepts(Risk::LostAnswers);
+    let Some(put) = case.put().filter(|_| is_checked) else { return Ok(()) };
+    let (old, new) = (Arc::clone(&case.before.config), Arc::clone(&put.config));
+    for opened in case.compute(move || opened_pools(&old, &new)).await? {
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, opened.to_string(), "");
     }
     Ok(())
 }

@@ -46,8 +46,7 @@ impl Case {
     }
 
     fn is_limited_to_apps(&self) -> bool {
-        let grant = &self.operator.principal.grant;
-        !grant.apps.is_empty() && grant.role < Role::Admin
+        self.operator.principal.grant.is_limited_to_apps()
     }
 
     fn needs_admin(&self, risk: Risk) -> bool {

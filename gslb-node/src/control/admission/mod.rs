@@ -16,6 +16,7 @@ mod probes;
 mod removal;
 
 use crate::capacity::projection::settled;
+use crate::context::Principal;
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::error::EMERGENCY_HINT;
@@ -26,7 +27,9 @@ use findings::Finding;
 use gslb_api::{ConfigApplied, ConfigParams, ErrorCode};
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
+use gslb_state::safety::Violation;
 use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, State};
+use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
@@ -77,6 +80,8 @@ pub(crate) struct Case {
     pub(crate) after: Option<State>,
     /// The notes and reports of the checks.
     pub(crate) report: ConfigApplied,
+    /// The rights that the caller of a preview lacks.
+    pub(crate) forbidden: Option<String>,
     findings: Vec<Finding>,
 }
 
@@ -108,6 +113,7 @@ impl Case {
             turn,
             after,
             report,
+            forbidden: None,
             findings,
         }
     }
@@ -157,7 +163,7 @@ impl Case {
         } else {
             self.refuse_if(|_| true)?;
             proposal = proposal.with_released_override();
-            if proposal.needs_admin() && self.operator.principal.grant.role < Role::Admin {
+            if proposal.needs_admin() && !self.operator.principal.grant.is_admin() {
                 let message = "only an admin can accept this until the upgrade is finished: gslbctl cluster finish-upgrade";
                 return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
             }
@@ -220,12 +226,25 @@ impl Case {
         }
     }
 
-    /// Keeps forbidden commands out of the log. Every role may preview a change, unless the preview sends probes.
-    fn check_rights(&self) -> Result<()> {
-        let Self { before, proposal, operator: Operator { principal, .. }, .. } = self;
+    /// Refuses a change for which the caller lacks rights. A preview only gets a note, unless it sends probes.
+    fn forbid(&mut self, refusal: Reply) -> Result<()> {
+        let error = ApiError::from(refusal);
         if !self.is_preview() || self.params.probe {
-            before.authorize(&principal.name, &principal.grant, proposal)?;
+            return Err(error);
         }
+        let note = format!("you cannot make this change: {}", error.message());
+        self.report.notes.push(note.clone());
+        self.forbidden = Some(note);
+        Ok(())
+    }
+
+    /// Keeps forbidden commands out of the log.
+    fn check_rights(&mut self) -> Result<()> {
+        let Principal { name, grant, .. } = &self.operator.principal;
+        let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
+        let resolved = if self.put().is_some() { &proposal } else { &self.proposal };
+        self.before.authorize(name, grant, resolved).or_else(|refusal| self.forbid(refusal))?;
+        let proposal = &self.proposal;
         match proposal.details.accepted.iter().find(|risk| risk.role() == Role::Admin) {
             Some(risk) if proposal.reason().trim().is_empty() => {
                 let message = format!("--accept {} needs a reason: --reason \"...\"", risk.code());
@@ -268,15 +287,16 @@ impl Case {
         if !(self.is_preview() || changes_answers) {
             return Ok(());
         }
-        let (state, actor) = (Arc::clone(&self.before), self.operator.principal.name.clone());
-        let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
-        let own_verdicts = self.is_emergency.then(|| changes.features.probes.board.verdicts());
-        let rehearse = move || match own_verdicts {
-            Some(own) => state.rehearse_emergency(&actor, &proposal, now_ms(&state), &own),
-            None => state.rehearse(&actor, &proposal, now_ms(&state)),
-        };
-        let earlier = self.findings.len();
-        match self.compute(rehearse).await? {
+        let (earlier, mut rehearsed) = (self.findings.len(), self.rehearse(changes).await?);
+        // Released versions fail the preview of an override that the caller cannot end.
+        if let Err(refusal @ Reply::Refused { code: RefusalCode::Forbidden, .. }) = &rehearsed
+            && (self.is_preview() || self.put().is_some())
+            && !self.command.changes_overrides()
+        {
+            self.forbid(refusal.clone())?;
+            rehearsed = self.rehearse(changes).await?;
+        }
+        match rehearsed {
             Ok((after, mut violations)) => {
                 violations.sort_by_key(|found| found.risk);
                 if self.put().is_none() || after.config_index != self.before.config_index {
@@ -291,6 +311,23 @@ impl Case {
         }
         self.findings.iter_mut().skip(earlier).for_each(|finding| finding.is_replicated = true);
         Ok(())
+    }
+
+    /// Rehearses the change as its caller, or without limits if the caller may only preview it.
+    async fn rehearse(&self, changes: &Changes) -> Result<Result<(State, Vec<Violation>), Reply>> {
+        let (state, principal, may_change) =
+            (Arc::clone(&self.before), self.operator.principal.clone(), self.forbidden.is_none());
+        let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
+        let own_verdicts = self.is_emergency.then(|| changes.features.probes.board.verdicts());
+        let work = move || {
+            let by =
+                Sender { name: &principal.name, caller: may_change.then_some(&principal.caller) };
+            match own_verdicts {
+                Some(own) => state.rehearse_emergency(by, &proposal, now_ms(&state), &own),
+                None => state.rehearse(by, &proposal, now_ms(&state)),
+            }
+        };
+        self.compute(work).await
     }
 
     fn adds_below_wildcard(&self) -> bool {

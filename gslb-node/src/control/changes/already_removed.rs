@@ -200,7 +200,12 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
         }
         Command::PauseProbes(pause) if pause.for_ms.is_none() => {
             let (region, regions) = (&pause.region, &state.config.regions);
-            regions.contains_key(region).then(|| format!("the probes of {region} are not paused"))
+            let exists = regions.contains_key(region)
+                && pause.app.iter().all(|app| state.check_app(app).is_ok());
+            exists.then(|| match &pause.app {
+                Some(app) => format!("app {app} has no probe pause of its own in {region}"),
+                None => format!("the probes of {region} are not paused"),
+            })
         }
         Command::StopDrill(stop) => (1..=state.drills.last_id)
             .contains(&stop.id)

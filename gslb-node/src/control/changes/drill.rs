@@ -19,7 +19,7 @@ pub(crate) async fn start(
     let before = changes.context.cluster.state();
     let Json(Applied { id, revision, change, stays, .. }) =
         change(&changes, operator, &ChangeRequest::Drill(request)).await?;
-    let after = with_region_out(&before, 0, &start.region, start.pool.as_ref());
+    let after = with_region_out(&before, start.effect(&before));
     let projection = timeout(summaries::TIMEOUT, changes.features.capacity.project(after))
         .await
         .ok()

@@ -70,13 +70,13 @@ impl Changes {
 
     /// Summarizes the effect that a command has on the state `before`.
     pub(super) async fn summary_on(&self, before: Arc<State>, case: &Case) -> Summary {
-        let (actor, proposal) = (case.operator.principal.name.clone(), case.proposal.clone());
+        let (principal, proposal) = (case.operator.principal.clone(), case.proposal.clone());
         let region = affected_region(&before, &proposal.command);
         let (now, command) = (before.without_slow_starts(), proposal.command.clone());
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
             move || {
-                let (after, _) = now.rehearse(&actor, &proposal, now_ms(&now)).ok()?;
+                let (after, _) = now.rehearse(principal.sender(), &proposal, now_ms(&now)).ok()?;
                 let [_, after] = settled(&now, &after, &proposal.command);
                 Some((staying_after(&now, &after, region.as_ref()), after))
             }
@@ -367,7 +367,8 @@ fn no_effect_reason(
         return format!("no pool has endpoints in {region}");
     }
     if let Command::SetWeight(set) = command {
-        let weight = |state: &State| match &set.pool {
+        let pool = set.parts(before).pop().and_then(|it| it.pool);
+        let weight = |state: &State| match &pool {
             Some(pool) => (state.weight(pool, region), state.dial(pool, region)),
             None => {
                 let first = pools().next().map(|pool| state.dial(&pool.id, region));

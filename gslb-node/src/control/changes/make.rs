@@ -186,8 +186,8 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
 pub(crate) fn notes(state: &State, after: Option<&State>, command: &Command) -> Vec<String> {
     // A command without a result is refused or repeated, so it ends no override.
     let after = after.unwrap_or(state);
-    let of_overrides =
-        [override_notes, address_notes, failback_notes].map(|notes| notes(state, after, command));
-    let others = [weight_notes, shift_notes, site_notes, shared_notes, disable_notes, grant_notes];
+    let of_overrides = [override_notes, address_notes, failback_notes, shift_notes]
+        .map(|notes| notes(state, after, command));
+    let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
     of_overrides.into_iter().chain(others.map(|notes| notes(state, command))).flatten().collect()
 }

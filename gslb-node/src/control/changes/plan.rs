@@ -120,6 +120,7 @@ fn verdict(case: &Case) -> Result<PlanReply> {
         .concat(),
         endpoints: covered_endpoints(before, command),
         refused: case.refused(),
+        forbidden: case.forbidden.clone(),
         findings: case.findings(),
         ..PlanReply::default()
     })

@@ -34,9 +34,10 @@ impl Changes {
             Some(Arc::clone(&state))
         };
         let committed = timeout(CATCH_UP_TIMEOUT, applied).await.ok()??;
-        let (actor, proposal) = (case.operator.principal.name.clone(), case.proposal.clone());
+        let (principal, proposal) = (case.operator.principal.clone(), case.proposal.clone());
         let verify = move || {
-            let expected = prior.dry_run_as(&actor, &proposal).ok()?;
+            let (expected, _) =
+                prior.rehearse(principal.sender(), &proposal, prior.time_ms).ok()?;
             steer_alike(&expected, &committed).then_some(prior)
         };
         self.summaries.compute(verify).await?
@@ -73,8 +74,17 @@ mod tests {
     fn set_weight(pool: Option<&str>, weight: u16) -> Proposal {
         let (region, pool) = ("fra".parse().unwrap(), pool.map(|pool| pool.parse().unwrap()));
         let (weight, reason) = (Some(weight), String::new());
-        Command::SetWeight(SetWeight { region, pool, weight, reason, dial: true, limit: None })
-            .into()
+        Command::SetWeight(SetWeight {
+            region,
+            pool,
+            weight,
+            reason,
+            dial: true,
+            limit: None,
+            app: None,
+            earlier: Vec::new(),
+        })
+        .into()
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

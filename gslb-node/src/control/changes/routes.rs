@@ -6,17 +6,18 @@ use super::make::change;
 use crate::context::extract::parse_json_value;
 use crate::context::{ApiError, Body, Operator, Params, Result};
 use crate::control::Control;
+use axum::RequestExt;
 use axum::extract::{FromRequest, Path, Request};
+use axum::routing::MethodRouter;
 use axum::routing::{MethodFilter, on};
-use axum::{RequestExt, Router};
 use gslb_api::{ChangeRequest, ROUTES, Route};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) fn routes() -> Router<Control> {
+pub(crate) fn routes() -> impl Iterator<Item = (&'static str, MethodRouter<Control>)> {
     let common = ROUTES.iter().filter(|route| !route.has_own_reply);
-    common.fold(Router::new(), |router, route| {
+    common.map(|route| {
         let make = move |changes: Arc<Changes>,
                          operator: Operator,
                          Path(path_params): Path<BTreeMap<String, String>>,
@@ -28,7 +29,7 @@ pub(crate) fn routes() -> Router<Control> {
             "PUT" => MethodFilter::PUT,
             _ => MethodFilter::POST,
         };
-        router.route(route.path, on(method, make))
+        (route.path, on(method, make))
     })
 }
 

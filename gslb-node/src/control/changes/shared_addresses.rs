@@ -15,7 +15,9 @@ pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
         Command::SetOverride(set) if set.kind != OverrideKind::ForceUp => {
             region_and_pool(&set.target)
         }
-        Command::SetWeight(set) if is_lower(state, set) => Some((&set.region, set.pool.as_ref())),
+        Command::SetWeight(set) if set.app.is_none() && is_lower(state, set) => {
+            Some((&set.region, set.pool.as_ref()))
+        }
         _ => None,
     };
     let Some((region, pool)) = reduced else { return Vec::new() };

@@ -5,17 +5,16 @@ use gslb_model::percent::Rounding;
 use gslb_model::{PoolId, SteeredName};
 use gslb_state::{Command, State, shifted_groups};
 
-pub(super) fn shift_notes(state: &State, command: &Command) -> Vec<String> {
+pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
     let Command::ShiftPool(shift) = command else { return Vec::new() };
-    let (Some(name), Some(after)) = (state.config.names.get(&shift.name), shift.result(state))
-    else {
+    let Some(name) = state.config.names.get(&shift.name) else {
         return Vec::new();
     };
     let (name, mut notes): (&SteeredName, _) = (name, Vec::new());
     let percent = |share: f64| Rounding::TenthsNearLimits.format((share * 1e3).round() / 10.0);
     for group in shifted_groups(name, &shift.pool) {
         let shares =
-            pool_shares(state, name, &group).into_iter().zip(pool_shares(&after, name, &group));
+            pool_shares(state, name, &group).into_iter().zip(pool_shares(after, name, &group));
         let pools = Vec::from_iter(group.pool_ids().zip(shares));
         let describe = |(pool, (old, new)): &(&PoolId, (f64, f64))| {
             format!("{pool} gets {} (was {})", percent(*new), percent(*old))

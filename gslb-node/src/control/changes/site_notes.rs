@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 
 pub(super) fn site_notes(state: &State, command: &Command) -> Vec<String> {
     match command {
-        Command::SetWeight(set) => Vec::from_iter(missed_regions(state, set)),
+        Command::SetWeight(set) => {
+            Vec::from_iter(set.parts(state).iter().find_map(|part| missed_regions(state, part)))
+        }
         Command::ClearOverride(clear) => site_overrides(state, &clear.target),
         _ => Vec::new(),
     }

@@ -9,12 +9,27 @@ use gslb_model::document::units::format_ms;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, OverrideAddresses, OverrideApp, SetWeight};
 use gslb_state::{Command, EndpointState, Override, OverrideKind, OverrideTarget, State};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Maximum number of notes on the single pools of an app.
+const POOL_NOTES_MAX: usize = 10;
 
 /// Returns notes for a caller that sets a weight. The notes name the runtime weight that is replaced, and anything that
 /// limits the effect of the new weight.
 pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
     let Command::SetWeight(set) = command else { return Vec::new() };
+    if let Some(app) = &set.app {
+        let parts = set
+            .parts(state)
+            .into_iter()
+            .flat_map(|part| weight_notes(state, &Command::SetWeight(part)));
+        let covered = pools_note(&state.app_pools_in(app, &set.region));
+        return [covered]
+            .into_iter()
+            .chain(BTreeSet::from_iter(parts).into_iter().take(POOL_NOTES_MAX))
+            .collect();
+    }
     let mut notes: Vec<String> = ended_weight_note(state, set).into_iter().collect();
     notes.extend(expiry_note(state, set));
     notes.extend(pool_weights_note(state, set));
@@ -142,9 +157,18 @@ pub(crate) fn override_notes(state: &State, after: &State, command: &Command) ->
 fn app_notes(state: &State, after: &State, change: &OverrideApp, command: &Command) -> Vec<String> {
     let pools = change.pools(state);
     let Some(first) = pools.first() else { return Vec::new() };
-    let noun = if pools.len() == 1 { "pool" } else { "pools" };
-    let mut notes = vec![format!("this covers the {noun} {}", OverrideAddresses::list(&pools))];
+    let mut notes = vec![pools_note(&pools)];
     notes.extend(ended_and_remaining(state, after, command));
+    let OverrideApp { app, region, .. } = change;
+    if change.kind.is_none()
+        && pools
+            .iter()
+            .any(|pool| state.weights.pools.contains_key(&(pool.clone(), region.clone())))
+    {
+        notes.push(format!(
+            "a runtime weight remains: gslbctl set-weight {region} --clear --app {app} ends it"
+        ));
+    }
     if change.kind.is_none_or(|kind| kind == OverrideKind::ForceUp) {
         notes.extend(wider_override(
             state,
@@ -152,6 +176,11 @@ fn app_notes(state: &State, after: &State, change: &OverrideApp, command: &Comma
         ));
     }
     notes
+}
+
+fn pools_note(pools: &[PoolId]) -> String {
+    let noun = if pools.len() == 1 { "pool" } else { "pools" };
+    format!("this covers the {noun} {}", OverrideAddresses::list(pools))
 }
 
 /// Describes an override and its author. `clause` starts with the target, as in `region fra remains`.

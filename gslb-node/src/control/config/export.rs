@@ -25,7 +25,7 @@ pub(crate) async fn export(
 ) -> Result<impl IntoResponse> {
     let (state, _) = context.read(consistency).await?;
     let at = state.config_revision();
-    let mut notes = runtime_notes(&state, &state.config, app.as_ref());
+    let mut notes = runtime_notes(&state, &state, app.as_ref());
     match &app {
         Some(_) if all => return Err(ApiError::bad_request("`app` and `all` exclude each other")),
         Some(app) => state.check_app(app)?,

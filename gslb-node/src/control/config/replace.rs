@@ -2,7 +2,7 @@
 
 use super::diff::diff;
 use super::dynamic_records::{record_notes, remaining_note};
-use super::notes::runtime_notes;
+use super::notes::resulting_notes;
 use super::old_meaning::meaning_notes;
 use super::revision::parse_expect;
 use super::taken_back::reverted_changes;
@@ -189,6 +189,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     };
     // The diff has no timeout, because an empty list of changes would suggest that nothing changed.
     let is_described = describe(&mut case).await.is_ok();
+    case.report.notes.extend(resulting_notes(&case));
     let summary = changes.summaries.compute(consequences(&case)).await.filter(|_| is_described);
     case.report.notes.extend(summary.is_none().then(|| OMITTED.to_owned()));
     let is_config = case.put().is_some();
@@ -203,6 +204,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
 async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     describe(&mut case).await?;
     case.admit(changes).await?;
+    case.report.notes.extend(resulting_notes(&case));
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
     let (before, refused) = (&case.before, case.refused());
     match case.put() {
@@ -240,13 +242,11 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     })
 }
 
-/// Adds the changed objects to the report, with notes on their risks and on runtime settings.
+/// Adds the changed objects to the report, with notes on their risks.
 async fn describe(case: &mut Case) -> Result<()> {
     let Some(put) = case.put().cloned() else { return Ok(()) };
-    let (mut state, grant) = (State::clone(&case.before), case.operator.principal.grant.clone());
-    if case.proposal.is_rollback() {
-        state.keep_weights_under(&put.config);
-    }
+    let (state, grant) = (State::clone(&case.before), case.operator.principal.grant.clone());
+
     let work = move || {
         let next = &put.config;
         let notes = [
@@ -256,7 +256,6 @@ async fn describe(case: &mut Case) -> Result<()> {
             site_loss_notes(&state, next),
             memory_notes(&state, next),
             meaning_notes(&state, next, put.past),
-            runtime_notes(&state, next, put.app()),
             record_notes(&state, next),
         ];
         ([apps::adoptions(&state, &put), diff(&state.config, next)].concat(), notes.concat())

@@ -16,13 +16,15 @@ use crate::context::{Context, Principal};
 use crate::dns::server::Dns;
 use crate::sso::{Sso, is_sso_token};
 use crate::telemetry::Metrics;
+use axum::Extension;
 use axum::extract::Request;
 use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
-use gslb_api::{ErrorCode, PERSON_HEADER, REPORTS_PATH};
+use gslb_api::{ErrorCode, PERSON_HEADER};
 use gslb_identity::Peer;
+use gslb_state::access::Action;
 use gslb_state::{Caller, Grant, Proof, Role};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,29 +35,29 @@ use tokio::time::{Instant, sleep};
 const DNS_OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The paths that an observer serves for GET.
-const OBSERVER_PATHS: [&str; 10] = [
-    "/v1/status",
-    "/v1/node",
-    "/v1/wait",
-    "/v1/explain",
-    "/v1/queries",
-    "/v1/weights",
-    "/v1/overrides",
-    "/v1/emergency-changes",
-    "/v1/nodes",
-    "/metrics",
-];
+/// What a route does, and which nodes serve it besides the members that answer queries.
+#[derive(Clone, Copy)]
+pub(crate) struct Access {
+    action: Action<'static>,
+    on_observers: bool,
+    on_witnesses: bool,
+}
 
-/// The only path that an observer serves for POST. The request changes nothing, and needs the observer's own queries.
-const GEOIP_DIFF_PATH: &str = "/v1/place-data/diff";
+impl Access {
+    pub(crate) const fn to(action: Action<'static>) -> Self {
+        Self { action, on_observers: false, on_witnesses: false }
+    }
 
-/// The only path that an observer serves for PUT. The request changes nothing but the observer itself.
-const XDP_PATH: &str = "/v1/node/xdp";
+    /// Adds observers, which have only the part of the state that determines answers.
+    pub(crate) const fn and_observers(self) -> Self {
+        Self { on_observers: true, ..self }
+    }
 
-/// The paths that a witness serves, for GET only. All other requests need GeoIP data, probes or a serving set.
-const WITNESS_PATHS: [&str; 5] =
-    ["/v1/node", "/v1/nodes", "/v1/whoami", "/v1/audit/verify", "/metrics"];
+    /// Adds witnesses, which have no GeoIP data, probes or serving set.
+    pub(crate) const fn and_witnesses(self) -> Self {
+        Self { on_witnesses: true, ..self }
+    }
+}
 
 /// The state of authentication: the rate limit of each caller, and the counter of refused sign-ins.
 pub(crate) struct Authenticator {
@@ -65,9 +67,11 @@ pub(crate) struct Authenticator {
     pub(crate) sso: Arc<Sso>,
 }
 
-/// Middleware that authenticates the caller, applies its rate limit and adds its [`Principal`] to the request.
+/// Middleware that authenticates the caller, applies its rate limit, checks its rights for the route's action, and adds
+/// its [`Principal`] to the request.
 pub(crate) async fn identify(
     authenticator: Arc<Authenticator>,
+    Extension(access): Extension<Access>,
     mut request: Request,
     next: Next,
 ) -> Result<Response> {
@@ -80,7 +84,7 @@ pub(crate) async fn identify(
         connection.from.clone_from(&from);
     }
     let peer = request.extensions().get::<Peer>().cloned();
-    let refused = observer_refusal(&authenticator.context, &request, peer.as_ref());
+    let refused = observer_refusal(&authenticator.context, access, &request, peer.as_ref());
     // The API accepts the hash of any secret, so a stored token can look like an ID token.
     let is_stored =
         |text| token::find(&authenticator.context.cluster.state().access, text).is_some();
@@ -99,21 +103,15 @@ pub(crate) async fn identify(
         tracing::warn!(from, why = error.message(), "sign-in refused");
     }
     let principal = authenticated?;
-    let is_open_to_reporters = |path| [REPORTS_PATH, "/v1/whoami"].contains(&path);
-    if principal.grant.role == Role::Reporter && !is_open_to_reporters(request.uri().path()) {
-        let message = format!(
-            "{} has the role reporter and may only report RTTs. Reading needs the role viewer, changing the role operator",
-            principal.name
-        );
-        return Err(ApiError::forbidden(message));
-    }
+
     charge(
         &authenticator,
         &principal.key(),
         AUTHENTICATED_LIMIT,
         cost(request.method(), request.uri().path()),
     )?;
-    refuse_on_witness(&authenticator.context, &request)?;
+    refuse_on_witness(&authenticator.context, access)?;
+    principal.permit(&authenticator.context.cluster.state(), access.action)?;
     request.extensions_mut().insert(principal);
     Ok(next.run(request).await)
 }
@@ -163,17 +161,19 @@ pub(crate) async fn limit_anonymous(
 
 /// Returns an error if this node is an observer and only a member can handle the request. An observer holds only the
 /// part of the state that determines DNS answers, so it cannot authenticate users or tokens.
-fn observer_refusal(context: &Context, request: &Request, peer: Option<&Peer>) -> Option<ApiError> {
+fn observer_refusal(
+    context: &Context,
+    access: Access,
+    request: &Request,
+    peer: Option<&Peer>,
+) -> Option<ApiError> {
     if !context.cluster.is_observer() {
         return None;
     }
     let can_authenticate =
         !request.headers().contains_key(AUTHORIZATION) && !matches!(peer, Some(Peer::User(_)));
-    let (method, path) = (request.method(), request.uri().path());
-    let is_supported = (method == Method::GET && OBSERVER_PATHS.contains(&path))
-        || (method == Method::POST && path == GEOIP_DIFF_PATH)
-        || (method == Method::PUT && path == XDP_PATH);
-    if can_authenticate && is_supported {
+
+    if can_authenticate && access.on_observers {
         return None;
     }
     let state = context.cluster.state();
@@ -182,10 +182,8 @@ fn observer_refusal(context: &Context, request: &Request, peer: Option<&Peer>) -
 }
 
 /// Returns an error if this node is a witness and only a serving member can handle the request.
-fn refuse_on_witness(context: &Context, request: &Request) -> Result<()> {
-    let is_supported =
-        request.method() == Method::GET && WITNESS_PATHS.contains(&request.uri().path());
-    if !context.identity.witness || is_supported {
+fn refuse_on_witness(context: &Context, access: Access) -> Result<()> {
+    if !context.identity.witness || access.on_witnesses {
         return Ok(());
     }
     let state = context.cluster.state();

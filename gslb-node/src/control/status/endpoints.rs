@@ -9,7 +9,7 @@ use crate::health::{Probes, addresses, degraded};
 use axum::Json;
 use gslb_api::{
     DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
-    OverrideLine, OverrideScope, ProbeLine, ProbePhase, ReadParams, Recovery, StackedOverride,
+    OverrideLine, OverrideScope, ProbeLine, ProbePhase, Recovery, SettingsParams, StackedOverride,
     VantageLine,
 };
 use gslb_data_path::outlook::shortage::stopped_standbys;
@@ -90,9 +90,9 @@ pub(crate) async fn health(
 /// `GET /v1/overrides`: lists the drains and forced states.
 pub(crate) async fn overrides(
     context: Arc<Context>,
-    Params(params): Params<ReadParams>,
+    Params(params): Params<SettingsParams>,
 ) -> Result<Json<Vec<OverrideLine>>> {
-    let (state, _) = context.read_effective(params.consistency).await?;
+    let (state, _) = context.read_settings(&params).await?;
     Ok(Json(override_lines(&state)))
 }
 

@@ -24,6 +24,7 @@ pub(crate) mod overview;
 pub(crate) mod own_report;
 pub(crate) mod ready;
 pub(crate) mod regions;
+pub(crate) mod settings;
 pub(crate) mod summary;
 mod summary_moves;
 mod traffic_metrics;

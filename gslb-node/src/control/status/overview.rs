@@ -22,7 +22,7 @@ use crate::members::quorum::critical_sites;
 use crate::{drills, emergency, latency};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, OldMeaning, OverrideScope, ReadLabel, ReadParams, RollbackLine,
+    ClientsNow, ClientsState, OldMeaning, OverrideScope, ReadLabel, RollbackLine, SettingsParams,
     ShiftLine, StatusParams, StatusReply, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
@@ -104,7 +104,11 @@ fn without_other_apps(mut reply: StatusReply, state: &State) -> StatusReply {
         }
         _ => has_region(&set.target) && has_pool(&set.pool),
     });
-    reply.drills.retain(|drill| has_region(&drill.region) && has_pool(&drill.pool));
+    reply.drills.retain(|drill| {
+        has_region(&drill.region)
+            && has_pool(&drill.pool)
+            && (drill.app.is_none() || drill.app == reply.app)
+    });
     reply.app_rollbacks.retain(|rollback| rollback.app == reply.app);
     StatusReply {
         region_loss: None,
@@ -191,9 +195,9 @@ fn clients_now(inputs: &SummaryInputs<'_>) -> Option<ClientsNow> {
 /// `GET /v1/weights`: lists the runtime weights and shifts.
 pub(crate) async fn weights(
     context: Arc<Context>,
-    Params(params): Params<ReadParams>,
+    Params(params): Params<SettingsParams>,
 ) -> Result<Json<WeightsReply>> {
-    let (state, read) = context.read_effective(params.consistency).await?;
+    let (state, read) = context.read_settings(&params).await?;
     let lines = state.weights.iter().filter_map(|(key, set)| {
         Some(WeightLine {
             region: key.1.to_string(),

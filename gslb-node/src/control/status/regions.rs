@@ -70,7 +70,7 @@ pub(crate) fn regions(
             (HealthState::Down, None) if is_drilled => HealthState::Drill,
             // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
             // region keeps serving the pools that have no other region.
-            (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
+            (HealthState::Partial, Some(drill)) if drill.covers_all_pools() => HealthState::Drill,
             (HealthState::Partial, None) if is_site_drilled && is_sound => HealthState::Drill,
             (state, _) => state,
         };
@@ -144,7 +144,7 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
             totals.is_drilled |= source == StateSource::Drill;
             let site_drill = endpoint.site.as_ref().and_then(|site| full_drill(state, site));
             totals.is_site_drilled |= source == StateSource::Drill
-                && site_drill.is_some_and(|drill| drill.pool.is_none());
+                && site_drill.is_some_and(|drill| drill.covers_all_pools());
             let override_kind = &mut totals.override_kind;
             *override_kind =
                 Some(override_kind.map_or(kind, |before| before.filter(|_| before == kind)));

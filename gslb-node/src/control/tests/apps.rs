@@ -1,171 +1,15 @@
-//! Tests apps through the API, and the rights of an app's caller on every route.
+//! Tests apps through the API.
 
 use super::test_node::{TestNode, text, traffic_file};
-use gslb_api::OPENAPI;
 use gslb_identity::Peer;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 
-/// A valid request for each operation that changes something or reads private data. Each is aimed at objects outside
-/// the app `shop`. A line has the method, the path with its parameters in braces, and the body.
-const FORBIDDEN: &str = r#"
-GET /v1/snapshot
-GET /v1/queries?name=www.shop.g.example
-PUT /v1/anycast {}
-POST /v1/anycast/{fra} {"route":"drain","reason":"x","for":"1h"}
-PUT /v1/apps/{pay} {"policies":[{"id":"p","filters":[{"kind":"weighted"}]}]}
-DELETE /v1/apps/{pay}
-PUT /v1/audit/retention {"max_records":100000}
-POST /v1/autopilot {"on":true}
-POST /v1/brakes/{pay} {}
-POST /v1/changes {"weight":{"region":"fra","weight":1}}
-PUT /v1/config {"regions":[{"id":"fra"},{"id":"iad"}],"zones":[{"name":"g.example","records":"@ 60 SOA a b 1 2 3 4 5\n@ 60 NS x.invalid."}]}
-POST /v1/default-rules {}
-POST /v1/dnssec/{g.example} {}
-DELETE /v1/dnssec/{g.example}
-PUT /v1/dnssec/{g.example}/names {"hide":true}
-POST /v1/dnssec/{g.example}/rollover {"step":"abandon"}
-PUT /v1/dnssec/{g.example}/zone-key {"on":false}
-PUT /v1/drill-schedules/{weekly} {"at":"tue 10:00","region":"fra","pool":"pay","for":"10m","reason":"x"}
-DELETE /v1/drill-schedules/{monthly}
-POST /v1/drills {"region":"fra","pool":"pay","for":"10m","reason":"x"}
-POST /v1/drills/{1}/stop {}
-POST /v1/history/{UNCONFIRMED}/confirm {}
-POST /v1/history/{UNCONFIRMED}/undo
-POST /v1/history/{CREATED}/restore?app=pay
-POST /v1/invites {"name":"n9","raft":"127.0.0.1:1","api":"127.0.0.1:2","sha256":"HASH","for":"1h"}
-DELETE /v1/invites/{n9}
-PUT /v1/issuer {"sealed":"00","ends_s":1}
-PUT /v1/keys/{k} {"secret":"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=","zones":["g.example"]}
-DELETE /v1/keys/{k}
-POST /v1/latency/reports {"region":"fra","networks":[]}
-POST /v1/latency/rollback {"rolled_back":true,"reason":"x"}
-PUT /v1/node/xdp {"on":true}
-POST /v1/nodes {"name":"n9","raft":"127.0.0.1:1","api":"127.0.0.1:2"}
-DELETE /v1/nodes/{n1}
-POST /v1/nodes/{n1}/seat {"drained":true}
-POST /v1/overrides {"target":"fra","kind":"drain","for":"1h","reason":"x"}
-POST /v1/overrides {"target":"pay-fra","kind":"force-down","for":"1h","reason":"x"}
-POST /v1/overrides {"target":"192.0.2.11","kind":"drain","for":"1h","reason":"x"}
-DELETE /v1/overrides/{web-iad-1}
-PUT /v1/place-data {"files":[]}
-PUT /v1/place-data/files/{HASH} x
-PUT /v1/provider-rules/{r} {"provider":"p","claims":{"sub":"x"},"grant":{"role":"admin"}}
-DELETE /v1/provider-rules/{r}?provider=p
-PUT /v1/providers/{p} {"issuer":"https://id.example","audience":"gslb"}
-DELETE /v1/providers/{p}
-POST /v1/pulses/{pay-fra}
-PUT /v1/records/{x.shop.g.example} {"type":"A","data":["192.0.2.7"]}
-DELETE /v1/records/{x.shop.g.example}
-POST /v1/regions/{fra}/pause-probes {"for":"1h","reason":"x"}
-POST /v1/regions/{fra}/resume {"pool":"pay"}
-PUT /v1/rules/{r} {"rule":"max-removal","reason":"x"}
-DELETE /v1/rules/{r}
-PUT /v1/secondaries/{s} {"zones":["g.example"],"from":["127.0.0.1"]}
-DELETE /v1/secondaries/{s}
-POST /v1/shifts {"name":"www.pay.g.example","pool":"pay","per_mille":100}
-POST /v1/takeovers {"plan":true}
-POST /v1/takeovers/choice {"node":"n1","plan":true}
-POST /v1/tokens {"name":"t","sha256":"HASH","grant":{"role":"operator","apps":["shop"]}}
-DELETE /v1/tokens/{t}
-POST /v1/upgrade/finish {}
-PUT /v1/users/{team} {"grant":{"role":"operator"}}
-DELETE /v1/users/{other}
-POST /v1/users/{p:x}/restore {}
-PUT /v1/webhooks/{w} {"url":"http://127.0.0.1:1/","secret":"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=","app":"shop"}
-DELETE /v1/webhooks/{w}
-POST /v1/webhooks/{w}/test
-POST /v1/weights {"region":"fra","weight":1}
-POST /v1/weights {"region":"fra","pool":"pay","weight":1}
-POST /v1/zones/{g.example}/accept {}
-POST /v1/zones/{g.example}/retransfer {}
-"#;
-
-/// The other operations besides `GET`. They change nothing, need a token to join or a code to sign in, or act on single changes of which
-/// this cluster has none.
-const OTHERS: [&str; 7] = [
-    "POST /join",
-    "POST /sign-in/browser",
-    "POST /sign-in/device",
-    "POST /sign-in/finish",
-    "POST /v1/plan",
-    "POST /v1/place-data/diff",
-    "POST /v1/emergency-changes/{}/acknowledge",
-];
-
-fn app(name: &str, host: u8) -> Value {
+pub(super) fn app(name: &str, host: u8) -> Value {
     let endpoint = |region: &str, host: u8| json!({ "id": format!("{name}-{region}"), "region": region, "address": format!("198.51.100.{host}") });
     json!({
         "pools": [{ "id": name, "endpoints": [endpoint("fra", host), endpoint("iad", 200)] }],
         "names": [{ "name": format!("www.{name}.g.example"), "pool": name }],
     })
-}
-
-/// Returns a request line without its query, its body and the names of its path parameters.
-fn operation(line: &str) -> String {
-    let mut words = line.split([' ', '?']);
-    let (method, path) = (words.next().unwrap().to_uppercase(), words.next().unwrap());
-    let segments = path.split('/').map(|part| if part.starts_with('{') { "{}" } else { part });
-    format!("{method} {}", Vec::from_iter(segments).join("/"))
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_apps_caller_is_refused_outside_the_app_on_every_route() {
-    let node = TestNode::with_traffic().await;
-    let as_team = async |method: &str, path: &str, body: &str| {
-        node.request_as(Some(Peer::User("team".to_owned())), &[], method, path, body).await
-    };
-    let grant =
-        json!({ "grant": { "role": "operator", "apps": ["shop"], "names": ["*.shop.g.example"] } });
-    node.request_ok("PUT", "/v1/users/team", &grant.to_string()).await;
-    let created = node.request_ok("PUT", "/v1/apps/pay", &app("pay", 1).to_string()).await;
-    let unconfirmed =
-        node.request_ok("PUT", "/v1/apps/pay?rollback_after=1h", &app("pay", 2).to_string()).await;
-    assert_eq!(as_team("PUT", "/v1/apps/shop", &app("shop", 3).to_string()).await.0, 200);
-    for (method, path, body) in [
-        (
-            "PUT",
-            "/v1/drill-schedules/monthly",
-            r#"{"at":"tue 10:00","region":"fra","pool":"pay","for":"10m","reason":"x"}"#,
-        ),
-        ("POST", "/v1/drills", r#"{"region":"iad","pool":"pay","for":"10m","reason":"x"}"#),
-        (
-            "POST",
-            "/v1/overrides",
-            r#"{"target":"web-iad-1","kind":"drain","for":"1h","reason":"x"}"#,
-        ),
-    ] {
-        node.request_ok(method, path, body).await;
-    }
-
-    let requests = FORBIDDEN.trim().replace("HASH", &"0".repeat(64));
-    let requests = requests.replace("UNCONFIRMED", text(&unconfirmed["revision"]));
-    let mut allowed = Vec::new();
-    for line in requests.replace("CREATED", text(&created["revision"])).lines() {
-        let mut words = line.splitn(3, ' ');
-        let (method, path) = (words.next().unwrap(), words.next().unwrap().replace(['{', '}'], ""));
-        let (status, reply) = as_team(method, &path, words.next().unwrap_or_default()).await;
-        // This node has no keys, so the routes that encrypt or sign fail before they check for an admin.
-        let is_refused = status == 403 || reply["code"] == "cannot_sign";
-        allowed.extend((!is_refused).then(|| format!("{line}: {status} {reply}")));
-    }
-    assert!(allowed.is_empty(), "{}", allowed.join("\n"));
-
-    let tried: BTreeSet<String> = FORBIDDEN.trim().lines().chain(OTHERS).map(operation).collect();
-    let document: Value = serde_json::from_str(OPENAPI).unwrap();
-    for (path, methods) in document["paths"].as_object().unwrap() {
-        for method in methods.as_object().unwrap().keys().filter(|method| *method != "get") {
-            assert!(
-                tried.contains(&operation(&format!("{method} {path}"))),
-                "{method} {path} is not tried"
-            );
-        }
-    }
-
-    let weight = r#"{"region":"fra","pool":"shop","weight":100}"#;
-    assert_eq!(as_team("POST", "/v1/weights", weight).await.0, 200);
-    node.request_ok("POST", "/v1/weights", r#"{"region":"fra","weight":50}"#).await;
-    assert_eq!(as_team("POST", "/v1/weights", weight).await.0, 403);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -229,4 +73,112 @@ async fn an_apps_caller_cannot_waive_ends_drain() {
     let (_, reply) = node.request_as(Some(team), &[], "PUT", path, &moved).await;
     assert_eq!(text(&reply["findings"][0]["code"]), "ends-drain", "{reply}");
     assert!(reply.to_string().contains("only an operator without limits"), "{reply}");
+}
+
+/// Returns a cluster with the app `shop` and its user `team`.
+async fn with_team() -> TestNode {
+    let node = TestNode::with_traffic().await;
+    let grant = json!({ "grant": { "role": "operator", "apps": ["shop"] } });
+    node.request_ok("PUT", "/v1/users/team", &grant.to_string()).await;
+    node.request_ok("PUT", "/v1/apps/shop", &app("shop", 3).to_string()).await;
+    node
+}
+
+async fn as_team(node: &TestNode, method: &str, path: &str, body: &Value) -> (u16, Value) {
+    node.request_as(Some(Peer::User("team".to_owned())), &[], method, path, &body.to_string()).await
+}
+
+#[track_caller]
+fn assert_note(reply: &Value, expected: &str) {
+    assert!(reply["notes"].to_string().contains(expected), "{reply}");
+}
+
+#[tokio::test]
+async fn previews_note_missing_rights_and_stay_whole() {
+    let node = with_team().await;
+    let weight = |weight: u16| json!({ "weight": { "region": "fra", "app": "shop", "weight": weight, "reason": "INC-1" } });
+    assert_eq!(as_team(&node, "POST", "/v1/plan", &weight(50)).await.1["forbidden"], Value::Null);
+    node.request_ok("POST", "/v1/changes", &weight(0).to_string()).await;
+    let of_region = json!({ "weight": { "region": "iad", "weight": 1 } });
+    for (change, cause) in
+        [(weight(50), "would end the weight 0 on pool shop"), (of_region, "region iad is outside")]
+    {
+        let (status, plan) = as_team(&node, "POST", "/v1/plan", &change).await;
+        assert!(
+            status == 200 && plan["refused"].is_null() && plan["forecast"]["queries"] == 30.0,
+            "{plan}"
+        );
+        assert_note(&plan, cause);
+        assert_eq!(as_team(&node, "POST", "/v1/changes", &change).await.0, 403);
+    }
+    let (_, preview) = as_team(&node, "PUT", "/v1/apps/shop?dry_run=true", &app("other", 3)).await;
+    assert_note(&preview, "matches none of its --name patterns");
+    assert_eq!(
+        (preview["changes"].as_array().unwrap().len(), &preview["refused"]),
+        (4, &Value::Null)
+    );
+    let line = &as_team(&node, "GET", "/v1/settings?app=shop", &Value::Null).await.1["settings"][0];
+    assert_eq!(
+        json!([line["kind"], line["owner"], line["reason"], line["app"], line["may_end"]]),
+        json!(["weight", "ann", "INC-1", "shop", false])
+    );
+    node.request_ok("POST", "/v1/weights", r#"{"region":"iad","weight":50}"#).await;
+    assert_eq!(
+        as_team(
+            &node,
+            "POST",
+            "/v1/weights",
+            &json!({ "region": "iad", "pool": "shop", "weight": 100 })
+        )
+        .await
+        .0,
+        403
+    );
+}
+
+#[tokio::test]
+async fn replies_name_new_shares_and_what_remains() {
+    let node = with_team().await;
+    let mut file = app("shop", 3);
+    file["pools"] = json!([file["pools"][0], app("next", 4)["pools"][0]]);
+    file["names"] = json!([{ "name": "www.shop.g.example", "pools": [{ "pool": "shop", "weight": 25 }, { "pool": "next" }] }]);
+    let applied = node.request_ok("PUT", "/v1/apps/shop", &file.to_string()).await;
+    assert_note(&applied, "pool next has no `weight`");
+    assert_note(&applied, "get shop 20 %, next 80 % (was shop 100 %)");
+    node.request_ok(
+        "POST",
+        "/v1/overrides",
+        r#"{"target":"fra","app":"shop","kind":"drain","for":"1h","reason":"x"}"#,
+    )
+    .await;
+    let undone = node.request_ok("POST", "/v1/history/newest/undo?app=shop", "").await;
+    assert_note(&undone, "the drain on app shop in region fra (by ann: x) is newer");
+    let token = json!({ "name": "ci", "sha256": "0".repeat(64), "grant": { "role": "operator", "apps": ["shop"] } });
+    node.request_ok("POST", "/v1/tokens", &token.to_string()).await;
+    assert_note(
+        &node.request_ok("DELETE", "/v1/apps/shop", "").await,
+        "the token ci of app shop remains",
+    );
+}
+
+#[tokio::test]
+async fn a_pool_with_sources_is_not_given_to_everybody() {
+    let node = TestNode::with_traffic().await;
+    node.request_ok("POST", "/v1/default-rules", "{}").await;
+    let limited = |prefix: &str| {
+        let mut file = app("shop", 3);
+        file["names"] = json!([{ "name": "www.shop.g.example", "pools": [{ "pool": "shop", "sources": [prefix] }] }]);
+        file
+    };
+    node.request_ok("PUT", "/v1/apps/shop", &limited("10.0.0.0/8").to_string()).await;
+    for file in [app("shop", 3), app("renamed", 3), limited("0.0.0.0/0")] {
+        let message = node
+            .request_refused("PUT", "/v1/apps/shop", &file.to_string(), (409, "safety_rule"))
+            .await;
+        assert!(message.contains("loses its `sources`"), "{message}");
+    }
+    assert_eq!(
+        node.accepting("lost-answers", "PUT", "/v1/apps/shop", &app("shop", 3).to_string()).await.0,
+        200
+    );
 }

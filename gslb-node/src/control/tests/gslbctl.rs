@@ -63,6 +63,7 @@ async fn client_fails_over_and_listener_stops_cleanly() {
         expect: None,
         override_safety: false,
         emergency: false,
+        app: None,
     });
     let applied: Applied = client.change(&weight).await.unwrap();
     assert_eq!(applied.change, "set-weight fra 7");

@@ -7,6 +7,7 @@ mod config_parts;
 mod documented;
 mod gslbctl;
 mod lost_answers;
+mod rights;
 mod rollback;
 mod temporary_weights;
 pub(crate) mod test_node;

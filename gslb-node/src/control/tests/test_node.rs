@@ -247,6 +247,8 @@ pub(crate) fn set_weight(region: &str, weight: u16) -> Command {
         reason,
         dial: true,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     })
 }
 
@@ -311,7 +313,12 @@ fn demand() -> Sample {
     let name = Steered::key_of(b"\x03www\x01g\x07example\x00");
     let query_from = |client: &str| {
         let client = ClientPrefix::from_address(client.parse().unwrap());
-        SampledQuery { name, client, qtype: 1 }
+        SampledQuery {
+            name,
+            client,
+            qtype: 1,
+            source: ClientPrefix::from_address([192, 0, 2, 53].into()),
+        }
     };
     let mut sample = Sample::default();
     sample.add(1, 30, &[query_from("10.1.0.1"), query_from("10.1.2.3"), query_from("10.9.9.9")]);

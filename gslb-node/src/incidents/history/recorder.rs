@@ -183,9 +183,7 @@ impl Recorder {
         for drill in
             ended.chain(state.drills.running.values()).filter(|it| it.id > last.drills.last_id)
         {
-            let reached = state.config.pools.values().filter(|pool| pool.reaches(&drill.region));
-            let drilled =
-                reached.filter(|pool| drill.pool.as_ref().is_none_or(|id| *id == pool.id));
+            let drilled = drill.pools(&state.config);
             let scope =
                 Scope { pools: drilled.map(|pool| pool.id.clone()).collect(), ..Scope::default() };
             let text = format!("{}: drill {} takes out {}", drill.owner, drill.id, drill.region);

@@ -5,12 +5,13 @@ use super::queue::{CheckId, Priority};
 use super::task::Task;
 use super::{Scheduler, TaskId};
 use crate::probe::target::{Target, is_probed_by_name, rules, targets};
+use gslb_model::PoolId;
 use gslb_model::host_name::HostName;
 use gslb_model::{Config, DnsName, EndpointId, Monitor, RegionId, differing};
 use gslb_state::addresses::Exclusions;
 use gslb_state::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use gslb_state::legacy::Legacy;
-use gslb_state::{EndpointState, Generation, Hosts, ProbePause, ProbingNodes, State, Subject};
+use gslb_state::{EndpointState, Generation, Hosts, ProbingNodes, State, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ pub(super) struct TargetInputs {
     generation: Generation,
     withheld: Arc<BTreeSet<EndpointId>>,
     probing_nodes: ProbingNodes,
-    pauses: Arc<BTreeMap<RegionId, ProbePause>>,
+    /// The paused regions, each with its pools if the pause is limited to an app.
+    pauses: Vec<(RegionId, Option<Vec<PoolId>>)>,
     hosts: Arc<Hosts>,
     own_hosts: Arc<OwnHosts>,
     kept: Arc<BTreeMap<EndpointId, KeptAddresses>>,
@@ -46,7 +48,12 @@ impl TargetInputs {
             generation: state.generation,
             withheld: Arc::clone(&state.secrets_withheld),
             probing_nodes: ProbingNodes::from_state(state),
-            pauses: Arc::clone(&state.probe_pauses),
+            pauses: state
+                .all_probe_pauses()
+                .map(|(region, app, _)| {
+                    (region.clone(), app.map(|app| state.app_pools_in(app, region)))
+                })
+                .collect(),
             hosts: Arc::clone(&state.hosts),
             own_hosts: Arc::clone(&state.own_hosts),
             kept: Arc::clone(&state.kept_addresses),

@@ -38,7 +38,7 @@ const EXEMPT: [(&str, &str); 13] = [
     ("PutServerShares PutHosts", "The model of one pool draws them."),
     (
         "OverrideAddresses OverrideApp RestoreOverrides",
-        "They store the same overrides as `SetOverride`.",
+        "They store the same overrides as `SetOverride`. The model of teams draws the last two.",
     ),
     ("ReportHealth ReportFailures", "They are older forms of `ReportProbes`."),
     (

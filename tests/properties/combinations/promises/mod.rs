@@ -5,6 +5,8 @@
 //!            `----> servers: which ones work, and which ones the file and the operators permit ---------^
 //! ```
 //!
+//! `teams` makes the service an app, and adds limited callers, applies and undos.
+//!
 //! A failing plan is shrunk before it is printed. `coverage` fails if a steering field or command is never drawn.
 
 mod active_site;
@@ -14,6 +16,7 @@ mod judge;
 mod plan;
 mod run;
 mod servers;
+mod teams;
 mod world;
 
 use coverage::Coverage;
@@ -39,7 +42,7 @@ fn every_client_gets_the_best_permitted_endpoint() {
         (Coverage::default(), 0, BTreeMap::<Promise, usize>::new());
     for seed in seeds.clone().chain(RARE_SEEDS.into_iter().filter(|_| seeds == SEEDS)) {
         let mut random = Random::new(seed);
-        let mut plans = std::iter::repeat_with(|| Plan::generate(&mut random));
+        let mut plans = std::iter::repeat_with(|| Plan::generate(&mut random, 6));
         let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan)?, plan))).unwrap();
         if let Err(violation) = run.play(&plan.events) {
             let count = broken.entry(violation.promise).or_default();

@@ -70,13 +70,13 @@ struct Draft<'r> {
 }
 
 impl Plan {
-    pub(super) fn generate(random: &mut Random) -> Self {
+    pub(super) fn generate(random: &mut Random, events: usize) -> Self {
         let (is_signed, is_ranked, is_dual_stack) =
             (one_in(random, 10), one_in(random, 100), one_in(random, 3));
         let (servers, pools, policies, names) = Default::default();
         let mut draft = Draft { random, is_dual_stack, servers, pools, policies, names };
         draft.service();
-        let events = (0..6).map(|_| draft.event()).collect();
+        let events = (0..events).map(|_| draft.event()).collect();
         let service =
             json!({ "pools": draft.pools, "policies": draft.policies, "names": draft.names });
         Self { service, events, is_signed, is_ranked, generation: Generation::NEWEST }

@@ -29,7 +29,7 @@ pub(super) struct Violation {
 }
 
 type Question = (DnsName, Client, bool);
-type Answers = BTreeMap<Question, Counts>;
+pub(super) type Answers = BTreeMap<Question, Counts>;
 
 pub(super) struct Run {
     pub world: World,
@@ -49,7 +49,7 @@ fn query((name, client, is_ipv4): &Question, draw: usize) -> Query<'_> {
     }
 }
 
-fn require(
+pub(super) fn require(
     is_kept: bool,
     promise: Promise,
     detail: impl FnOnce() -> String,
@@ -103,7 +103,7 @@ impl Run {
         same(&first, &self.check(true)?, "after the repair")
     }
 
-    fn check(&mut self, is_all_well: bool) -> Result<Answers, Violation> {
+    pub(super) fn check(&mut self, is_all_well: bool) -> Result<Answers, Violation> {
         let state = self.world.served(self.world.committed().clone());
         let published = self.compiler.compile(&state, &self.geoip).unwrap();
         let (answers, places) =
@@ -184,7 +184,7 @@ fn resolve(
     counts
 }
 
-fn same(one: &Answers, other: &Answers, when: &str) -> Result<(), Violation> {
+pub(super) fn same(one: &Answers, other: &Answers, when: &str) -> Result<(), Violation> {
     let differing = one.iter().zip(other.values()).find(|((_, a), b)| a != b);
     require(differing.is_none(), Promise::Stable, || format!("{when}: {differing:?}"))
 }

@@ -197,7 +197,9 @@ impl<'w> Truth<'w> {
             )
         };
         let drill = |id: &RegionId| {
-            let mut drills = state.drills.running.values();
+            let mut drills = state.drills.running.values().filter(|it| {
+                it.app_id().is_none_or(|app| state.apps.owner_of_pool(&pool.id) == Some(app))
+            });
             drills
                 .find(|it| it.region == *id && it.pool.as_ref().is_none_or(|it| *it == pool.id))
                 .map(|it| it.keep)

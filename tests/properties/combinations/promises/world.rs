@@ -36,7 +36,7 @@ pub(super) struct World {
     pub emergency: Option<Vec<Arc<EmergencyChange>>>,
     /// The commands that succeeded.
     pub commands: Vec<Command>,
-    fixture: Fixture,
+    pub fixture: Fixture,
 }
 
 /// Returns the addresses of the servers behind an endpoint. The list is empty for an alias to a steered name.
@@ -136,7 +136,7 @@ impl World {
     }
 
     /// Changes the servers, or returns the command that makes the change.
-    fn command_for(&mut self, event: &Event) -> Option<Command> {
+    pub(super) fn command_for(&mut self, event: &Event) -> Option<Command> {
         let (config, reason) = (Arc::clone(&self.config), reason());
         match event {
             Event::Set(scope, mode) => {
@@ -208,6 +208,8 @@ impl World {
                     reason,
                     dial: true,
                     limit: None,
+                    app: None,
+                    earlier: Vec::new(),
                 })
             }
             Event::Drill(Scope { ref site, ref pool, .. }, is_slow) => {
@@ -221,6 +223,7 @@ impl World {
                     abort_if: None,
                     reason,
                     due: None,
+                    app: None,
                 })
             }
             Event::Shed(Scope { ref site, .. }, kept) => {
@@ -276,6 +279,8 @@ impl World {
                 reason: reason(),
                 dial: true,
                 limit: None,
+                app: None,
+                earlier: Vec::new(),
             }));
         }
         self.command_for(&Event::Failback);
@@ -333,7 +338,7 @@ impl World {
         self.probes().into_iter().map(|(subject, mode)| (subject, mode < Mode::Missing)).collect()
     }
 
-    fn report(&mut self) {
+    pub(super) fn report(&mut self) {
         for node in 1..=if self.emergency.is_some() { 0 } else { 3 } {
             let (mut changes, mut addresses) = (Vec::new(), Vec::new());
             let (mut confirmed, mut degraded) = (BTreeSet::new(), BTreeMap::new());

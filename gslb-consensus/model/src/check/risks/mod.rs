@@ -5,6 +5,8 @@
 mod names;
 mod pools;
 
+pub use names::opened_pools;
+
 #[cfg(test)]
 mod tests;
 

@@ -10,7 +10,10 @@ use crate::filter::Filter;
 use crate::id::PoolId;
 use crate::traffic::all_down::AllDown;
 use crate::traffic::steered::SteeredName;
+use crate::{Pool, Target};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The shortest TTL that is reported for a name that fails over, in seconds.
 const LONG_TTL_S: u32 = 3_600;
@@ -30,7 +33,6 @@ pub(super) fn risks(old: &Config, new: &Config, checks_all_ttls: bool) -> Vec<Fa
             moves.entry((&was.pool, &name.pool)).or_default().push(name);
         }
         risks.extend(lost_policy((old, was), (new, name)));
-        risks.extend(opened_pools(was, name));
     }
     let zones = differing(&old.zones, &new.zones);
     let owners = if zones.is_empty() { changed.clone() } else { new.names.keys().collect() };
@@ -38,7 +40,7 @@ pub(super) fn risks(old: &Config, new: &Config, checks_all_ttls: bool) -> Vec<Fa
     let candidates = if checks_all_ttls { new.names.keys().collect() } else { changed };
     let candidates = candidates.into_iter().filter_map(|name| new.names.get(name));
     risks.extend(candidates.filter_map(|name| long_ttl(old, new, name)));
-    [swapped_pools(&moves), weaker_pools(old, new, &moves), risks].concat()
+    [swapped_pools(&moves), weaker_pools(old, new, &moves), opened_pools(old, new), risks].concat()
 }
 
 fn risk(name: &SteeredName, message: String) -> Fault {
@@ -102,13 +104,50 @@ fn hidden_address(old: &Config, new: &Config, name: &DnsName) -> Option<Fault> {
     })
 }
 
-/// Reports each pool that loses its `sources`.
-fn opened_pools(was: &SteeredName, name: &SteeredName) -> Vec<Fault> {
-    let was_private = |id: &&PoolId| was.uses_pool(id) && was.public_pools().all(|it| it != *id);
-    let opened = name.public_pools().filter(was_private);
-    let message =
-        |id| format!("pool {id} loses its `sources`, so every client can get its addresses");
-    opened.map(|id| risk(name, message(id))).collect()
+/// Returns the pools of a name that every client can get. A prefix of length 0 restricts nobody.
+fn open_pools<'c>(
+    config: &'c Config,
+    name: &'c SteeredName,
+) -> impl Iterator<Item = &'c Arc<Pool>> {
+    let for_all =
+        name.pools.iter().filter(|it| it.sources.iter().any(|prefix| prefix.length() == 0));
+    name.public_pools().chain(for_all.map(|it| &it.pool)).filter_map(|id| config.pools.get(id))
+}
+
+/// Returns the targets that `names` give only to some sources.
+fn private_targets<'c>(config: &'c Config, names: &[&'c Arc<SteeredName>]) -> BTreeSet<&'c Target> {
+    let limited = names.iter().flat_map(|name| &name.pools).filter(|it| !it.sources.is_empty());
+    let limited = BTreeSet::from_iter(limited.map(|it| &it.pool));
+    let pools = limited.iter().filter_map(|id| config.pools.get(*id));
+    let mut targets =
+        BTreeSet::from_iter(pools.flat_map(|pool| &pool.endpoints).map(|it| &it.target));
+    let mut seen = BTreeSet::new();
+    let open =
+        names.iter().take_while(|_| !limited.is_empty()).flat_map(|name| open_pools(config, name));
+    for endpoint in open.filter(|pool| seen.insert(&pool.id)).flat_map(|pool| &pool.endpoints) {
+        targets.remove(&endpoint.target);
+    }
+    targets
+}
+
+/// Reports each pool that loses its `sources`, also if the pool or its name is renamed.
+pub fn opened_pools(old: &Config, new: &Config) -> Vec<Fault> {
+    let (everywhere, mut risks) =
+        (private_targets(old, &Vec::from_iter(old.names.values())), Vec::new());
+    for name in differing(&old.names, &new.names).into_iter().filter_map(|it| new.names.get(it)) {
+        let here = private_targets(old, old.names.get(&name.name).as_slice());
+        let is_opened = |pool: &&Arc<Pool>| {
+            [&here, &everywhere].iter().any(|private| {
+                !private.is_empty() && pool.endpoints.iter().any(|it| private.contains(&it.target))
+            })
+        };
+        let message =
+            |id| format!("pool {id} loses its `sources`, so every client can get its addresses");
+        risks.extend(
+            open_pools(new, name).filter(is_opened).map(|pool| risk(name, message(&pool.id))),
+        );
+    }
+    risks
 }
 
 /// Reports a name that loses a policy which prefers some regions to others.

@@ -59,12 +59,21 @@ fn weigh(id: &str, weight: Option<u16>) -> Command {
     let limit = weight.map(|_| TimeLimit { for_ms: HOUR_MS, then: AfterExpiry::Previous });
     let (region, reason) = (id.parse().unwrap(), "test".to_owned());
     let dial = weight.is_some();
-    Command::SetWeight(SetWeight { region, pool: None, weight, reason, dial, limit })
+    Command::SetWeight(SetWeight {
+        region,
+        pool: None,
+        weight,
+        reason,
+        dial,
+        limit,
+        app: None,
+        earlier: Vec::new(),
+    })
 }
 
 fn by_address(range: &str, action: AddressAction) -> Command {
     let (range, reason) = (range.parse().unwrap(), "test".to_owned());
-    Command::OverrideAddresses(OverrideAddresses { range, pool: None, action, reason })
+    Command::OverrideAddresses(OverrideAddresses { range, pool: None, action, reason, app: None })
 }
 
 fn drain_addresses(range: &str) -> Command {

@@ -44,7 +44,16 @@ fn staging_commands_match_golden_bytes() {
 fn dial_has_weight_body_and_own_kind() {
     let set = |dial, weight| {
         let (region, reason) = ("fra".parse().unwrap(), "x".to_owned());
-        Command::SetWeight(SetWeight { region, pool: None, weight, reason, dial, limit: None })
+        Command::SetWeight(SetWeight {
+            region,
+            pool: None,
+            weight,
+            reason,
+            dial,
+            limit: None,
+            app: None,
+            earlier: Vec::new(),
+        })
     };
     for (dial, number, generation) in [(true, 110, "13"), (false, 2, "1")] {
         let command = set(dial, Some(7));

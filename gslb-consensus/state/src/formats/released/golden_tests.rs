@@ -116,6 +116,8 @@ fn commands() -> BTreeMap<u16, Proposal> {
         reason: reason.clone(),
         dial: false,
         limit: None,
+        app: None,
+        earlier: Vec::new(),
     };
     let force = SetOverride {
         target: region,

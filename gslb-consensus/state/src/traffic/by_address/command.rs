@@ -2,8 +2,10 @@
 
 use super::range::{AddressMatch, AddressRange};
 use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::formats::optional;
 use crate::traffic::set_override::check_reason_and_duration;
 use crate::{Command, Generation, Override, OverrideKind, OverrideTarget, Reply, Revision, State};
+use gslb_model::AppId;
 use gslb_model::limits::{OVERRIDES_MAX, REASON_LEN_MAX};
 use gslb_model::{EndpointId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -22,6 +24,9 @@ pub struct OverrideAddresses {
     pub pool: Option<PoolId>,
     pub action: AddressAction,
     pub reason: String,
+    /// Limits the search to the pools of this app.
+    #[serde(with = "optional")]
+    pub app: Option<AppId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,7 +121,11 @@ impl OverrideAddresses {
 
     /// Returns the endpoints that have an address within the range, whether or not the command covers them.
     pub fn matches<'s>(&self, state: &'s State) -> Vec<AddressMatch<'s>> {
-        state.endpoints_at(self.range, self.pool.as_ref())
+        let mut found = state.endpoints_at(self.range, self.pool.as_ref());
+        found.retain(|it| {
+            self.app.is_none() || state.apps.owner_of_pool(&it.pool.id) == self.app.as_ref()
+        });
+        found
     }
 
     /// Returns the physical regions of [`Self::endpoints`].
@@ -127,9 +136,10 @@ impl OverrideAddresses {
 
     /// Describes the range and the pool, such as `address 192.0.2.1 in pool web`.
     pub fn describe_target(&self) -> String {
-        match &self.pool {
-            Some(pool) => format!("{} in pool {pool}", self.range),
-            None => self.range.to_string(),
+        match (&self.pool, &self.app) {
+            (Some(pool), _) => format!("{} in pool {pool}", self.range),
+            (None, Some(app)) => format!("{} in app {app}", self.range),
+            (None, None) => self.range.to_string(),
         }
     }
 
@@ -168,7 +178,8 @@ impl OverrideAddresses {
         };
         let groups = by_override(before, &self.endpoints(before)).into_values().map(save).collect();
         let (action, pool) = (AddressAction::Restore(groups), self.pool.clone());
-        let inverse = Self { range: self.range, pool, action, reason: String::new() };
+        let inverse =
+            Self { range: self.range, pool, action, reason: String::new(), app: self.app.clone() };
         Some(Command::OverrideAddresses(inverse))
     }
 

@@ -49,7 +49,13 @@ fn cluster() -> Bench {
 
 fn in_pool(range: &str, pool: Option<&str>, action: AddressAction) -> Command {
     let (range, pool) = (range.parse().unwrap(), pool.map(|id| id.parse().unwrap()));
-    Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason: "x".to_owned() })
+    Command::OverrideAddresses(OverrideAddresses {
+        range,
+        pool,
+        action,
+        reason: "x".to_owned(),
+        app: None,
+    })
 }
 
 fn at(range: &str, action: AddressAction) -> Command {

@@ -1,12 +1,13 @@
 //! Keeps a caller whose rights come from an app from ending or overruling the overrides of others.
 
-use crate::command::change::{Scope, Sender};
-use crate::{Command, Grant, Override, OverrideKind, OverrideTarget, Reply, State};
+use crate::command::change::Sender;
+use crate::settings::{Setting, SettingTarget};
+use crate::{Command, Override, OverrideKind, OverrideTarget, Reply, State};
 use gslb_model::AppId;
 use gslb_model::limits::OVERRIDES_MAX;
 
 /// Apps cannot raise the number of overrides above this, so that a site can always be drained.
-pub(super) const APP_OVERRIDES_MAX: usize = OVERRIDES_MAX / 10 * 9;
+pub(crate) const APP_OVERRIDES_MAX: usize = OVERRIDES_MAX / 10 * 9;
 
 /// The way in which a change treats the overrides of its targets.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,8 +43,17 @@ impl State {
         let Some(grant) = before.app_grant(by) else { return Ok(()) };
         let mut skipped = None;
         for target in targets {
-            let Some(app) = before.acting_app(&grant, target) else { continue };
-            let is_foreign = |it: &Override| it.app.as_ref() != Some(app);
+            let named = SettingTarget::Endpoints(target.clone());
+            let app =
+                named.app_and_region(before).0.filter(|_| before.acts_for_app(&grant, &named));
+            let Some(app) = app else { continue };
+            let is_foreign = |it: &Override| {
+                !before.may_end(
+                    &grant,
+                    &named,
+                    Setting::of_override(target, it, before).origin.is_protected,
+                )
+            };
             let (old, mut new) = (before.overrides_on(target), self.overrides_on(target));
             for added in new.iter_mut().filter(|it| !old.contains(it)) {
                 if edit == Edit::Restore && is_foreign(added) {
@@ -73,25 +83,6 @@ impl State {
         skipped
             .filter(|_| edit != Edit::Clear || self.overrides == before.overrides)
             .map_or(Ok(()), Err)
-    }
-
-    /// Returns the rights of a caller who is limited to apps, or `None` for any other caller.
-    fn app_grant(&self, by: Sender<'_>) -> Option<Grant> {
-        let grant = match by.caller {
-            Some(caller) => self.grant_for(by.name, caller.proof).ok(),
-            // A preview has only the name.
-            None => match self.access.tokens.get(by.name) {
-                Some(token) => Some(token.grant.clone()),
-                None => self.access.users.get(by.name)?.grant.clone(),
-            },
-        };
-        grant.filter(|grant| !grant.apps.is_empty())
-    }
-
-    /// Returns the app that owns `target`, unless `grant` covers the target's whole region.
-    fn acting_app(&self, grant: &Grant, target: &OverrideTarget) -> Option<&AppId> {
-        let Scope::Within(region, Some(pool)) = target.scope(self).within() else { return None };
-        self.apps.owner_of_pool(&pool).filter(|_| !grant.regions.contains(&region))
     }
 
     /// Returns an override from outside `app` that takes out `target` as part of a wider target.

@@ -96,7 +96,10 @@ fn drills_and_safety_checks_apply_to_an_app() {
     bench.pass(60_000);
     bench.done(drain_shop());
     let last = Proposal::from(of_shop("iad", Some(OverrideKind::Drain)));
-    let (_, found) = bench.state.rehearse("ann", &last, bench.now_ms).unwrap();
+    let (_, found) = bench
+        .state
+        .rehearse(crate::Sender { name: "ann", caller: None }, &last, bench.now_ms)
+        .unwrap();
     assert_eq!(Vec::from_iter(found.iter().map(|it| it.risk)), [Risk::LastRegion]);
 }
 
@@ -106,7 +109,7 @@ fn address_range_of_an_app_caller_must_lie_within_the_app() {
     forbidden(&mut bench, network(DRAIN), "pool pay");
     let (range, reason) = ("192.0.2.0/30".parse().unwrap(), "rack".to_owned());
     let pool = Some("web".parse().unwrap());
-    let in_web = OverrideAddresses { range, pool, action: DRAIN, reason };
+    let in_web = OverrideAddresses { range, pool, action: DRAIN, reason, app: None };
     by(&mut bench, "team", Command::OverrideAddresses(in_web));
     assert_eq!(drained(&bench), ["web-fra"]);
     by(&mut bench, "ann", drain(endpoint("pay-fra"), 1));
@@ -121,7 +124,10 @@ fn app_caller_ends_only_the_overrides_of_its_app() {
         by(&mut bench, "ci", drain(target.clone(), 8));
         forbidden(&mut bench, force_up(target.clone()), "cannot end the drain");
         forbidden(&mut bench, undo(foreign), "cannot end the drain");
-        let preview = bench.state.dry_run_as("team", clear(target.clone())).unwrap();
+        let caller = crate::Caller { proof: Proof::UserCertificate, ..Default::default() };
+        let team = crate::Sender { name: "team", caller: Some(&caller) };
+        let (preview, _) =
+            bench.state.rehearse(team, &clear(target.clone()).into(), bench.now_ms).unwrap();
         by(&mut bench, "team", clear(target.clone()));
         assert_eq!(authors(&bench, target.clone()), "ann");
         assert_eq!(preview.overrides, bench.state.overrides);

@@ -15,7 +15,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use app_limits::Edit;
+pub(crate) use app_limits::{APP_OVERRIDES_MAX, Edit};
 pub use restore::RestoreOverrides;
 
 use super::{AddressAction, Override, OverrideKind, OverrideTarget};

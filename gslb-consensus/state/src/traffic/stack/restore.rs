@@ -1,8 +1,10 @@
 //! Undoes a change of overrides, and leaves those that other authors have set since.
 
 use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::formats::optional;
 use crate::{Command, Feature, Generation, Override, OverrideKind, OverrideTarget, Reply, State};
 use gslb_model::limits::OVERRIDES_MAX;
+use gslb_model::{AppId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +18,9 @@ pub struct RestoreOverrides {
     subject: String,
     ends: Groups,
     restores: Groups,
+    /// If the change named an app: that app, the region, and the pools that the app had there.
+    #[serde(with = "optional")]
+    app: Option<(AppId, RegionId, Vec<PoolId>)>,
 }
 
 impl Change for RestoreOverrides {
@@ -39,7 +44,7 @@ impl Change for RestoreOverrides {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         for (ended, target) in pairs(&self.ends) {
             let mut kept = state.overrides_on(target);
-            kept.retain(|it| !is_same(it, ended));
+            kept.retain(|it| !it.is_same(ended));
             state.put_overrides(target, kept);
         }
         let mut by_target: BTreeMap<&OverrideTarget, Vec<Override>> = BTreeMap::new();
@@ -77,7 +82,18 @@ impl RestoreOverrides {
         let changed = targets.filter(|it| before.overrides.get(it) != after.overrides.get(it));
         let changed = changed.collect();
         let (ends, restores) = (only_in(after, before, &changed), only_in(before, after, &changed));
-        Some(Self { subject, ends, restores })
+        let app = match command {
+            Command::OverrideApp(change) if after.has(Feature::AppSettings) => {
+                Some((&change.app, &change.region))
+            }
+            Command::RestoreOverrides(Self { app: Some((app, region, _)), .. }) => {
+                Some((app, region))
+            }
+            _ => None,
+        };
+        let app =
+            app.map(|(app, region)| (app.clone(), region.clone(), after.app_pools_in(app, region)));
+        Some(Self { subject, ends, restores, app })
     }
 
     /// Converts an undo that was recorded before overrides stacked, and that must therefore replace the override of
@@ -91,9 +107,20 @@ impl RestoreOverrides {
         Ok(Self::undoing(&undo, &undone, state).map_or(undo, Command::RestoreOverrides))
     }
 
-    /// Drops the overrides that cannot return, because they have expired or their target is gone.
+    /// Drops the overrides that cannot return, because they have expired or their target is gone. The overrides of an app
+    /// follow its pools.
     #[must_use]
     pub(crate) fn in_state(mut self, state: &State) -> Self {
+        if let Some((app, region, known)) = &self.app {
+            let later =
+                state.app_pools_in(app, region).into_iter().filter(|pool| !known.contains(pool));
+            let later =
+                Vec::from_iter(later.map(|pool| OverrideTarget::Pool(pool, region.clone())));
+            for (set, targets) in self.ends.iter_mut().chain(&mut self.restores) {
+                targets.retain(|target| target.exists(&state.config));
+                targets.extend(later.iter().filter(|_| set.for_app.as_ref() == Some(app)).cloned());
+            }
+        }
         self.restores.retain_mut(|(restored, targets)| {
             targets.retain(|target| target.exists(&state.config));
             !targets.is_empty() && !restored.has_expired(state.time_ms)
@@ -113,10 +140,12 @@ impl RestoreOverrides {
                 all
             });
         let is_gone = |(ended, target): (&Override, &OverrideTarget)| {
-            !state.overrides_on(target).iter().any(|it| is_same(it, ended))
+            !state.overrides_on(target).iter().any(|it| it.is_same(ended))
         };
         let replaces = |(restored, target): (&Override, &OverrideTarget)| {
-            let ends = |it| ends.get(target).into_iter().flatten().any(|ended| is_same(it, ended));
+            let ends = |it: &Override| {
+                ends.get(target).into_iter().flatten().any(|ended| it.is_same(ended))
+            };
             let all = state.overrides.get(target).into_iter().flat_map(Override::all);
             all.filter(|it| !ends(it)).any(|it| it.yields_to(restored.kind, &restored.owner))
         };
@@ -155,11 +184,6 @@ impl RestoreOverrides {
 
 fn pairs(groups: &Groups) -> impl Iterator<Item = (&Override, &OverrideTarget)> {
     groups.iter().flat_map(|(entry, targets)| targets.iter().map(move |target| (entry, target)))
-}
-
-/// Compares two overrides without their revisions, which an undo can renew.
-fn is_same(a: &Override, b: &Override) -> bool {
-    (a.kind, &a.owner, &a.reason, a.expires_ms) == (b.kind, &b.owner, &b.reason, b.expires_ms)
 }
 
 /// Returns the overrides of `targets` that `state` has and `other` lacks.

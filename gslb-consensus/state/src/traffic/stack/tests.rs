@@ -39,7 +39,7 @@ pub(super) fn force_up(target: OverrideTarget) -> Command {
 
 pub(super) fn network(action: AddressAction) -> Command {
     let (range, reason) = ("192.0.2.0/24".parse().unwrap(), "rack".to_owned());
-    Command::OverrideAddresses(OverrideAddresses { range, pool: None, action, reason })
+    Command::OverrideAddresses(OverrideAddresses { range, pool: None, action, reason, app: None })
 }
 
 pub(super) const DRAIN: AddressAction =

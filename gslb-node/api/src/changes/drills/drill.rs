@@ -1,6 +1,8 @@
 //! Starts a drill.
 
+use crate::changes::app_without_pool;
 use crate::changes::{RequestContext, Result, duration, optional_duration, parse_optional};
+use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::StartDrill;
 use gslb_state::{Command, Proposal};
@@ -15,6 +17,9 @@ pub struct DrillRequest {
     /// Limits the drill to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
+    /// Limits the drill to the pools of this app, instead of `pool`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The duration of the drill including both ramps, such as `30m`. It must be between 1s and 72h.
     #[serde(rename = "for")]
     pub lasts: String,
@@ -47,6 +52,7 @@ impl DrillRequest {
             pool: self.pool.clone(),
             reason: self.reason.clone(),
             due: None,
+            app: app_without_pool(self.app.clone(), self.pool.as_ref())?,
         })
     }
 }

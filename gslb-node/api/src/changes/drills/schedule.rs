@@ -1,8 +1,10 @@
 //! Sets or removes a weekly drill.
 
+use crate::changes::app_without_pool;
 use crate::changes::{
     RequestContext, Result, duration, optional_duration, parse_field, parse_optional,
 };
+use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::Command;
 use gslb_state::drill::{Plan, SetSchedule};
@@ -27,6 +29,9 @@ pub struct ScheduleRequest {
     /// Limits the drill to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
+    /// Limits the drill to the pools of this app, instead of `pool`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The duration of the drill, including both ramps.
     #[serde(rename = "for")]
     pub lasts: String,
@@ -48,6 +53,7 @@ impl ScheduleRequest {
             offset: parse_optional("offset", self.offset.as_ref())?.unwrap_or_default(),
             windows: windows.collect::<Result<_, _>>()?,
             region: self.region,
+            app: app_without_pool(self.app, self.pool.as_ref())?,
             pool: self.pool,
             for_ms: duration("for", &self.lasts)?,
             ramp_ms: optional_duration("ramp", self.ramp.as_ref())?.unwrap_or(0),

@@ -17,7 +17,7 @@ pub struct ClearRequest {
     /// If the target is a region, address or prefix, clears the override that applies to this pool only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// If the target is a region, clears its overrides in the pools of this app.
+    /// Clears only the overrides in the pools of this app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<AppId>,
     /// The reason for the change, recorded in the audit trail.
@@ -46,9 +46,9 @@ impl ClearRequest {
             FoundTarget::App(app, region) => {
                 Command::OverrideApp(OverrideApp { app, region, kind: None, for_ms: None, reason })
             }
-            FoundTarget::Addresses(range, pool) => {
+            FoundTarget::Addresses(range, pool, app) => {
                 let action = AddressAction::Clear;
-                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })
+                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason, app })
             }
         };
         Ok(Proposal { expect, override_safety, ..Proposal::from(command) })

@@ -1,8 +1,10 @@
 //! Drains a region, endpoint or address, or forces its state.
 
+use crate::changes::app_without_pool;
 use crate::changes::{RequestContext, RequestError, Result, duration, parse_expect};
 use gslb_model::{AppId, PoolId, RegionId};
 use gslb_state::command::{AddressAction, OverrideAddresses, OverrideApp, SetOverride};
+use gslb_state::settings::SettingTarget;
 use gslb_state::{AddressRange, Command, OverrideKind, OverrideTarget, Proposal, State};
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +18,7 @@ pub struct OverrideRequest {
     /// If the target is a region, address or prefix, limits the override to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// If the target is a region, limits the override to the pools of this app.
+    /// Limits the override to the pools of this app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<AppId>,
     /// The kind of override.
@@ -95,9 +97,9 @@ impl OverrideRequest {
             FoundTarget::App(app, region) => {
                 Command::OverrideApp(OverrideApp { app, region, kind: Some(kind), for_ms, reason })
             }
-            FoundTarget::Addresses(range, pool) => {
+            FoundTarget::Addresses(range, pool, app) => {
                 let action = AddressAction::Set { kind, for_ms };
-                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason })
+                Command::OverrideAddresses(OverrideAddresses { range, pool, action, reason, app })
             }
         };
         Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
@@ -106,14 +108,14 @@ impl OverrideRequest {
 
 pub(super) enum FoundTarget {
     One(OverrideTarget),
-    /// The endpoints within an address range, in one pool or in all pools.
-    Addresses(AddressRange, Option<PoolId>),
+    /// The endpoints within an address range, in one pool, one app or all pools.
+    Addresses(AddressRange, Option<PoolId>, Option<AppId>),
     /// One region in all pools of an app.
     App(AppId, RegionId),
 }
 
 /// Finds the region or endpoint with the given ID, or else parses an address or prefix. `pool` narrows a region or an
-/// address range to one pool, and `app` narrows a region to the pools of an app.
+/// address range to one pool, and `app` narrows them to the pools of an app.
 pub(super) fn find_target(
     state: &State,
     input: &str,
@@ -122,12 +124,18 @@ pub(super) fn find_target(
 ) -> Result<FoundTarget> {
     // IDs are lower-case, but user input may have any case.
     let id = input.trim().to_ascii_lowercase();
-    if let Some(app) = app {
+    if let Some(app) = app_without_pool(app, pool.as_ref())? {
         return match find_target(state, input, pool, None)? {
             FoundTarget::One(OverrideTarget::Region(region)) => Ok(FoundTarget::App(app, region)),
-            _ => Err(RequestError::bad_request(
-                "`app` can only be used with a region, and without `pool`",
-            )),
+            FoundTarget::Addresses(range, ..) => Ok(FoundTarget::Addresses(range, None, Some(app))),
+            FoundTarget::One(own)
+                if SettingTarget::Endpoints(own.clone()).concerns(&app, state) =>
+            {
+                Ok(FoundTarget::One(own))
+            }
+            _ => Err(RequestError::bad_request(format!(
+                "endpoint {id} does not belong to app {app}"
+            ))),
         };
     }
     match (state.override_target(&id), pool) {
@@ -140,7 +148,7 @@ pub(super) fn find_target(
             Err(RequestError::bad_request(message))
         }
         (None, pool) => match id.parse::<AddressRange>() {
-            Ok(range) => Ok(FoundTarget::Addresses(range, pool)),
+            Ok(range) => Ok(FoundTarget::Addresses(range, pool, None)),
             Err(error) => Err(RequestError::not_found(unknown_target_message(state, &id, &error))),
         },
     }

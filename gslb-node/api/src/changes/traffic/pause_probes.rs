@@ -1,6 +1,7 @@
 //! Pauses the health checks of a region, or resumes them.
 
 use crate::changes::{RequestContext, Result, optional_duration};
+use gslb_model::AppId;
 use gslb_model::RegionId;
 use gslb_state::Command;
 use gslb_state::health::PauseProbes;
@@ -12,6 +13,9 @@ use serde::{Deserialize, Serialize};
 pub struct PauseProbesRequest {
     /// The ID of the region.
     pub region: RegionId,
+    /// Limits the pause to the endpoints of this app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The duration of the pause, such as `1h`, at most 72h. If omitted, the health checks resume.
     #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
@@ -23,7 +27,7 @@ pub struct PauseProbesRequest {
 impl PauseProbesRequest {
     pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let for_ms = optional_duration("for", self.lasts.as_ref())?;
-        let Self { region, reason, .. } = self;
-        Ok(Command::PauseProbes(PauseProbes { region, for_ms, reason }))
+        let Self { region, reason, app, .. } = self;
+        Ok(Command::PauseProbes(PauseProbes { region, for_ms, reason, app }))
     }
 }

@@ -1,7 +1,9 @@
 //! Sets the weight of a region.
 
 use crate::ErrorCode;
+use crate::changes::app_without_pool;
 use crate::changes::{RequestContext, RequestError, Result, duration, parse_expect};
+use gslb_model::AppId;
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};
@@ -17,6 +19,9 @@ pub struct WeightRequest {
     /// Limits the weight to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
+    /// Limits the weight to the pools of this app, instead of `pool`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<AppId>,
     /// The weight, from 0 to 1000. If neither this field nor `percent` is set, the runtime weight is cleared, so the
     /// weight in the traffic file applies again.
     pub weight: Option<u16>,
@@ -46,8 +51,9 @@ pub struct WeightRequest {
 
 impl WeightRequest {
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
-        let Self { region, pool, weight, percent, lasts, reason, expect, override_safety, .. } =
-            self;
+        let Self {
+            region, pool, app, weight, percent, lasts, reason, expect, override_safety, ..
+        } = self;
         let weight = match (weight, percent) {
             (weight, None) => weight,
             (None, Some(percent)) => Some(percent_of_declared(context.state, &region, percent)?),
@@ -62,7 +68,15 @@ impl WeightRequest {
         // From format generation 13 on, make the weight a traffic dial, which scales all traffic steered to the region.
         // Older members and observers do not support traffic dials.
         let dial = context.state.has(Feature::Dials);
-        let command = Command::SetWeight(SetWeight { region, pool, weight, reason, dial, limit });
+        let app = app_without_pool(app, pool.as_ref())?;
+        let command = Command::SetWeight(SetWeight {
+            pool,
+            app,
+            reason,
+            dial,
+            limit,
+            ..SetWeight::new(region, weight)
+        });
         Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }
 }

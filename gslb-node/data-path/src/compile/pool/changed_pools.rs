@@ -171,7 +171,8 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
     for (name, all) in shifts.iter() {
         let Some(old) = active.config.names.get(name) else { continue };
         let new = pending.names.get(name).map(AsRef::as_ref);
-        let ended = Vec::from_iter(all.iter().filter(|shift| !shift.survives(old, new)).cloned());
+        let gone = all.iter().filter(|shift| !state.shifts_of(name).contains(shift));
+        let ended = Vec::from_iter(gone.filter(|shift| !shift.has_same_weights(old, new)).cloned());
         if !ended.is_empty() {
             Arc::make_mut(&mut state.shifts).entry(name.clone()).or_default().splice(..0, ended);
         }
@@ -241,6 +242,8 @@ mod tests {
             reason: reason.clone(),
             dial: target % 2 == 0,
             limit: None,
+            app: None,
+            earlier: Vec::new(),
         };
         let drain = |target| match is_on {
             true => Command::SetOverride(SetOverride {

@@ -102,8 +102,16 @@ mod tests {
         set_health(&mut state, &["f2"], false);
         assert_eq!(fra_share(&state), 165);
         let (region, reason) = ("fra".parse().unwrap(), String::new());
-        let set =
-            SetWeight { region, pool: None, weight: Some(20), reason, dial: true, limit: None };
+        let set = SetWeight {
+            region,
+            pool: None,
+            weight: Some(20),
+            reason,
+            dial: true,
+            limit: None,
+            app: None,
+            earlier: Vec::new(),
+        };
         assert_eq!(fra_share(&state.dry_run(Command::SetWeight(set)).unwrap()), 33);
     }
 

@@ -147,6 +147,8 @@ fn random_state(rng: &mut Rng) -> State {
                     reason,
                     dial: true,
                     limit: None,
+                    app: None,
+                    earlier: Vec::new(),
                 };
                 state = state.dry_run(Command::SetWeight(weight)).unwrap();
             }

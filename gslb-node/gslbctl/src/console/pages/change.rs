@@ -144,7 +144,7 @@ pub(in crate::console) async fn submit(visit: Visit, Form(form): Form<ChangeForm
     let request = form.request().map_err(bad)?;
     let applied: Applied = visit.client().change(&request).await?;
     let Some(delivery) = applied.emergency else {
-        return visit.redirect(&format!("/?done={}", applied.revision));
+        return visit.done(applied.revision);
     };
     let overview = format!("/?emergency={}", delivery.id);
     *visit.console.last_emergency.lock().ignore_poison() = Some(delivery);

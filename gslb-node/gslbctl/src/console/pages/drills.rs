@@ -9,6 +9,7 @@ use axum::extract::Path;
 use gslb_api::{
     Applied, ChangeRequest, DrillReport, DrillsReply, ScheduleLine, SchedulesReply, StopRequest,
 };
+use gslb_model::AppId;
 use gslb_state::drill::End;
 
 #[derive(Template)]
@@ -51,7 +52,10 @@ pub(in crate::console) async fn drills(visit: Visit) -> Page {
         list.retain(|drill| visit.filter.matches([&target(drill), &drill.owner, &drill.reason]));
     }
     schedules.retain(|schedule| {
-        visit.filter.matches([&schedule.name, &named(&schedule.region, schedule.pool.as_deref())])
+        visit.filter.matches([
+            &schedule.name,
+            &named(&schedule.region, schedule.pool.as_deref(), schedule.app.as_ref()),
+        ])
     });
     render(&DrillsPage {
         frame: visit.frame("drills", &status),
@@ -89,14 +93,15 @@ pub(in crate::console) async fn stop(
     visit.redirect(&format!("/drills/{id}"))
 }
 
-fn named(region: &str, pool: Option<&str>) -> String {
-    pool.map_or_else(|| region.to_owned(), |pool| format!("{region} in pool {pool}"))
+fn named(region: &str, pool: Option<&str>, app: Option<&AppId>) -> String {
+    let whole = app.map_or_else(|| region.to_owned(), |app| format!("{region} in app {app}"));
+    pool.map_or(whole, |pool| format!("{region} in pool {pool}"))
 }
 
 fn target(drill: &DrillReport) -> String {
     match &drill.site {
         Some(site) => format!("site {site}"),
-        None => named(&drill.region, drill.pool.as_deref()),
+        None => named(&drill.region, drill.pool.as_deref(), drill.app.as_ref()),
     }
 }
 

@@ -3,6 +3,7 @@
 //! `serve` routes a request to a handler here. The handler reads from the API and fills its template in `templates/`,
 //! and `frame` adds the common layout.
 
+pub(super) mod apps;
 pub(super) mod audit;
 pub(super) mod change;
 pub(super) mod clients;

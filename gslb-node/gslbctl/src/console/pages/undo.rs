@@ -42,14 +42,14 @@ pub(in crate::console) async fn undo(
     let params = ConfigParams { reason: form.reason, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
     let done: ConfigApplied = visit.client().post_params(&path, &params).await?;
-    visit.redirect(&format!("/?done={}", done.revision))
+    visit.done(done.revision)
 }
 
 /// Handles `POST /confirm/{revision}`: cancels the automatic rollback of a change.
 pub(in crate::console) async fn confirm(visit: Visit, Path(revision): Path<String>) -> Page {
     let confirm = ConfirmRequest { revision, reason: String::new() };
     let _: Applied = visit.client().change(&ChangeRequest::Confirm(confirm)).await?;
-    visit.redirect("/")
+    visit.redirect(&crate::console::serve::home(&visit.console.who))
 }
 
 #[cfg(test)]

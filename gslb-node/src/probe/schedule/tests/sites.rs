@@ -204,7 +204,13 @@ async fn equal_checks_keep_their_own_pauses() {
     let pool = Arc::make_mut(&mut state.config).pools.get_mut("p1").unwrap();
     Arc::make_mut(pool).endpoints[0].region = "iad".parse().unwrap();
     let lab = Lab::settled(state, Fra::Refusing).await;
-    let pause = gslb_state::ProbePause { owner: String::new(), reason: String::new(), ends_ms: 1 };
+    let pause = gslb_state::ProbePause {
+        owner: String::new(),
+        reason: String::new(),
+        ends_ms: 1,
+        changed: Default::default(),
+        is_protected: false,
+    };
     lab.states.send_modify(|it| {
         Arc::make_mut(it).probe_pauses = Arc::new([("iad".parse().unwrap(), pause)].into())
     });

@@ -162,7 +162,13 @@ async fn paused_probes_keep_last_verdict() {
     let mut state = state(config(&[("a", CLOSED_PORTS[0])], "100ms"));
     scheduler.reconcile(&state);
     wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
-    let pause = ProbePause { owner: String::new(), reason: String::new(), ends_ms: 1 };
+    let pause = ProbePause {
+        owner: String::new(),
+        reason: String::new(),
+        ends_ms: 1,
+        changed: Default::default(),
+        is_protected: false,
+    };
     Arc::make_mut(&mut state).probe_pauses = Arc::new([("eu".parse().unwrap(), pause)].into());
     scheduler.reconcile(&state);
 

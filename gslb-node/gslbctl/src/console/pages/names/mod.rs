@@ -5,4 +5,4 @@
 pub(in crate::console) mod list;
 pub(in crate::console) mod name;
 pub(in crate::console) mod pool_and_policy;
-mod table;
+pub(super) mod table;

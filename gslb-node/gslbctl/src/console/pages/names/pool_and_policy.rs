@@ -96,6 +96,6 @@ pub(in crate::console) async fn policy(visit: Visit, Path(id): Path<String>) -> 
 }
 
 /// Validates an ID from the URL, before it becomes part of an API request.
-fn parse_id<Id: FromStr>(kind: &str, text: &str) -> Result<Id, Failure> {
+pub(in crate::console) fn parse_id<Id: FromStr>(kind: &str, text: &str) -> Result<Id, Failure> {
     text.parse().map_err(|_| Failure::not_found(format!("there is no {kind} {text}")))
 }

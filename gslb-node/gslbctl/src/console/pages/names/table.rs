@@ -9,19 +9,19 @@ use gslb_api::{AnswerState, NameLine, percent};
 /// Maximum number of regions in a table cell.
 const CELL_REGIONS_MAX: usize = 3;
 
-pub(super) struct Share<'r> {
-    pub(super) region: &'r str,
-    pub(super) percent: f64,
+pub(in crate::console) struct Share<'r> {
+    pub(in crate::console) region: &'r str,
+    pub(in crate::console) percent: f64,
 }
 
 /// Returns one page of the matching names. The order is alphabetical, so that live updates move no row.
-pub(super) fn rows<'r>(names: &'r [NameLine], filter: &Filter) -> Paged<&'r NameLine> {
+pub(in crate::console) fn rows<'r>(names: &'r [NameLine], filter: &Filter) -> Paged<&'r NameLine> {
     let mut names: Vec<&NameLine> = names.iter().filter(|line| matches(line, filter)).collect();
     names.sort_by_cached_key(|line| line.name.to_string());
     Paged::new(names, "page", filter)
 }
 
-pub(super) fn matches(line: &NameLine, filter: &Filter) -> bool {
+pub(in crate::console) fn matches(line: &NameLine, filter: &Filter) -> bool {
     let (name, status) = (line.name.to_string(), &line.status);
     let fields =
         [&name].into_iter().chain(line.pool_ids()).chain(&line.policy).chain(&status.regions);
@@ -35,7 +35,7 @@ pub(super) fn matches(line: &NameLine, filter: &Filter) -> bool {
     )
 }
 
-pub(super) fn mark(line: &NameLine) -> Mark {
+pub(in crate::console) fn mark(line: &NameLine) -> Mark {
     match line.status.state {
         AnswerState::Failing => Mark::Failing,
         _ => Mark::of_tone(state_cell(&line.status).tone()),
@@ -43,7 +43,7 @@ pub(super) fn mark(line: &NameLine) -> Mark {
 }
 
 /// Returns the shares of the regions, largest first.
-pub(super) fn shares(line: &NameLine) -> Vec<Share<'_>> {
+pub(in crate::console) fn shares(line: &NameLine) -> Vec<Share<'_>> {
     let mut shares: Vec<Share<'_>> = (line.shares.iter())
         .map(|(region, share)| Share {
             region: region.as_str(),
@@ -55,7 +55,7 @@ pub(super) fn shares(line: &NameLine) -> Vec<Share<'_>> {
 }
 
 /// Formats the largest shares, followed by the number of other regions.
-pub(super) fn short_shares(line: &NameLine) -> String {
+pub(in crate::console) fn short_shares(line: &NameLine) -> String {
     let all = shares(line);
     let describe = |share: &Share<'_>| format!("{} {}", share.region, percent(share.percent));
     let mut parts: Vec<String> = all.iter().take(CELL_REGIONS_MAX).map(describe).collect();

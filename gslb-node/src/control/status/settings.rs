@@ -1,0 +1,60 @@
+//! The API handler that lists all runtime settings.
+
+use crate::context::{Context, Params, Principal, Result, now_ms};
+use axum::{Extension, Json};
+use gslb_api::{SettingKind, SettingLine, SettingsParams, SettingsReply};
+use gslb_state::settings::{Setting, SettingTarget, SettingValue};
+use gslb_state::{Grant, OverrideKind, OverrideTarget, State};
+use std::sync::Arc;
+
+/// `GET /v1/settings`: lists the overrides, weights, shifts, drills and probe pauses.
+pub(crate) async fn runtime_settings(
+    context: Arc<Context>,
+    Extension(caller): Extension<Principal>,
+    Params(params): Params<SettingsParams>,
+) -> Result<Json<SettingsReply>> {
+    let (state, read) = context.read_settings(&params).await?;
+    let settings =
+        state.settings().into_iter().map(|setting| line(&state, &caller.grant, setting)).collect();
+    Ok(Json(SettingsReply { revision: state.revision(), read, now_ms: now_ms(&state), settings }))
+}
+
+fn line(state: &State, grant: &Grant, setting: Setting<'_>) -> SettingLine {
+    let (kind, value) = match setting.value {
+        SettingValue::Override(OverrideKind::Drain) => (SettingKind::Drain, None),
+        SettingValue::Override(OverrideKind::ForceUp) => (SettingKind::ForceUp, None),
+        SettingValue::Override(OverrideKind::ForceDown) => (SettingKind::ForceDown, None),
+        SettingValue::Weight(weight) => (SettingKind::Weight, Some(weight.into())),
+        SettingValue::Shift { per_mille } => (SettingKind::Shift, Some(per_mille.into())),
+        SettingValue::Drill { id } => (SettingKind::Drill, Some(id)),
+        SettingValue::ProbePause => (SettingKind::ProbePause, None),
+    };
+    let (target, pool) = match &setting.target {
+        SettingTarget::Endpoints(OverrideTarget::Region(region))
+        | SettingTarget::App(_, region) => (region.to_string(), None),
+        SettingTarget::Endpoints(OverrideTarget::Pool(pool, region)) => {
+            (region.to_string(), Some(pool.to_string()))
+        }
+        SettingTarget::Endpoints(OverrideTarget::Endpoint(id)) => (id.to_string(), None),
+        SettingTarget::Share(name, pool) => (name.to_string(), Some(pool.to_string())),
+    };
+    let (owner, region) = setting.target.app_and_region(state);
+    // The weights and shifts of version 0.5 have their reasons only in the audit trail.
+    let audited = state.audit.at(setting.changed).filter(|_| setting.origin == Default::default());
+    let is_app_wide = matches!(setting.whole_target(), SettingTarget::App(..));
+    SettingLine {
+        kind,
+        value,
+        description: setting.value.to_string(),
+        target,
+        region: region.map(String::from),
+        pool,
+        app: owner.filter(|_| is_app_wide).cloned(),
+        owner: setting.author.to_owned(),
+        expires_ms: setting.expires_ms,
+        changed: setting.changed,
+        may_end: state.may_steer(grant, &setting.target)
+            && state.may_end(grant, &setting.target, setting.origin.is_protected),
+        reason: audited.map_or(setting.origin.reason, |entry| entry.reason.clone()),
+    }
+}
