@@ -1,25 +1,24 @@
 # An Alertmanager route for the rules in alerts.yml. It pages for critical alerts, and posts warnings to a chat room.
-# Replace the routing key and the URL. In an existing configuration, copy the route, the receivers and the inhibit rule.
+# Replace the routing key and the URL. In an existing configuration, copy the route and the receivers.
 route:
   receiver: ignore
   routes:
     - matchers: ['alertname =~ "Gslb.*"']
-      # A lost site raises one alert per pool and node. Grouping turns them into one page.
-      group_by: [job, cluster, severity]
+      # A pager does not ring again for an update, so each kind of alert and each region has its own page. The pools
+      # of a lost site share one.
+      group_by: [job, cluster, alertname, region]
       group_wait: 10s
       group_interval: 1m
       repeat_interval: 4h
       routes:
+        # A pool without any region must not join the acknowledged page of another pool.
+        - matchers: ['alertname = "GslbEveryRegionDown"']
+          group_by: [job, cluster, alertname, pool]
+          receiver: gslb-pager
         - matchers: ['severity = "critical"']
           receiver: gslb-pager
         - matchers: ['severity = "warning"']
           receiver: gslb-chat
-
-inhibit_rules:
-  # During a critical alert, the warnings of the same cluster are mostly its consequences.
-  - source_matchers: ['alertname =~ "Gslb.*"', 'severity = "critical"']
-    target_matchers: ['alertname =~ "Gslb.*"', 'severity = "warning"']
-    equal: [job, cluster]
 
 receivers:
   - name: ignore

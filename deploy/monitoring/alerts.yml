@@ -306,3 +306,21 @@ groups:
           summary: "Node {{ $labels.instance }} has no BGP session with {{ $labels.router }}"
           description: "`gslbctl anycast status` shows why the session is down."
           runbook: docs/anycast.md
+      - alert: GslbWebhookFailing
+        expr: "max by (job, cluster, webhook) (gslb_webhook_failing) == 1"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Webhook {{ $labels.webhook }} cannot deliver its messages"
+          description: "`gslbctl notify list` shows the error."
+          runbook: docs/notifications.md
+      - alert: GslbProviderFailing
+        expr: "max by (job, cluster, provider) (gslb_sso_provider_failing) == 1"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node cannot get the keys of identity provider {{ $labels.provider }}"
+          description: "New sign-ins may fail. `gslbctl sso list` shows the error."
+          runbook: docs/single-sign-on.md

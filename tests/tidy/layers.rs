@@ -41,7 +41,7 @@ const NODE: &[Row] = &[
     ("rollback", &["context", "telemetry"]),
     ("takeover", &["context", "telemetry"]),
     ("tsig", &["context"]),
-    ("incidents", &["context", "day_files", "probe"]),
+    ("incidents", &["context", "day_files", "health", "probe"]),
     ("sso", &["context", "outbound"]),
     ("webhooks", &["context", "incidents", "outbound"]),
     ("dns", &["config", "context", "probe", "query_log", "telemetry"]),

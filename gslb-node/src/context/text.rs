@@ -1,9 +1,26 @@
 //! Formats names, lists and durations for messages.
 
 use gslb_model::DnsName;
+use gslb_model::RegionId;
 use gslb_model::text::abbreviated_list;
 use gslb_state::State;
 use std::fmt::Display;
+
+/// Returns the command that fails one pool back to a region.
+pub(crate) fn failback_command(region: &RegionId, pool: &str) -> String {
+    format!("gslbctl failback {region} --pool {pool} --reason \"...\"")
+}
+
+/// Describes the pools that await a failback. Several get no command, because one for all of them could switch others.
+pub(crate) fn awaits_failback<'p>(
+    region: &RegionId,
+    pools: impl IntoIterator<Item = &'p str>,
+) -> String {
+    match Vec::from_iter(pools).as_slice() {
+        [pool] => format!("awaits failback ({})", failback_command(region, pool)),
+        pools => format!("awaits failback in pools {}", format_list(pools, "and", "pools")),
+    }
+}
 
 /// Returns the name of a member, or its ID if it was removed.
 pub(crate) fn node_name(state: &State, id: u64) -> String {

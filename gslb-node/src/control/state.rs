@@ -51,6 +51,7 @@ impl Control {
         let sso = Arc::new(Sso::new(Arc::clone(&context)));
         let clients = Arc::new(Clients::new(Arc::clone(&features)));
         metrics.attach(Box::new(FeatureMetrics {
+            sso: Arc::clone(&sso),
             features: Arc::clone(&features),
             clients: Arc::clone(&clients),
         }));

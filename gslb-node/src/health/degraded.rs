@@ -65,15 +65,17 @@ pub(crate) fn line(
 }
 
 /// Returns the finding of a node, or only the cause on an observer, which has no votes.
-fn reason(state: &State, id: &EndpointId, cause: Degradation) -> String {
+pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> String {
     let vote = state.live_votes(id).find(|(_, vote)| vote.degraded == Some(cause));
     vote.map_or_else(|| cause.to_string(), |(_, vote)| vote.reason.clone())
 }
 
-/// Returns the most serious cause among the degraded endpoints of a region.
-pub(crate) fn cause_in(state: &State, region: &RegionId) -> Option<Degradation> {
-    let here = state.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
-    here.filter_map(|(pool, endpoint)| Some(state.degraded(pool, endpoint)?.cause)).max()
+/// Returns the pools with an endpoint that is degraded for another reason than its cooldown.
+pub(crate) fn ailing_pools(state: &State) -> impl Iterator<Item = &Pool> {
+    let all = state.health.agreed.iter();
+    let ailing = all
+        .filter(|(_, health)| health.degraded.is_some_and(|it| it.cause != Degradation::Cooldown));
+    ailing.filter_map(|(id, _)| -> Option<&Pool> { Some(state.config.endpoint(id)?.0) })
 }
 
 /// The effect of a degraded endpoint on clients.
@@ -190,6 +192,16 @@ impl<'s> DegradedGroups<'s> {
     /// Returns the warnings with one code. `DegradedServed` is for endpoints that fail requests and keep their clients.
     pub(crate) fn warnings(&self, code: &WarningCode) -> Vec<String> {
         self.texts(Some(code))
+    }
+
+    /// Returns the endpoints whose clients have moved to other regions or pools. A cooldown does not count, because it
+    /// follows a failure that is over.
+    pub(crate) fn abandoned(self) -> BTreeSet<&'s EndpointId> {
+        let groups = self.groups.into_iter().filter(|((effect, _, cause), _)| {
+            matches!(effect, Effect::PoolAvoided | Effect::RegionAvoided)
+                && *cause != Degradation::Cooldown
+        });
+        groups.flat_map(|(_, ids)| ids).collect()
     }
 
     /// Returns notes on the endpoints that no client needs.

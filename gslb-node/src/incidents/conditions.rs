@@ -1,10 +1,15 @@
 //! Summarises what the clients of a steered name get.
 
+use crate::health::degraded::DegradedGroups;
+use crate::health::degraded::ailing_pools;
 use gslb_api::AnswerState;
 use gslb_data_path::demand::{Cells, possible_answers};
 use gslb_data_path::outlook::AnswerQuality;
+use gslb_model::EndpointId;
 use gslb_model::host_name::HostName;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
+use gslb_state::OverrideKind;
+use gslb_state::OverrideTarget;
 use gslb_state::{CheckResult, Checks, State, StateSource};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +30,9 @@ pub(crate) struct Condition {
     pub(crate) idle: BTreeSet<PoolId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) app: Option<AppId>,
+    /// The degraded endpoints whose clients have moved to other regions or pools.
+    #[serde(skip)]
+    pub(crate) abandoned: BTreeSet<EndpointId>,
 }
 
 /// Returns whether an endpoint fails its health checks, or the uplink of its site has failed.
@@ -32,6 +40,15 @@ pub(super) fn is_failing(state: &State, checks: &Checks, pool: &Pool, endpoint: 
     checks.result(pool, endpoint) == CheckResult::Failing
         || (!state.offline_regions.is_empty()
             && state.endpoint_state(pool, endpoint).1 == StateSource::Uplink)
+}
+
+/// Returns the start of the oldest drain or forced-down state of an endpoint, or `None` if it has none.
+pub(crate) fn taken_out_since(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<u64> {
+    state.override_for(pool, endpoint)?;
+    let stacks =
+        OverrideTarget::covering(pool, endpoint).filter_map(|(it, _)| state.overrides.get(&it));
+    let all = stacks.flat_map(|top| top.all()).filter(|it| it.kind != OverrideKind::ForceUp);
+    all.map(|it| it.since_ms).min()
 }
 
 /// Returns the regions of a pool in which too few endpoints work.
@@ -95,12 +112,16 @@ pub(super) fn conditions<'n>(
     names: impl IntoIterator<Item = &'n DnsName>,
 ) -> Conditions {
     let (state, mut all) = (with_only(state, names), Conditions::new());
+    let abandoned = ailing_pools(&state).next().map(|_| DegradedGroups::new(&state).abandoned());
+    let abandoned = abandoned.unwrap_or_default();
     for group in possible_answers(&state, checks, &Cells::uniform(&state), &Cells::default()) {
         let pools = group
             .pools
             .iter()
             .filter_map(|(id, share)| Some((state.config.pools.get(*id)?, *share)));
-        let (mut used, mut has_failure) = (BTreeSet::new(), false);
+        let endpoints = pools.clone().flat_map(|(pool, _)| &pool.endpoints).map(|it| &it.id);
+        let left = Vec::from_iter(endpoints.filter(|id| abandoned.contains(id)).cloned());
+        let (mut used, mut has_failure) = (BTreeSet::new(), !left.is_empty());
         for (pool, share) in pools {
             let endpoints = &state.with_addresses(pool).endpoints;
             let is_used = endpoints.iter().any(|it| group.targets.contains(&it.target));
@@ -124,12 +145,20 @@ pub(super) fn conditions<'n>(
                 let pools = BTreeSet::from_iter(name.pool_ids().cloned());
                 let app = state.apps.owners.names.get(&name.name).cloned();
                 let (regions, idle) = (BTreeSet::new(), pools.clone());
-                Condition { state: AnswerState::Ok, regions, pools, idle, app }
+                Condition {
+                    state: AnswerState::Ok,
+                    regions,
+                    pools,
+                    idle,
+                    app,
+                    abandoned: BTreeSet::new(),
+                }
             });
             if answer.rank() < condition.state.rank() {
                 condition.state = answer.clone();
             }
             condition.regions.extend(group.regions.iter().cloned());
+            condition.abandoned.extend(left.iter().cloned());
             condition.idle.retain(|pool| !used.contains(pool));
         }
     }

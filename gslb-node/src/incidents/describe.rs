@@ -1,5 +1,6 @@
 //! Describes an incident for people and for the API.
 
+use super::grouping::FailureKind;
 use super::grouping::{Failure, Incident};
 use crate::context::text::{first_and_more, format_list, without_dot};
 use aws_lc_rs::digest::{SHA256, digest};
@@ -23,8 +24,11 @@ pub(super) fn describe_answer(answer: &AnswerState) -> &'static str {
 }
 
 impl Incident {
-    /// Returns an ID that all nodes derive alike, from the oldest failure.
+    /// Returns the ID. All nodes derive the same ID for a new incident, from its oldest failure.
     pub(super) fn id(&self) -> String {
+        if let Some(id) = &self.known_id {
+            return id.clone();
+        }
         let Failure { since_ms, pool, site, .. } = &self.origin;
         hex(digest(&SHA256, format!("{since_ms} {pool} {site}").as_bytes())
             .as_ref()
@@ -38,18 +42,23 @@ impl Incident {
     }
 
     pub(crate) fn title(&self) -> String {
+        let (is_down, fails) = if self.is_only(FailureKind::Degraded) {
+            ("is degraded", "is degraded")
+        } else {
+            ("is down", "fails")
+        };
         match (&self.cause, self.extent) {
-            (Cause::Site(site), (_, 1)) => format!("{site} is down"),
+            (Cause::Site(site), (_, 1)) => format!("{site} {is_down}"),
             (Cause::Site(site), (failed, all)) if failed == all => {
-                format!("{site} is down for all {all} applications")
+                format!("{site} {is_down} for all {all} applications")
             }
             (Cause::Site(site), (failed, all)) => {
-                format!("{site} fails for {failed} of {all} applications")
+                format!("{site} {fails} for {failed} of {all} applications")
             }
             (application, _) => {
                 let sites = BTreeSet::from_iter(self.failures.iter().map(|failure| &failure.site));
                 format!(
-                    "{application} fails in {}",
+                    "{application} {fails} in {}",
                     format_list(&Vec::from_iter(sites), "and", "sites")
                 )
             }

@@ -4,15 +4,27 @@
 //! that work elsewhere, because probes find the failures of a lost site one after another. Any other failure belongs to
 //! its application, which is an app or a pool of the main file.
 
+use super::conditions::taken_out_since;
 use super::conditions::{Conditions, conditions, failed_regions, is_failing};
+use crate::health::degraded::{self, ailing_pools};
 use gslb_api::AnswerState;
 use gslb_data_path::outlook::shortage::stopped_standbys;
+use gslb_model::EndpointId;
 use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
 use gslb_state::webhooks::Cause;
-use gslb_state::{Checks, OverrideKind, State};
+use gslb_state::{Checks, State};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FailureKind {
+    /// The endpoints are taken out, and no client suffers.
+    Drained,
+    /// The endpoints still work, but so badly that their clients have moved.
+    Degraded,
+    Down,
+}
 
 /// The failure of one pool at one site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +32,7 @@ pub(crate) struct Failure {
     pub(crate) since_ms: u64,
     pub(crate) pool: PoolId,
     pub(crate) site: RegionId,
+    pub(super) kind: FailureKind,
     /// The app of the pool, or else the pool itself.
     pub(super) application: Cause,
     /// The error of one failed endpoint. It may be empty.
@@ -39,6 +52,8 @@ pub(crate) struct Incident {
     pub(super) extent: (usize, usize),
     /// The oldest failure of the cause. For an application, it may belong to the incident of a site.
     pub(super) origin: Failure,
+    /// The ID that the incident got when it opened. `None` while it is new.
+    pub(super) known_id: Option<String>,
 }
 
 impl Incident {
@@ -50,13 +65,27 @@ impl Incident {
         })
     }
 
+    pub(super) fn is_only(&self, kind: FailureKind) -> bool {
+        self.failures.iter().all(|it| it.kind == kind)
+    }
+
+    pub(crate) fn has_pool(&self, pool: &PoolId) -> bool {
+        self.failures.iter().any(|it| it.pool == *pool)
+    }
+
     /// Returns the part of the incident that concerns an app, if any.
     pub(crate) fn of_app(&self, app: &AppId) -> Option<Self> {
         let app = Cause::App(app.clone());
         let failures =
             Vec::from_iter(self.failures.iter().filter(|it| it.application == app).cloned());
         let (cause, extent, origin) = (self.cause.clone(), self.extent, self.origin.clone());
-        (!failures.is_empty()).then_some(Self { cause, failures, extent, origin })
+        (!failures.is_empty()).then_some(Self {
+            cause,
+            failures,
+            extent,
+            origin,
+            known_id: self.known_id.clone(),
+        })
     }
 
     /// Returns whether the cause is a site that fails for most of its applications.
@@ -79,8 +108,10 @@ impl Incident {
 /// Returns the incidents of a state, with the worst effect on clients first.
 pub(crate) fn current(state: &State, checks: &Checks) -> Vec<Incident> {
     let failed = failed_pools(state, checks);
-    let names = state.config.names.values().take_while(|_| !failed.is_empty());
-    let names = names.filter(|name| name.pool_ids().any(|pool| failed.contains(pool)));
+    let ailing = ailing_pools(state).map(|pool| &pool.id);
+    let pools = BTreeSet::from_iter(failed.iter().copied().chain(ailing));
+    let names = state.config.names.values().take_while(|_| !pools.is_empty());
+    let names = names.filter(|name| name.pool_ids().any(|pool| pools.contains(pool)));
     group(state, checks, &failed, &conditions(state, checks, names.map(|name| &name.name)))
 }
 
@@ -112,6 +143,9 @@ fn group(
     failed: &BTreeSet<&PoolId>,
     conditions: &Conditions,
 ) -> Vec<Incident> {
+    let abandoned = BTreeSet::from_iter(conditions.values().flat_map(|it| &it.abandoned));
+    let degraded = abandoned.iter().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
+    let failed = BTreeSet::from_iter(failed.iter().copied().chain(degraded));
     let mut names: BTreeMap<&PoolId, Vec<(DnsName, AnswerState)>> = BTreeMap::new();
     for (name, condition) in conditions.iter().take_while(|_| !failed.is_empty()) {
         for pool in condition.pools.iter().filter(|pool| failed.contains(pool)) {
@@ -121,7 +155,7 @@ fn group(
     let pools =
         names.into_iter().filter_map(|(id, names)| Some((state.config.pools.get(id)?, names)));
     let mut failures = Vec::from_iter(
-        pools.flat_map(|(pool, names)| failures(state, checks, pool, &names.into())),
+        pools.flat_map(|(pool, names)| failures(state, checks, pool, &abandoned, &names.into())),
     );
     if failures.is_empty() {
         return Vec::new();
@@ -151,7 +185,7 @@ fn group(
             _ => (1, 1),
         };
         let origin = oldest.get(&cause).or(failures.first())?.clone();
-        Some(Incident { cause, failures, extent, origin })
+        Some(Incident { cause, failures, extent, origin, known_id: None })
     }));
     incidents.sort_by_cached_key(|it| (it.effect().rank(), Reverse(it.answers().count())));
     incidents
@@ -162,26 +196,35 @@ fn failures(
     state: &State,
     checks: &Checks,
     pool: &Pool,
+    abandoned: &BTreeSet<&EndpointId>,
     names: &Arc<[(DnsName, AnswerState)]>,
 ) -> Vec<Failure> {
     let since_ms = |endpoint: &Endpoint| {
         let health = state.health.agreed.get(&endpoint.id);
         let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
-        failed_ms.or(state.brakes.since(&pool.id))
+        failed_ms
+            .or(state.brakes.since(&pool.id))
+            .or(health.and_then(|it| Some(it.degraded?.since_ms)))
     };
     let is_harmless = names.iter().all(|(_, answer)| answer.is_healthy());
-    let is_planned = |endpoint: &Endpoint| {
-        state.override_for(pool, endpoint).is_some_and(|(set, _)| {
-            set.kind != OverrideKind::ForceUp && since_ms(endpoint) > Some(set.since_ms)
-        })
-    };
     let (regions, mut by_site) = (failed_regions(state, checks, pool), BTreeMap::new());
-    for endpoint in pool.endpoints.iter().filter(|it| regions.contains(&&it.region)) {
-        if is_failing(state, checks, pool, endpoint) && !(is_harmless && is_planned(endpoint)) {
-            by_site.entry(endpoint.physical_region()).or_insert_with(Vec::new).push(endpoint);
-        }
+    for endpoint in &pool.endpoints {
+        let is_down =
+            regions.contains(&&endpoint.region) && is_failing(state, checks, pool, endpoint);
+        let kind = match taken_out_since(state, pool, endpoint).filter(|_| is_harmless) {
+            Some(drained_ms) if is_down && since_ms(endpoint) <= Some(drained_ms) => {
+                FailureKind::Drained
+            }
+            None if is_down => FailureKind::Down,
+            None if abandoned.contains(&endpoint.id) => FailureKind::Degraded,
+            _ => continue,
+        };
+        let (worst, all) = by_site.entry(endpoint.physical_region()).or_insert((kind, Vec::new()));
+        *worst = kind.max(*worst);
+        all.push(endpoint);
     }
-    let failure = |(site, endpoints): (&RegionId, Vec<&Endpoint>)| Failure {
+    let failure = |(site, (kind, endpoints)): (&RegionId, (_, Vec<&Endpoint>))| Failure {
+        kind,
         // The failure of an uplink or a nested name has no time in the state.
         since_ms: endpoints.iter().filter_map(|it| since_ms(it)).max().unwrap_or(0),
         pool: pool.id.clone(),
@@ -198,12 +241,15 @@ fn failures(
 pub(super) fn error_of(state: &State, endpoint: &Endpoint) -> String {
     let mut votes =
         state.health.votes.get(&endpoint.id).into_iter().flat_map(|votes| votes.values());
+    let degraded = state.health.agreed.get(&endpoint.id).and_then(|it| it.degraded);
     match votes.find(|vote| !vote.up) {
         Some(vote) => vote.reason.clone(),
         None if state.offline_regions.contains(endpoint.physical_region()) => {
             "its uplink is down".to_owned()
         }
-        None => String::new(),
+        None => {
+            degraded.map(|it| degraded::reason(state, &endpoint.id, it.cause)).unwrap_or_default()
+        }
     }
 }
 
@@ -239,6 +285,7 @@ fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usiz
 #[cfg(test)]
 mod tests {
     use crate::incidents::scene::Scene;
+    use gslb_state::Degradation;
 
     #[test]
     fn a_lost_site_and_a_broken_app_are_two_incidents() {
@@ -255,6 +302,19 @@ mod tests {
         let site = &scene.incidents()[1];
         let of_team = site.of_app(&"a7".parse().unwrap()).unwrap().line();
         assert_eq!((of_team.id, of_team.since_ms), (site.line().id, site.line().since_ms));
+    }
+
+    #[test]
+    fn degradation_is_an_incident_only_if_it_moves_clients() {
+        let mut scene = Scene::new(3);
+        scene.degrade(0, "sin", Degradation::FailedProbes);
+        scene.degrade(1, "fra", Degradation::Cooldown);
+        assert_eq!(scene.texts(), [""; 0]);
+        scene.degrade(2, "fra", Degradation::SlowProbes);
+        assert_eq!(
+            Vec::from_iter(scene.incidents().iter().map(|it| it.title())),
+            ["app a2 is degraded in fra"]
+        );
     }
 
     #[test]

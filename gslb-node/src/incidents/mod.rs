@@ -52,6 +52,11 @@ pub(crate) struct Sightings {
 }
 
 impl Sightings {
+    pub(crate) fn known_ids(&self) -> tracking::KnownIds {
+        let last = self.lists.back().into_iter().flat_map(|(_, list)| list.iter());
+        last.map(|it| (it.cause.clone(), it.id())).collect()
+    }
+
     /// Notes the incidents at a revision, and returns whether they have changed.
     pub(crate) fn note(&mut self, revision: Revision, incidents: &Arc<[Incident]>) -> bool {
         self.checked = revision;

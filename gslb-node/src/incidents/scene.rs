@@ -59,6 +59,15 @@ impl Scene {
         }
     }
 
+    pub(crate) fn degrade(&mut self, app: usize, site: &str, cause: gslb_state::Degradation) {
+        SITES.into_iter().for_each(|site| self.set([app], site, true));
+        let degraded = Some(gslb_state::Degraded { cause, since_ms: self.0.time_ms });
+        let health = Health { degraded, ..Health::new(true, START_MS) };
+        Arc::make_mut(&mut self.0.health)
+            .agreed
+            .insert(format!("a{app}-{site}").parse().unwrap(), health);
+    }
+
     pub(crate) fn drain(&mut self, target: &str) {
         self.0.time_ms += 1_000;
         let (target, reason) = (self.0.override_target(target).unwrap(), "CHG-1".into());

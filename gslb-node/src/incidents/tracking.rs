@@ -4,6 +4,7 @@
 //! incident therefore continues in any incident that covers its cause.
 
 use super::describe::describe_answer;
+use super::grouping::FailureKind;
 use super::grouping::Incident;
 use crate::context::text::format_span;
 use gslb_api::IncidentLine;
@@ -28,6 +29,34 @@ pub(crate) struct Announcement {
     pub(crate) line: Option<IncidentLine>,
 }
 
+/// The causes and IDs of the open incidents.
+pub(crate) type KnownIds = Vec<(Cause, String)>;
+
+/// Gives each incident the ID of the open incident that it continues. Drained endpoints keep an incident open, but
+/// start none, because the start of an extended or replaced drain is unknown.
+pub(crate) fn identify(mut current: Vec<Incident>, mut open: KnownIds) -> Vec<Incident> {
+    let known = take_predecessors(&mut open, |(cause, _)| cause, &current);
+    for (incident, known) in current.iter_mut().zip(known) {
+        incident.known_id = known.map(|(_, id)| id);
+    }
+    current.retain(|it| it.known_id.is_some() || !it.is_only(FailureKind::Drained));
+    current
+}
+
+/// Removes from `open`, and returns, the entry that each incident continues.
+fn take_predecessors<T>(
+    open: &mut Vec<T>,
+    cause: fn(&T) -> &Cause,
+    current: &[Incident],
+) -> Vec<Option<T>> {
+    let mut take = |matches: &dyn Fn(&Cause) -> bool| {
+        open.iter().map(cause).position(matches).map(|at| open.remove(at))
+    };
+    let same = Vec::from_iter(current.iter().map(|it| take(&|cause| *cause == it.cause)));
+    let pairs = same.into_iter().zip(current);
+    pairs.map(|(same, it)| same.or_else(|| take(&|cause| it.covers(cause)))).collect()
+}
+
 /// Updates the `open` incidents to match the `current` ones, and returns the announcements that are due. An open
 /// incident is announced at most once per `interval_ms`.
 pub(crate) fn follow(
@@ -37,14 +66,7 @@ pub(crate) fn follow(
     interval_ms: u64,
 ) -> Vec<Announcement> {
     let mut unmatched = std::mem::take(open);
-    let mut take = |matches: &dyn Fn(&OpenIncident) -> bool| {
-        unmatched.iter().position(matches).map(|at| unmatched.remove(at))
-    };
-    let same = Vec::from_iter(current.iter().map(|it| take(&|known| known.cause == it.cause)));
-    let matched = same.into_iter().zip(current);
-    let matched = Vec::from_iter(
-        matched.map(|(same, it)| same.or_else(|| take(&|known| it.covers(&known.cause)))),
-    );
+    let matched = take_predecessors(&mut unmatched, |known| &known.cause, current);
     let mut announcements =
         Vec::from_iter(unmatched.into_iter().map(|it| resolve(it, current, now_ms)));
     let taken_ids = Vec::from_iter(matched.iter().flatten().map(|known| known.id.clone()));
@@ -63,8 +85,8 @@ pub(crate) fn follow(
             Some(known) => (Phase::Updated, known.id, known.started_ms),
             None => {
                 // A failure without a time, or one that has left another incident, would repeat an earlier ID.
-                let is_unique =
-                    incident.since_ms().is_some() && !taken_ids.contains(&incident.id());
+                let is_unique = (incident.known_id.is_some() || incident.since_ms().is_some())
+                    && !taken_ids.contains(&incident.id());
                 let id =
                     if is_unique { incident.id() } else { format!("{}-{now_ms:x}", incident.id()) };
                 (Phase::Opened, id, incident.since_ms().unwrap_or(now_ms))

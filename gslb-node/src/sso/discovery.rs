@@ -50,6 +50,8 @@ enum Need {
 #[derive(Default)]
 struct Entry {
     known: Option<Arc<Discovery>>,
+    /// Whether the last fetch failed.
+    is_failing: bool,
     /// The end of the last fetch for each need, and its error.
     attempts: HashMap<Need, (Instant, Option<String>)>,
 }
@@ -91,11 +93,15 @@ impl Discoveries {
     pub(super) async fn refresh(&self, provider: &Provider, age_max: Duration) -> Option<String> {
         let slot = self.slot(provider);
         let has_keys = matches!(provider.usage, ProviderUse::Workloads { keys: Some(_), .. });
-        if has_keys || slot.known(age_max).is_some() {
+        if has_keys || (slot.known(age_max).is_some() && !self.is_failing(provider)) {
             None
         } else {
             slot.fetch(provider, Need::Refresh).await
         }
+    }
+
+    pub(super) fn is_failing(&self, provider: &Provider) -> bool {
+        self.slot(provider).entry.lock().ignore_poison().is_failing
     }
 
     fn slot(&self, provider: &Provider) -> Arc<Slot> {
@@ -126,6 +132,7 @@ impl Slot {
         }
         let fetched = discover(provider).await.map(Arc::new);
         let mut entry = self.entry.lock().ignore_poison();
+        entry.is_failing = fetched.is_err();
         entry.known = fetched.clone().ok().or(entry.known.take());
         entry.attempts.insert(need, (Instant::now(), fetched.clone().err()));
         fetched.err()

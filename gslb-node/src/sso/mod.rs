@@ -48,6 +48,11 @@ impl Sso {
         Self { context, discoveries: Discoveries::default() }
     }
 
+    /// Returns whether this node's last attempt to get the keys of a provider failed.
+    pub(crate) fn is_failing(&self, provider: &Provider) -> bool {
+        self.discoveries.is_failing(provider)
+    }
+
     /// Keeps the keys of all providers fresh, so that every member has them when a provider fails.
     pub(crate) async fn refresh_keys(self: Arc<Self>) {
         let mut ticks = gslb_clock::ticks(POLL_INTERVAL);

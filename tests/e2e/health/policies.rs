@@ -298,7 +298,8 @@ fn manual_failback_waits_for_operator() {
     let explanation =
         cluster.operator.run("explain manual.shop.example --client 192.0.2.1", &[]).out;
     assert!(
-        explanation.contains("it failed over and awaits failback (gslbctl failback)"),
+        explanation
+            .contains("it failed over and awaits failback (gslbctl failback fra --pool web "),
         "{explanation}"
     );
 

@@ -1,6 +1,7 @@
 //! The timeline of past events, and the availability report.
 
-use gslb_model::{AppId, DnsName};
+use crate::AnswerState;
+use gslb_model::{AppId, DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of events in one response.
@@ -35,6 +36,22 @@ pub struct EventsReply {
     pub events: Vec<PastEvent>,
     /// The number of older events in the period that the limit omits.
     pub omitted: usize,
+    /// With `name`, where its clients went during the listed events, oldest first. Each entry lasts until the next one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub answers: Vec<PastAnswers>,
+}
+
+/// The answers of a name during one period.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PastAnswers {
+    /// The start of the period, in ms since 1970.
+    pub from_ms: u64,
+    /// The worst answer; null if no member has data, or if the name was not steered.
+    pub state: Option<AnswerState>,
+    /// The regions that some client got.
+    pub regions: Vec<RegionId>,
+    /// The pools that some client got.
+    pub pools: Vec<PoolId>,
 }
 
 /// One entry of the timeline.
@@ -101,6 +118,9 @@ pub struct Availability {
     pub failover_median_ms: Option<u64>,
     /// The longest such time, in ms; null without a measurement.
     pub failover_max_ms: Option<u64>,
+    /// The sum of these times, in ms. It is part of `healthy_ms`, although clients got a failed endpoint.
+    #[serde(default)]
+    pub failover_total_ms: u64,
     /// The number of drills.
     pub drills: u64,
 }

@@ -56,9 +56,19 @@ fn print(reply: &AvailabilityReply, o: Output) {
 }
 
 fn table(subject: &'static str, lines: &[Availability]) -> Table {
-    let headings =
-        [subject, "HEALTHY", "UNHEALTHY", "INCIDENTS", "FAILOVERS", "MEDIAN", "SLOWEST", "DRILLS"];
-    let mut table = Table::new(&headings).optional(&["MEDIAN"]).if_empty("no data for that period");
+    let headings = [
+        subject,
+        "HEALTHY",
+        "UNHEALTHY",
+        "INCIDENTS",
+        "FAILOVERS",
+        "MEDIAN",
+        "SLOWEST",
+        "TOTAL",
+        "DRILLS",
+    ];
+    let mut table =
+        Table::new(&headings).optional(&["MEDIAN", "SLOWEST"]).if_empty("no data for that period");
     let seconds = |ms: Option<u64>| {
         ms.map_or_else(|| "-".to_owned(), |ms| format!("{:.1} s", ms as f64 / 1e3))
     };
@@ -82,6 +92,7 @@ fn table(subject: &'static str, lines: &[Availability]) -> Table {
             &line.failovers,
             &seconds(line.failover_median_ms),
             &seconds(line.failover_max_ms),
+            &seconds(line.failover_max_ms.and(Some(line.failover_total_ms))),
             &line.drills,
         ]);
     }
@@ -92,7 +103,7 @@ fn csv(reply: &AvailabilityReply) -> csv::Result<Vec<u8>> {
     let mut text = Vec::new();
     let mut writer = csv::Writer::from_writer(&mut text);
     let headings = "app name healthy_percent healthy_s unhealthy_s unknown_s incidents failovers failover_median_s \
-                    failover_max_s drills";
+                    failover_max_s drills failover_total_s";
     writer.write_record(headings.split(' '))?;
     let seconds = |ms: u64| format!("{:.3}", ms as f64 / 1e3);
     for line in reply.apps.iter().chain(&reply.names) {
@@ -108,6 +119,7 @@ fn csv(reply: &AvailabilityReply) -> csv::Result<Vec<u8>> {
             line.failover_median_ms.map(seconds),
             line.failover_max_ms.map(seconds),
             Some(line.drills.to_string()),
+            Some(seconds(line.failover_total_ms)),
         ];
         writer.write_record(fields.map(Option::unwrap_or_default))?;
     }

@@ -10,6 +10,7 @@ use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::capacity::projection::settled;
 use crate::capacity::uniform::UniformDemand;
 use crate::context::now_ms;
+use crate::context::text::awaits_failback;
 use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use crate::control::status::clients::clients_now;
@@ -397,7 +398,8 @@ fn no_effect_reason(
             format!("{region} keeps its {}", percent(own.after))
         }
         _ if pools().any(|pool| after.awaits_failback(&pool.id, region)) => {
-            format!("{region} awaits failback (gslbctl failback)")
+            let waiting = pools().filter(|pool| after.awaits_failback(&pool.id, region));
+            format!("{region} {}", awaits_failback(region, waiting.map(|it| it.id.as_str())))
         }
         _ => format!("every client prefers other regions to {region}"),
     }

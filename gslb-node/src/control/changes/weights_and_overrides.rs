@@ -2,6 +2,7 @@
 
 use super::address_overrides::{ended_and_remaining, endpoint_overrides_in};
 use crate::context::now_ms;
+use crate::context::text::awaits_failback;
 use crate::context::text::format_span;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::all_down_names;
@@ -198,12 +199,14 @@ pub(super) fn region_and_pool(target: &OverrideTarget) -> Option<(&RegionId, Opt
 }
 
 fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
-    let (region, _) = region_and_pool(target)?;
-    state.awaiting_failback.keys().any(|(_, left)| left == region).then(|| {
-        format!(
-            "{region} failed over and still awaits failback: gslbctl failback {region} --reason \"...\""
-        )
-    })
+    let (region, only) = region_and_pool(target)?;
+    let waiting = state
+        .awaiting_failback
+        .keys()
+        .filter(|(pool, left)| left == region && only.is_none_or(|it| it == pool));
+    let pools = Vec::from_iter(waiting.map(|(pool, _)| pool.as_str()));
+    (!pools.is_empty())
+        .then(|| format!("{region} failed over and still {}", awaits_failback(region, pools)))
 }
 
 fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {

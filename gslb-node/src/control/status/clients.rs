@@ -16,6 +16,7 @@ use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use crate::incidents::conditions::with_only;
 use crate::incidents::grouping::{self, Incident};
+use crate::incidents::tracking::{KnownIds, identify};
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
@@ -49,6 +50,7 @@ pub(crate) struct CurrentAnswers {
     pub(crate) rates: QueryRates,
     /// The load of the regions. `None` if no region declares a capacity, or if no queries were sampled.
     pub(crate) loads: Option<Loads>,
+    pub(crate) tally: Option<Arc<Tally>>,
 }
 
 #[cfg(test)]
@@ -62,6 +64,7 @@ impl CurrentAnswers {
             own_verdicts: own,
             cells,
             tally: None,
+            known_ids: Vec::new(),
             servfail,
         };
         inputs.answers(None, |state| Arc::new(Cells::uniform(state)))
@@ -69,14 +72,18 @@ impl CurrentAnswers {
 }
 
 impl CurrentAnswers {
-    /// Returns the answers of one app's names. Its clients count equally for every name and country.
+    /// Returns the answers of one app's names.
     pub(crate) fn of_app(&self, app: &AppId) -> Self {
         let names = self.state.apps.owners.names.iter().filter(|(_, owner)| *owner == app);
         let (state, checks) =
             (Arc::new(with_only(&self.state, names.map(|(name, _)| name))), self.checks.clone());
-        let answers =
-            ClientAnswers::new(&Cells::uniform(&state), &state, &checks, &BTreeSet::new());
-        let clients = answers.as_ref().map(|answers| clients_now(&answers.shares, false));
+        let answers_for = |cells| ClientAnswers::new(&cells, &state, &checks, &BTreeSet::new());
+        let answers = answers_for(Cells::uniform(&state));
+        let measured = self.tally.as_ref().and_then(|tally| answers_for(Cells::new(tally, &state)));
+        let clients = measured
+            .as_ref()
+            .or(answers.as_ref())
+            .map(|it| clients_now(&it.shares, measured.is_some()));
         let incidents = self.incidents.iter().filter_map(|incident| incident.of_app(app)).collect();
         let (failing, rates) = (answers.unwrap_or_default().failing, self.rates.clone());
         Self {
@@ -88,6 +95,7 @@ impl CurrentAnswers {
             incidents,
             rates,
             loads: None,
+            tally: None,
         }
     }
 }
@@ -101,6 +109,7 @@ struct Inputs {
     tally: Option<Arc<Tally>>,
     /// Zones for which this node answers every query with SERVFAIL.
     servfail: BTreeSet<DnsName>,
+    known_ids: KnownIds,
 }
 
 impl Inputs {
@@ -112,6 +121,7 @@ impl Inputs {
         Arc::ptr_eq(&self.committed, &other.committed)
             && (&self.subtracted, &self.own_verdicts) == (&other.subtracted, &other.own_verdicts)
             && self.servfail == other.servfail
+            && self.known_ids == other.known_ids
     }
 
     /// Computes the result. `last` is a result for the same answers and another demand, whose other parts are reused.
@@ -140,9 +150,21 @@ impl Inputs {
             last.map_or_else(|| uniform.unwrap_or_default().failing, |it| it.failing.clone());
         let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
         let loads = cells.map(|cells| cells.loads(&state));
-        let incidents =
-            last.map_or_else(|| grouping::current(&state, &checks), |it| it.incidents.clone());
-        CurrentAnswers { state, checks, clients, failing, app: None, incidents, rates, loads }
+        let incidents = last.map_or_else(
+            || identify(grouping::current(&state, &checks), self.known_ids.clone()),
+            |it| it.incidents.clone(),
+        );
+        CurrentAnswers {
+            state,
+            checks,
+            clients,
+            failing,
+            app: None,
+            incidents,
+            rates,
+            loads,
+            tally: self.tally.clone(),
+        }
     }
 }
 
@@ -188,6 +210,7 @@ impl Clients {
             cells,
             tally,
             servfail,
+            known_ids: self.features.incidents.sightings.borrow().known_ids(),
         };
         let last = match &*self.last_answers.lock().ignore_poison() {
             Some((cached, answers)) if cached.has_same_answers(&inputs) => {

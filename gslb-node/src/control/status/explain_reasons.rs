@@ -1,5 +1,6 @@
 //! Describes why each filter of a policy ranked each region as it did.
 
+use crate::context::text::awaits_failback;
 use gslb_api::{ExplainedRegion, ExplainedStep, Explanation, RegionReason, StepReasons};
 use gslb_model::{Filter, Region};
 use gslb_state::{Dial, State};
@@ -35,7 +36,7 @@ fn region_reason(
 ) -> String {
     match by_filter {
         Some((Filter::Failover(failover), reason)) if failover.is_manual() && explained.left => {
-            reason + "; it failed over and awaits failback (gslbctl failback)"
+            format!("{reason}; it failed over and {}", awaits_failback(&region.id, [pool]))
         }
         Some((_, reason)) => reason,
         None => {

@@ -9,11 +9,13 @@ use super::traffic_metrics;
 use crate::context::now_ms;
 use crate::control::admission::alarm;
 use crate::features::Features;
+use crate::sso::Sso;
 use crate::telemetry::{Exposition, Source, by};
 use crate::{capacity, certificates, dns, drills, emergency, health, members, rollback, takeover};
 use gslb_data_path::answer::Staleness;
 
 pub(crate) struct FeatureMetrics {
+    pub(crate) sso: Arc<Sso>,
     pub(crate) features: Arc<Features>,
     pub(crate) clients: Arc<Clients>,
 }
@@ -92,6 +94,15 @@ impl FeatureMetrics {
         let count_kind = |kind| state.all_overrides().filter(|(_, set)| set.kind == kind).count();
         let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));
         out.gauges("overrides", "Active overrides, by kind", by("kind", kinds))?;
+        let webhooks =
+            state.outboxes.iter().map(|(name, it)| (name.clone(), f64::from(it.failure.is_some())));
+        out.gauges("webhook_failing", "1 while a webhook cannot deliver", by("webhook", webhooks))?;
+        let providers = state
+            .providers
+            .iter()
+            .map(|(name, it)| (name.clone(), f64::from(self.sso.is_failing(it))));
+        let help = "1 while this node cannot get the keys of an identity provider";
+        out.gauges("sso_provider_failing", help, by("provider", providers))?;
         drills::write_metrics(&state, out)?;
         emergency::lines::write_metrics(&self.features.context, out)?;
         rollback::write_metrics(&state, out)?;

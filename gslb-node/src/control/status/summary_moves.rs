@@ -2,14 +2,48 @@
 
 use super::affected_names::{busiest_first, format_names};
 use super::summary::{LISTED_REGIONS_MAX, SummaryInputs, set_by};
-use crate::context::text::{format_list, format_span};
-use crate::health::degraded;
+use crate::context::text::{awaits_failback, format_list, format_span};
+use crate::incidents::conditions::with_only;
 use gslb_api::{HealthState, RegionStatus};
 use gslb_data_path::outlook::moved;
-use gslb_model::{DnsName, RegionId};
+use gslb_model::{DnsName, Pool, RegionId};
 use gslb_state::webhooks::Cause;
-use gslb_state::{OverrideKind, OverrideTarget};
-use std::collections::BTreeSet;
+use gslb_state::{Degradation, OverrideKind, OverrideTarget, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The reason why a pool passes over a region, the most urgent first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum MoveCause<'s> {
+    Out,
+    Degraded(Degradation),
+    NoIpv4,
+    AwaitsFailback,
+    Capacity,
+    ZeroWeight { at_ms: u64, actor: &'s str },
+}
+
+impl<'s> MoveCause<'s> {
+    fn of(state: &'s State, pool: &Pool, region: &RegionId) -> Option<Self> {
+        let here = pool.endpoints.iter().filter(|it| it.region == *region);
+        let degraded = here.filter_map(|it| Some(state.degraded(pool, it)?.cause)).max();
+        let weights =
+            [Some(pool.id.clone()), None].map(|pool| state.weights.get(&(pool, region.clone())));
+        let summary = state.region_in(pool, region);
+        Some(match () {
+            () if !summary.is_up() => Self::Out,
+            () if summary.awaits_failback && state.has_recovered(pool, region) => {
+                Self::AwaitsFailback
+            }
+            () if summary.awaits_failback => Self::NoIpv4,
+            () if let Some(set) = weights.into_iter().flatten().find(|it| it.weight == 0) => {
+                Self::ZeroWeight { at_ms: set.at_ms, actor: &set.actor }
+            }
+            () if let Some(cause) = degraded => Self::Degraded(cause),
+            () if state.load_shedding.contains_key(region) => Self::Capacity,
+            () => return None,
+        })
+    }
+}
 
 impl SummaryInputs<'_> {
     pub(super) fn moved(&self) -> Option<String> {
@@ -30,8 +64,11 @@ impl SummaryInputs<'_> {
             [] => "fewer regions".to_owned(),
             some => format_list(some, "or", "regions"),
         };
-        let mut reasons: Vec<String> =
-            away.iter().take(LISTED_REGIONS_MAX).map(|region| self.move_reason(region)).collect();
+        let mut reasons: Vec<String> = moved
+            .iter()
+            .take(LISTED_REGIONS_MAX)
+            .map(|it| self.move_reason(it.region, &it.names))
+            .collect();
         reasons.dedup();
         let keeps_some = |id: &&RegionId| {
             let region = self.regions.iter().find(|region| region.id == id.as_str());
@@ -47,14 +84,12 @@ impl SummaryInputs<'_> {
         })
     }
 
-    /// Describes why a region does not get its usual clients.
-    fn move_reason(&self, region: &RegionId) -> String {
+    /// Describes why a region does not get its usual clients of `names`. Only the pools of these names count.
+    fn move_reason(&self, region: &RegionId, names: &[&DnsName]) -> String {
         let state = &*self.answers.state;
-        let since = |ms: u64| format_span(self.now_ms.saturating_sub(ms) / 1_000);
         let status = self.regions.iter().find(|status| status.id == region.as_str());
         let health_state = status.map(RegionStatus::own_state).unwrap_or_default();
-        let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
-        match (health_state, region_override) {
+        match (health_state, state.overrides.get(&OverrideTarget::Region(region.clone()))) {
             (_, Some(set)) if set.kind != OverrideKind::ForceUp => {
                 let drained = set.kind == OverrideKind::Drain;
                 let kind = if drained { "drained" } else { "forced down" };
@@ -65,75 +100,95 @@ impl SummaryInputs<'_> {
                 format!("{region} is {health_state} by an operator")
             }
             (HealthState::Drill, _) => format!("{region} is out of service for a drill"),
-            _ if let Some(reason) = status.and_then(|status| self.exception_in(status, region)) => {
-                reason
-            }
-            (HealthState::Down | HealthState::Partial, _) => {
-                let endpoints =
-                    state.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
-                let committed =
-                    endpoints.filter_map(|(_, endpoint)| state.health.agreed.get(&endpoint.id));
-                // The region has been down since the most recent failure of one of its endpoints.
-                let failed_at =
-                    committed.filter(|health| !health.up).map(|health| health.since_ms).max();
-                let pools =
-                    if health_state == HealthState::Partial { " in some pools" } else { "" };
-                let mut down = self
-                    .down
+            _ => {
+                let config = with_only(state, names.iter().copied()).config;
+                let mut causes = BTreeMap::<_, Vec<&Pool>>::new();
+                for pool in config.pools.values().filter(|it| it.regions().contains(&region)) {
+                    if let Some(cause) = MoveCause::of(state, pool, region) {
+                        causes.entry(cause).or_default().push(pool);
+                    }
+                }
+                let texts = causes
                     .iter()
-                    .filter(|endpoint| endpoint.region == region.as_str())
-                    .peekable();
-                let recovers = down.peek().is_some() && down.all(|endpoint| endpoint.recovering);
-                match failed_at {
-                    _ if recovers => {
-                        format!("{region} has recovered and returns after its cooldown")
-                    }
-                    Some(at) => format!("{region} has been down{pools} for {}", since(at)),
-                    None => format!("{region} is down{pools}"),
-                }
+                    .take(2)
+                    .map(|(cause, pools)| self.describe_cause(*cause, region, status, pools));
+                texts
+                    .reduce(|first, second| format!("{first}; in other pools, {second}"))
+                    .unwrap_or_else(|| format!("{region} is ramping up or down"))
             }
-            _ if state.awaiting_failback.keys().any(|(_, awaiting)| awaiting == region) => {
-                let awaiting = state.awaiting_failback.keys().filter(|(_, it)| it == region);
-                let mut pools = awaiting.filter_map(|(pool, _)| state.config.pools.get(pool));
-                match pools.all(|pool| state.has_recovered(pool, region)) {
-                    true => {
-                        format!("{region} has recovered and awaits failback (gslbctl failback)")
-                    }
-                    false => format!("{region} has no IPv4 endpoint that is up"),
-                }
+        }
+    }
+
+    fn describe_cause(
+        &self,
+        cause: MoveCause<'_>,
+        region: &RegionId,
+        status: Option<&RegionStatus>,
+        pools: &[&Pool],
+    ) -> String {
+        match cause {
+            MoveCause::Out => status
+                .and_then(|status| self.exception_in(status, region, pools))
+                .unwrap_or_else(|| self.describe_failure(region, status, pools)),
+            MoveCause::Degraded(cause) => format!("{region} is degraded ({cause})"),
+            MoveCause::NoIpv4 => format!("{region} has no IPv4 endpoint that is up"),
+            MoveCause::AwaitsFailback => format!(
+                "{region} has recovered and {}",
+                awaits_failback(region, pools.iter().map(|it| it.id.as_str()))
+            ),
+            MoveCause::Capacity => format!("{region} is at its capacity or limits"),
+            MoveCause::ZeroWeight { at_ms, actor } => {
+                let by = if actor.is_empty() { "" } else { &format!(" by {actor}") };
+                format!("the weight of {region} was set to 0 {}{by}", self.ago(at_ms))
             }
-            _ if let Some(cause) = degraded::cause_in(state, region) => {
-                format!("{region} is degraded ({cause})")
-            }
-            _ if state.load_shedding.contains_key(region) => {
-                format!("{region} is at its capacity or limits")
-            }
-            _ => match state.weights.regions.get(region).filter(|set| set.weight == 0) {
-                Some(set) => {
-                    let by = if set.actor.is_empty() { "" } else { &format!(" by {}", set.actor) };
-                    format!("the weight of {region} was set to 0 {}{by}", self.ago(set.at_ms))
-                }
-                None => format!("{region} is ramping up or down"),
-            },
+        }
+    }
+
+    fn describe_failure(
+        &self,
+        region: &RegionId,
+        status: Option<&RegionStatus>,
+        pools: &[&Pool],
+    ) -> String {
+        let endpoints = pools.iter().flat_map(|it| &it.endpoints).filter(|it| it.region == *region);
+        let committed = endpoints.filter_map(|it| self.answers.state.health.agreed.get(&it.id));
+        // The region has been down since the most recent failure of one of its endpoints.
+        let failed_at = committed.filter(|health| !health.up).map(|health| health.since_ms).max();
+        let is_whole = status.map(RegionStatus::own_state) == Some(HealthState::Down);
+        let extent = if is_whole { "" } else { " in some pools" };
+        let mut down =
+            self.down.iter().filter(|endpoint| endpoint.region == region.as_str()).peekable();
+        let recovers = down.peek().is_some() && down.all(|endpoint| endpoint.recovering);
+        match failed_at.map(|ms| format_span(self.now_ms.saturating_sub(ms) / 1_000)) {
+            _ if recovers => format!("{region} has recovered and returns after its cooldown"),
+            Some(span) => format!("{region} has been down{extent} for {span}"),
+            None => format!("{region} is down{extent}"),
         }
     }
 
     /// Describes the application that fails or is drained in a region that is up for the others.
-    fn exception_in(&self, status: &RegionStatus, region: &RegionId) -> Option<String> {
+    fn exception_in(
+        &self,
+        status: &RegionStatus,
+        region: &RegionId,
+        pools: &[&Pool],
+    ) -> Option<String> {
         let site = Cause::Site(region.clone());
         // The status of an app has only that app's pools, so it does not show whether the whole region is down.
         let is_app_down = self.answers.app.is_some() && status.state == HealthState::Down;
         if !is_app_down && status.site_state != Some(HealthState::Up) {
             return None;
         }
-        if let Some(incident) =
-            self.answers.incidents.iter().find(|incident| incident.covers(&site))
+        if let Some(incident) = self
+            .answers
+            .incidents
+            .iter()
+            .find(|it| it.covers(&site) && pools.iter().any(|pool| it.has_pool(&pool.id)))
         {
             return Some(incident.title());
         }
         let state = &*self.answers.state;
-        let pool =
-            state.config.pools.get(status.pools.iter().find(|pool| !pool.is_up)?.pool.as_str())?;
+        let pool = pools.first()?;
         let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         let how = match endpoints.find_map(|endpoint| state.override_for(pool, endpoint)) {
             Some((set, _)) => {

@@ -1,5 +1,6 @@
 //! Warnings about pools that lack an address family, a region or a failover tier, or that await a failback.
 
+use crate::context::text::failback_command;
 use crate::context::text::format_span;
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
@@ -118,19 +119,14 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let active = active_sites::active_remark(state, pool);
         let prefix = format!("region {region} of pool {pool} failed over {since} ago{active}");
-        let (condition, advice) = match state.has_recovered(declared, region) {
-            true => (
-                "has recovered",
-                format!("to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""),
-            ),
+        let advice = match state.has_recovered(declared, region) {
+            true => "has recovered; to fail back:",
             false if state.is_only_taken_out(declared, region) => {
-                ("is taken out", "once that ends, fail back with gslbctl failback".to_owned())
+                "is taken out; once that ends, fail back with"
             }
-            false => {
-                ("is still down", "after it recovers, fail back with gslbctl failback".to_owned())
-            }
+            false => "is still down; after it recovers, fail back with",
         };
-        Some(format!("{prefix} and {condition}; {advice}"))
+        Some(format!("{prefix} and {advice} {}", failback_command(region, pool.as_str())))
     });
     warnings.chain(active_sites::warnings(state, now_ms)).collect()
 }

@@ -2,6 +2,7 @@
 
 use crate::context::text::{attribution, first_and_more, format_span};
 use crate::control::status::clients::CurrentAnswers;
+use crate::incidents::conditions::taken_out_since;
 use crate::incidents::grouping::Incident;
 use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
@@ -33,6 +34,7 @@ impl Suspects {
             let state = &answers.state;
             let mut list = cache.lock().ignore_poison().suspects(state, now_ms);
             drop_site_failures(&mut list, &answers.incidents);
+            drop_maintenance(&mut list, state, &answers.incidents);
             drop_standbys(&mut list, state);
             add_overrides(&mut list, state, now_ms);
             list
@@ -53,9 +55,7 @@ impl Suspects {
     /// change that has touched that incident.
     pub(crate) fn headline(&self, incidents: &[Incident]) -> String {
         let is_elsewhere = |pool: &PoolId| {
-            let has_pool =
-                |incident: &Incident| incident.failures.iter().any(|it| it.pool == *pool);
-            incidents.iter().position(has_pool).is_some_and(|position| position > 0)
+            incidents.iter().position(|it| it.has_pool(pool)).is_some_and(|position| position > 0)
         };
         let is_related = |suspect: &&Suspect| {
             !suspect.symptoms.iter().all(|it| it.pool().is_some_and(is_elsewhere))
@@ -127,6 +127,34 @@ fn drop_site_failures(list: &mut [Suspect], incidents: &[Incident]) {
             }
         }
     }
+}
+
+/// Drops the endpoints and regions that fail while they are drained, unless their pool has an incident there.
+fn drop_maintenance(list: &mut [Suspect], state: &State, incidents: &[Incident]) {
+    let failures = BTreeSet::from_iter(
+        incidents.iter().flat_map(|it| &it.failures).map(|it| (&it.pool, &it.site)),
+    );
+    let mut remains = |symptom: &mut Symptom| {
+        let Some(pool) = symptom.pool().and_then(|id| state.config.pools.get(id)) else {
+            return true;
+        };
+        let unplanned = Vec::from_iter(pool.endpoints.iter().filter(|it| {
+            taken_out_since(state, pool, it).is_none()
+                || failures.contains(&(&pool.id, it.physical_region()))
+        }));
+        match symptom {
+            Symptom::EndpointsFail(_, ids) => {
+                ids.retain(|id| unplanned.iter().any(|it| it.id == *id));
+                !ids.is_empty()
+            }
+            Symptom::RegionsDown(_, ids) => {
+                ids.retain(|id| unplanned.iter().any(|it| it.region == *id));
+                !ids.is_empty()
+            }
+            Symptom::PoolDown(_) | Symptom::ZoneEmpty(_) => true,
+        }
+    };
+    list.iter_mut().for_each(|suspect| suspect.symptoms.retain_mut(&mut remains));
 }
 
 /// Drops the symptoms in standby pools that are switched off, because no answer got worse.
@@ -221,5 +249,24 @@ mod tests {
             "{problem}"
         );
         assert_eq!(command.as_deref(), Some("gslbctl undo 0.12"));
+    }
+
+    #[test]
+    fn a_failure_during_a_drain_is_not_blamed_on_a_change() {
+        let mut scene = Scene::new(3);
+        scene.fail([1], "fra");
+        scene.drain("fra");
+        scene.fail([0], "fra");
+        let fails = |pool: &str| {
+            Symptom::EndpointsFail(
+                pool.parse().unwrap(),
+                vec![format!("{pool}-fra").parse().unwrap()],
+            )
+        };
+        let (revision, at_ms, actor, reason) = Default::default();
+        let (way_back, symptoms) = (RevertTarget::Undo(revision), vec![fails("a0"), fails("a1")]);
+        let mut list = [Suspect { revision, at_ms, actor, reason, way_back, symptoms }];
+        drop_maintenance(&mut list, &scene.0, &scene.incidents());
+        assert_eq!(list[0].symptoms, [fails("a1")]);
     }
 }

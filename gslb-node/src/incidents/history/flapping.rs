@@ -15,6 +15,14 @@ pub(crate) enum Subject {
     Name(DnsName),
     Endpoint(EndpointId),
     Incident(Cause),
+    /// A subject while it is drained. Its restarts must not use up the records for a real failure.
+    Drained(Box<Self>),
+}
+
+impl Subject {
+    pub(super) fn drained_if(self, is_drained: bool) -> Self {
+        if is_drained { Self::Drained(Box::new(self)) } else { self }
+    }
 }
 
 #[derive(Debug, Default)]

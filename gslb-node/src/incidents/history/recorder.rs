@@ -3,9 +3,13 @@
 use super::flapping::Subject;
 use super::record::{Fact, Failover, Record, Scope};
 use crate::context::text::first_and_more;
+use crate::incidents::conditions::taken_out_since;
 use crate::incidents::conditions::{Condition, Conditions, conditions, is_failing, pools_of};
 use crate::incidents::grouping::{Incident, error_of, with_conditions};
+use crate::incidents::tracking::KnownIds;
+use crate::incidents::tracking::identify;
 use crate::incidents::tracking::{Phase, follow};
+use gslb_api::AnswerState;
 use gslb_data_path::compile::changed_pools;
 use gslb_model::moment::format_timestamps;
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, differing};
@@ -38,6 +42,7 @@ pub(crate) struct Recorder {
 struct Turn<'s> {
     endpoint: &'s Endpoint,
     is_failing: bool,
+    is_drained: bool,
 }
 
 impl Recorder {
@@ -121,20 +126,27 @@ impl Recorder {
             let turns =
                 Vec::from_iter(either.pools.iter().filter_map(|id| turns.get(id)).flatten());
             let changes = changes.iter().filter(|(_, scope)| scope.includes(name, either));
+            let is_planned = turns.is_empty() && changes.clone().next().is_some();
+            let is_drained = !turns.is_empty() && turns.iter().all(|turn| turn.is_drained);
+            let degraded = describe_degradation(before.as_ref(), either);
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns));
-            let why = Vec::from_iter(why).join("; ");
+            let why = Vec::from_iter(why.chain(degraded.clone())).join("; ");
             let failed = || turns.iter().filter(|turn| turn.is_failing).map(|turn| turn.endpoint);
-            let failover = (failed().next().is_some()
-                && has_moved(before.as_ref(), condition.as_ref()))
+            let failover = (degraded.is_some()
+                || failed().next().is_some() && has_moved(before.as_ref(), condition.as_ref()))
             .then(|| {
                 let first_ms =
                     failed().filter_map(|endpoint| first_failures.get(&endpoint.id)).min();
                 Failover { took_ms: first_ms.map(|ms| now_ms.saturating_sub(*ms)) }
             });
             let fact = Fact::Name { name: name.clone(), condition, why, failover };
-            self.facts.push((Some(Subject::Name(name.clone())), fact));
+            let subject = Subject::Name(name.clone()).drained_if(is_drained);
+            self.facts.push(((!is_planned).then_some(subject), fact));
         }
-        self.incidents = with_conditions(state, &checks, &self.conditions).into();
+        // After a restart, only the outboxes of the webhooks know the IDs.
+        let announced = state.outboxes.values().filter(|_| last.is_none()).flat_map(|it| &it.open);
+        let known = known_ids(self.open.iter().chain(announced));
+        self.incidents = identify(with_conditions(state, &checks, &self.conditions), known).into();
     }
 
     /// Notes the endpoints of `pools` that have failed or recovered, and returns them by pool.
@@ -164,8 +176,14 @@ impl Recorder {
                         is_failing,
                         error,
                     };
-                    self.facts.push((Some(Subject::Endpoint(id.clone())), fact));
-                    turns.entry(&pool.id).or_default().push(Turn { endpoint, is_failing });
+                    let is_drained = taken_out_since(state, pool, endpoint).is_some();
+                    self.facts
+                        .push((Some(Subject::Endpoint(id.clone()).drained_if(is_drained)), fact));
+                    turns.entry(&pool.id).or_default().push(Turn {
+                        endpoint,
+                        is_failing,
+                        is_drained,
+                    });
                 }
             }
         }
@@ -211,6 +229,9 @@ impl Recorder {
     /// Notes the starts, updates and ends of incidents. An incident of the first state began earlier.
     fn note_incidents(&mut self, now_ms: u64, is_first: bool) {
         let announcements = follow(&mut self.open, &self.incidents, now_ms, UPDATE_INTERVAL_MS);
+        if self.incidents.iter().any(|it| it.known_id.is_none()) {
+            self.incidents = identify(self.incidents.to_vec(), known_ids(&self.open)).into();
+        }
         for open in &self.open {
             let new = || (Subject::Incident(open.cause.clone()), Scope::default());
             let (_, scope) = self.affected.entry(open.id.clone()).or_insert_with(new);
@@ -239,6 +260,18 @@ fn has_moved(before: Option<&Condition>, now: Option<&Condition>) -> bool {
         now.state.is_healthy()
             && !(before.regions.is_subset(&now.regions) && now.idle.is_subset(&before.idle))
     })
+}
+
+fn known_ids<'o>(open: impl IntoIterator<Item = &'o OpenIncident>) -> KnownIds {
+    let mut seen = BTreeSet::new();
+    let distinct = open.into_iter().filter(|it| seen.insert(it.id.clone()));
+    distinct.map(|it| (it.cause.clone(), it.id.clone())).collect()
+}
+
+/// Names the degraded endpoints that the clients of a name have just left.
+fn describe_degradation(before: Option<&Condition>, now: &Condition) -> Option<String> {
+    (before?.state == AnswerState::Ok && !now.abandoned.is_empty())
+        .then(|| format!("{} degraded", first_and_more(&now.abandoned)))
 }
 
 fn describe_turns(turns: &[&Turn<'_>]) -> impl Iterator<Item = String> {

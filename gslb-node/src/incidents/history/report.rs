@@ -150,6 +150,7 @@ fn availability(name: Option<&DnsName>, all: &[&Totals]) -> Availability {
         failovers: all.iter().map(|totals| totals.failovers).max().unwrap_or(0),
         failover_median_ms: times.get(times.len() / 2).copied(),
         failover_max_ms: times.last().copied(),
+        failover_total_ms: all.iter().map(|it| it.failover_times.iter().sum()).max().unwrap_or(0),
         drills: drills.len() as u64,
     }
 }

@@ -220,3 +220,58 @@ fn each_kind_of_record_expires_on_its_own() {
     history.expire(START_MS + (RETENTION_DAYS + 1) * DAY_MS).unwrap();
     assert!(!kept(Kind::Incidents));
 }
+
+#[test]
+fn deployments_do_not_hide_a_failover() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    for _ in 0..RECORDS_MAX {
+        // The second drain extends the first one, while the endpoint is down.
+        for up in [false, true] {
+            scene.drain("a0-fra");
+            node.look(&scene);
+            scene.set([0], "fra", up);
+            node.look(&scene);
+        }
+        let target = scene.0.override_target("a0-fra").unwrap();
+        let clear = gslb_state::Command::ClearOverride(gslb_state::command::ClearOverride {
+            target,
+            reason: String::new(),
+        });
+        scene.0.time_ms += 1_000;
+        scene.0 = scene.0.dry_run_as("ann", clear).unwrap();
+        node.look(&scene);
+    }
+    assert_eq!(of_app(&node.report(&scene), "a0").incidents, 0);
+    for up in [false, true, false, true] {
+        scene.set([0], "fra", up);
+        node.look(&scene);
+    }
+    let Availability { failovers, failover_total_ms, .. } = *of_app(&node.report(&scene), "a0");
+    assert_eq!((failovers, failover_total_ms), (2, 4_000));
+    let selection = Selection { name: "a0.g.example".parse().ok(), app: None };
+    let answers = timeline(&node.history, whole(&scene), &selection, 6).unwrap().0.answers;
+    let periods = answers.iter().map(|it| (scene.0.time_ms - it.from_ms, it.regions[0].as_str()));
+    assert_eq!(Vec::from_iter(periods), [(1_000, "iad"), (0, "fra")]);
+}
+
+#[test]
+fn an_incident_keeps_its_id_until_it_ends() {
+    let (mut scene, mut recorder) = (Scene::new(3), super::recorder::Recorder::default());
+    let mut ids = |scene: &Scene| {
+        recorder.examine(&Arc::new(scene.0.clone()), scene.0.time_ms, &Default::default);
+        Vec::from_iter(recorder.incidents.iter().map(|it| it.line().id))
+    };
+    scene.degrade(0, "fra", gslb_state::Degradation::FailedProbes);
+    let first = ids(&scene);
+    assert_eq!(first.len(), 1);
+    for (app, up) in [(0, false), (1, false), (0, true)] {
+        scene.set([app], "fra", up);
+        assert_eq!(ids(&scene), first);
+    }
+    scene.drain("a1-fra");
+    assert_eq!(ids(&scene), first);
+    scene.set([1], "fra", true);
+    assert_eq!(ids(&scene), [""; 0]);
+}

@@ -6,7 +6,7 @@ use crate::context::text::{format_list, format_span, without_dot};
 use crate::incidents::conditions::{Condition, Conditions};
 use crate::incidents::describe::describe_answer;
 use crate::incidents::tracking::Phase;
-use gslb_api::{EventsReply, PastEvent, PastEventKind};
+use gslb_api::{EventsReply, PastAnswers, PastEvent, PastEventKind};
 use gslb_model::moment::utc;
 use gslb_model::{AppId, DnsName};
 use std::collections::{HashMap, VecDeque};
@@ -50,10 +50,14 @@ pub(super) fn timeline(
     let mut gaps = gaps.filter(|gap| gap.1 - gap.0 >= LISTED_GAP_MS).peekable();
     // The selected names keep their last condition after a removal, which later records may still concern.
     let (mut selected, mut listed) = (Conditions::new(), HashMap::new());
+    let mut answers =
+        AnswerHistory { name: selection.name.as_ref(), periods: VecDeque::new(), limit };
     history.replay(period, |record| {
         while let Some(gap) = gaps.next_if(|gap| gap.0 <= record.at_ms) {
             add(describe_gap(gap));
+            answers.start(gap.0, None);
         }
+        answers.note(record.at_ms.max(period.0), &record.fact);
         if concerns(&record.fact, selection, &mut selected)
             && record.at_ms >= period.0
             && !is_repeated(&record, &mut listed)
@@ -61,8 +65,53 @@ pub(super) fn timeline(
             describe(record).into_iter().for_each(&mut add);
         }
     })?;
-    gaps.for_each(|gap| add(describe_gap(gap)));
-    Ok((EventsReply { omitted: total - events.len(), events: events.into() }, !selected.is_empty()))
+    for gap in gaps {
+        add(describe_gap(gap));
+        answers.start(gap.0, None);
+    }
+    let omitted = total - events.len();
+    let answers = answers.since(events.front().filter(|_| omitted > 0).map_or(0, |it| it.at_ms));
+    Ok((EventsReply { omitted, events: events.into(), answers }, !selected.is_empty()))
+}
+
+/// Collects the newest periods in which the answers of the selected name stayed the same.
+struct AnswerHistory<'n> {
+    name: Option<&'n DnsName>,
+    periods: VecDeque<PastAnswers>,
+    limit: usize,
+}
+
+impl AnswerHistory<'_> {
+    fn note(&mut self, at_ms: u64, fact: &Fact) {
+        match fact {
+            Fact::Baseline(all) => self.start(at_ms, self.name.and_then(|name| all.get(name))),
+            Fact::Name { name, condition, .. } if self.name == Some(name) => {
+                self.start(at_ms, condition.as_ref())
+            }
+            _ => {}
+        }
+    }
+
+    fn start(&mut self, from_ms: u64, condition: Option<&Condition>) {
+        let new = condition.map(|it| PastAnswers {
+            from_ms: 0,
+            state: Some(it.state.clone()),
+            regions: it.regions.iter().cloned().collect(),
+            pools: it.pools.difference(&it.idle).cloned().collect(),
+        });
+        let new = new.unwrap_or_default();
+        self.periods.pop_back_if(|last| last.from_ms >= from_ms);
+        if new != (PastAnswers { from_ms: 0, ..self.periods.back().cloned().unwrap_or_default() }) {
+            self.periods.push_back(PastAnswers { from_ms, ..new });
+            self.periods.drain(..self.periods.len().saturating_sub(self.limit + 1));
+        }
+    }
+
+    fn since(self, from_ms: u64) -> Vec<PastAnswers> {
+        let ended = self.periods.partition_point(|it| it.from_ms <= from_ms).saturating_sub(1);
+        let clipped = |it: PastAnswers| PastAnswers { from_ms: it.from_ms.max(from_ms), ..it };
+        self.periods.into_iter().skip(ended).map(clipped).collect()
+    }
 }
 
 /// Returns whether a fact concerns the selection, and keeps the `selected` names up to date.

@@ -152,6 +152,15 @@ fn fail_endpoints(cluster: &Cluster, servers: &[Endpoint], recording: &mut Recor
         |scrape: &Scrape| scrape.values("gslb_endpoint_up").iter().filter(|up| **up == 0.0).count();
     servers[1..].iter().for_each(|server| server.answer_with(200));
     recording.record("one region down", &["GslbRegionDown"], nodes, |scrape| down(scrape) == 2);
+    let closed = format!("https://{}:1", loopback::fresh());
+    cluster.operator.run(&format!("notify add ops --url {closed}"), &[]);
+    cluster.operator.attempt(&format!("sso add ci --issuer {closed} --audience gslb"), &[]);
+    let alerts = ["GslbRegionDown", "GslbWebhookFailing", "GslbProviderFailing"];
+    recording.record("dead services", &alerts, nodes, |scrape| {
+        scrape.is_set("gslb_webhook_failing") && scrape.is_set("gslb_sso_provider_failing")
+    });
+    cluster.operator.run("notify remove ops", &[]);
+    cluster.operator.run("sso remove ci", &[]);
     servers[0].answer_with(200);
     recording.record("recovered", &[], nodes, |scrape| down(scrape) == 0);
 }

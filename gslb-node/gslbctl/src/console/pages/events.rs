@@ -102,6 +102,7 @@ pub(super) struct Timeline {
     pub(super) events: Vec<EventLine>,
     /// The number of older events in that week.
     pub(super) omitted: usize,
+    pub(super) answers: Vec<gslb_api::PastAnswers>,
 }
 
 /// Fetches the stored history of a name. Returns `None` if the node has none.
@@ -109,13 +110,13 @@ pub(super) async fn stored(client: &Client, name: &DnsName) -> Option<Timeline> 
     let (since, name) = (Some("7d".to_owned()), Some(name.clone()));
     let params =
         PeriodParams { since, name, limit: Some(STORED_EVENTS_MAX), ..PeriodParams::default() };
-    let EventsReply { events, omitted } = client.get("/v1/events", &params).await.ok()?;
+    let EventsReply { events, omitted, answers } = client.get("/v1/events", &params).await.ok()?;
     let line = |PastEvent { at_ms, kind, what, detail }| {
         let is_manual = [PastEventKind::Change, PastEventKind::Drill].contains(&kind);
         let mark = if is_manual { Mark::Hand } else { Mark::of_tone(events::stored_tone(&kind)) };
         EventLine { at_ms, mark, what, detail, undo: None }
     };
-    Some(Timeline { events: events.into_iter().rev().map(line).collect(), omitted })
+    Some(Timeline { events: events.into_iter().rev().map(line).collect(), omitted, answers })
 }
 
 #[cfg(test)]

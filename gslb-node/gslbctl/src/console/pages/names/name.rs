@@ -1,5 +1,6 @@
 //! The page of one steered name: its answers, shares, query rate and response codes.
 
+use super::band::Band;
 use super::table::{self, Share};
 use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::pages::events::{Timeline, stored};
@@ -20,7 +21,8 @@ struct NamePage<'s> {
     shares: Paged<Share<'s>>,
     example_client: &'static str,
     /// The stored history of the name. `None` if the node has none, such as an observer.
-    history: Option<Timeline>,
+    history: Option<&'s Timeline>,
+    band: Option<Band<'s>>,
 }
 
 pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> Page {
@@ -49,7 +51,8 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
         line,
         shares: Paged::new(shares, "page", filter),
         example_client: example_client(line),
-        history,
+        history: history.as_ref(),
+        band: history.as_ref().and_then(|it| Band::new(it, status.now_ms)),
     })
 }
 
