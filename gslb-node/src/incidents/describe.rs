@@ -1,6 +1,5 @@
 //! Describes an incident for people and for the API.
 
-use super::grouping::FailureKind;
 use super::grouping::{Failure, Incident};
 use crate::context::text::{first_and_more, format_list, without_dot};
 use aws_lc_rs::digest::{SHA256, digest};
@@ -42,7 +41,7 @@ impl Incident {
     }
 
     pub(crate) fn title(&self) -> String {
-        let (is_down, fails) = if self.is_only(FailureKind::Degraded) {
+        let (is_down, fails) = if self.is_only_degraded {
             ("is degraded", "is degraded")
         } else {
             ("is down", "fails")

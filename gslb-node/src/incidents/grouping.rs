@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum FailureKind {
+enum FailureKind {
     /// The endpoints are taken out, and no client suffers.
     Drained,
     /// The endpoints still work, but so badly that their clients have moved.
@@ -32,7 +32,7 @@ pub(crate) struct Failure {
     pub(crate) since_ms: u64,
     pub(crate) pool: PoolId,
     pub(crate) site: RegionId,
-    pub(super) kind: FailureKind,
+    kind: FailureKind,
     /// The app of the pool, or else the pool itself.
     pub(super) application: Cause,
     /// The error of one failed endpoint. It may be empty.
@@ -50,23 +50,27 @@ pub(crate) struct Incident {
     pub(crate) failures: Vec<Failure>,
     /// For a site, the number of its applications that fail, and the number of all its applications.
     pub(super) extent: (usize, usize),
+    /// Whether no endpoint is down.
+    pub(super) is_only_degraded: bool,
     /// The oldest failure of the cause. For an application, it may belong to the incident of a site.
     pub(super) origin: Failure,
     /// The ID that the incident got when it opened. `None` while it is new.
     pub(super) known_id: Option<String>,
 }
 
+impl Failure {
+    pub(super) fn is_of(&self, cause: &Cause) -> bool {
+        match cause {
+            Cause::Site(site) => self.site == *site,
+            application => self.application == *application,
+        }
+    }
+}
+
 impl Incident {
     /// Returns whether the failures include those of a site or application.
     pub(crate) fn covers(&self, cause: &Cause) -> bool {
-        self.failures.iter().any(|failure| match cause {
-            Cause::Site(site) => failure.site == *site,
-            application => failure.application == *application,
-        })
-    }
-
-    pub(super) fn is_only(&self, kind: FailureKind) -> bool {
-        self.failures.iter().all(|it| it.kind == kind)
+        self.failures.iter().any(|failure| failure.is_of(cause))
     }
 
     pub(crate) fn has_pool(&self, pool: &PoolId) -> bool {
@@ -85,6 +89,7 @@ impl Incident {
             extent,
             origin,
             known_id: self.known_id.clone(),
+            is_only_degraded: self.is_only_degraded,
         })
     }
 
@@ -105,19 +110,41 @@ impl Incident {
     }
 }
 
+/// Returns whether a failure belongs to an open incident already. Drained endpoints stay in an incident, but join none,
+/// because the start of an extended or replaced drain is unknown.
+pub(crate) type IsKnown<'k> = &'k dyn Fn(&Failure) -> bool;
+
+/// Returns the [`IsKnown`] of a list of open incidents.
+pub(crate) fn is_among(open: &[Incident]) -> impl Fn(&Failure) -> bool {
+    let all =
+        BTreeSet::from_iter(open.iter().flat_map(|it| &it.failures).map(|it| (&it.pool, &it.site)));
+    move |it| all.contains(&(&it.pool, &it.site))
+}
+
 /// Returns the incidents of a state, with the worst effect on clients first.
-pub(crate) fn current(state: &State, checks: &Checks) -> Vec<Incident> {
+pub(crate) fn current(state: &State, checks: &Checks, is_known: IsKnown<'_>) -> Vec<Incident> {
     let failed = failed_pools(state, checks);
     let ailing = ailing_pools(state).map(|pool| &pool.id);
     let pools = BTreeSet::from_iter(failed.iter().copied().chain(ailing));
     let names = state.config.names.values().take_while(|_| !pools.is_empty());
     let names = names.filter(|name| name.pool_ids().any(|pool| pools.contains(pool)));
-    group(state, checks, &failed, &conditions(state, checks, names.map(|name| &name.name)))
+    group(
+        state,
+        checks,
+        &failed,
+        &conditions(state, checks, names.map(|name| &name.name)),
+        is_known,
+    )
 }
 
 /// Like [`current`], but uses the known conditions of all names.
-pub(super) fn with_conditions(state: &State, checks: &Checks, all: &Conditions) -> Vec<Incident> {
-    group(state, checks, &failed_pools(state, checks), all)
+pub(super) fn with_conditions(
+    state: &State,
+    checks: &Checks,
+    all: &Conditions,
+    is_known: IsKnown<'_>,
+) -> Vec<Incident> {
+    group(state, checks, &failed_pools(state, checks), all, is_known)
 }
 
 /// Returns the pools with a failed region, except for standbys that no client needs.
@@ -142,6 +169,7 @@ fn group(
     checks: &Checks,
     failed: &BTreeSet<&PoolId>,
     conditions: &Conditions,
+    is_known: IsKnown<'_>,
 ) -> Vec<Incident> {
     let abandoned = BTreeSet::from_iter(conditions.values().flat_map(|it| &it.abandoned));
     let degraded = abandoned.iter().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
@@ -157,6 +185,7 @@ fn group(
     let mut failures = Vec::from_iter(
         pools.flat_map(|(pool, names)| failures(state, checks, pool, &abandoned, &names.into())),
     );
+    failures.retain(|it| it.kind != FailureKind::Drained || is_known(it));
     if failures.is_empty() {
         return Vec::new();
     }
@@ -185,7 +214,8 @@ fn group(
             _ => (1, 1),
         };
         let origin = oldest.get(&cause).or(failures.first())?.clone();
-        Some(Incident { cause, failures, extent, origin, known_id: None })
+        let is_only_degraded = failures.iter().all(|it| it.kind == FailureKind::Degraded);
+        Some(Incident { cause, is_only_degraded, failures, extent, origin, known_id: None })
     }));
     incidents.sort_by_cached_key(|it| (it.effect().rank(), Reverse(it.answers().count())));
     incidents

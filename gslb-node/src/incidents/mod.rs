@@ -52,9 +52,8 @@ pub(crate) struct Sightings {
 }
 
 impl Sightings {
-    pub(crate) fn known_ids(&self) -> tracking::KnownIds {
-        let last = self.lists.back().into_iter().flat_map(|(_, list)| list.iter());
-        last.map(|it| (it.cause.clone(), it.id())).collect()
+    pub(crate) fn open(&self) -> Arc<[Incident]> {
+        self.lists.back().map(|(_, list)| Arc::clone(list)).unwrap_or_default()
     }
 
     /// Notes the incidents at a revision, and returns whether they have changed.

@@ -76,7 +76,7 @@ impl Scene {
     }
 
     pub(crate) fn incidents(&self) -> Vec<Incident> {
-        current(&self.0, &Checks::from_state(&self.0))
+        current(&self.0, &Checks::from_state(&self.0), &|_| true)
     }
 
     pub(crate) fn texts(&self) -> Vec<String> {

@@ -4,10 +4,12 @@
 //! incident therefore continues in any incident that covers its cause.
 
 use super::describe::describe_answer;
-use super::grouping::FailureKind;
 use super::grouping::Incident;
+use super::grouping::is_among;
 use crate::context::text::format_span;
 use gslb_api::IncidentLine;
+use gslb_state::Checks;
+use gslb_state::State;
 use gslb_state::webhooks::{Cause, OpenIncident};
 use serde::{Deserialize, Serialize};
 
@@ -32,14 +34,19 @@ pub(crate) struct Announcement {
 /// The causes and IDs of the open incidents.
 pub(crate) type KnownIds = Vec<(Cause, String)>;
 
-/// Gives each incident the ID of the open incident that it continues. Drained endpoints keep an incident open, but
-/// start none, because the start of an extended or replaced drain is unknown.
+/// Returns the incidents of a state that follows the one with the incidents `open`.
+pub(crate) fn continued(state: &State, checks: &Checks, open: &[Incident]) -> Vec<Incident> {
+    let ids = open.iter().map(|it| (it.cause.clone(), it.id())).collect();
+    identify(super::grouping::current(state, checks, &is_among(open)), ids)
+}
+
+/// Gives each incident the ID of the open incident that it continues.
 pub(crate) fn identify(mut current: Vec<Incident>, mut open: KnownIds) -> Vec<Incident> {
     let known = take_predecessors(&mut open, |(cause, _)| cause, &current);
     for (incident, known) in current.iter_mut().zip(known) {
         incident.known_id = known.map(|(_, id)| id);
     }
-    current.retain(|it| it.known_id.is_some() || !it.is_only(FailureKind::Drained));
+
     current
 }
 

@@ -56,7 +56,12 @@ fn app_drain(kind: Option<OverrideKind>) -> Command {
 /// Sets the weight of `fra` in one pool, or in the app if `pool` is empty.
 fn weight(pool: &str, weight: Option<u16>) -> Command {
     let (app, pool) = (pool.is_empty().then(|| id("shop")), pool.parse().ok());
-    Command::SetWeight(SetWeight { app, pool, ..SetWeight::new("fra".parse().unwrap(), weight) })
+    Command::SetWeight(SetWeight {
+        app,
+        pool,
+        dial: weight.is_some(),
+        ..SetWeight::new("fra".parse().unwrap(), weight)
+    })
 }
 
 fn drill_of(pool: &str) -> Command {

@@ -146,6 +146,9 @@ pub struct NamePool {
     pub sources: Vec<String>,
     /// The share of its group's answers while all pools are healthy, from 0 to 1. It includes shifts. A standby has 0.
     pub share: f64,
+    /// The share that it gets of the recent queries now. Absent without queries, and for a name with `sources`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_share: Option<f64>,
     /// Whether `gslbctl shift` can change the share.
     pub can_shift: bool,
 }

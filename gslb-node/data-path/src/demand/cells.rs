@@ -5,8 +5,10 @@ use super::shift::{Shift, Shifts};
 use super::tally::Tally;
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Group, changed_pools, names_by_group};
+use crate::outlook::Outlook;
 use crate::outlook::{Outlooks, join_ranks};
 use crate::steer::{MapKey, MapKeys, Ranks};
+use gslb_api::PoolForecast;
 use gslb_model::{DnsName, PolicyId, PoolId, RegionId};
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -192,6 +194,41 @@ impl Cells {
             .values()
             .filter(|it| Group::all_of(it, false).any(|group| touched.contains(&group)));
         Shifts { names: names.map(|it| it.name.clone()).collect(), ..shifts }
+    }
+
+    /// Returns the share of each pool in the answers of a group. It is empty without queries.
+    pub(super) fn pool_shares(&self, group: Group<'_>, outlook: &Outlook) -> BTreeMap<PoolId, f64> {
+        let (cells, mut shares) = (self.classes_of(group), BTreeMap::new());
+        let queries: f64 = cells.iter().map(|(_, rate)| rate).sum();
+        for (ranks, rate) in cells.iter().filter(|_| queries > 0.0) {
+            for (pool, _, share) in
+                outlook.answers(ranks).iter().take(1).flat_map(|it| it.endpoints_in_pools())
+            {
+                *shares.entry(pool.id.clone()).or_default() += share * rate / queries;
+            }
+        }
+        shares
+    }
+
+    /// Returns the pool that gains the most clients from the other pools of its name, if it gains at least 1 %.
+    pub fn largest_pool_gain(&self, now: &State, after: &State) -> Option<PoolForecast> {
+        let (mut old, mut new, mut gains) = (Outlooks::new(now), Outlooks::new(after), Vec::new());
+        let changed = changed_pools(now, after);
+        for (group, _) in self.classes() {
+            if let Some((name, _)) = group.split
+                && group.pools(now).nth(1).is_some()
+                && changed.as_ref().is_none_or(|all| group.pools(now).any(|id| all.contains(id)))
+                && let Some((old, new)) = old.get(group).zip(new.get(group))
+            {
+                let before = self.pool_shares(group, old);
+                gains.extend(self.pool_shares(group, new).into_iter().map(|(pool, after)| {
+                    let now = before.get(&pool).copied().unwrap_or_default();
+                    PoolForecast { name: name.to_string(), pool: pool.to_string(), now, after }
+                }));
+            }
+        }
+        let gain = |it: &PoolForecast| it.after - it.now;
+        gains.into_iter().filter(|it| gain(it) >= 0.01).max_by(|a, b| gain(a).total_cmp(&gain(b)))
     }
 
     /// Returns the cells of the pools that a change touches, for the names that have no queries in `measured`.

@@ -7,6 +7,7 @@ use crate::outlook::{Answer, AnswerQuality, Outlooks};
 use crate::steer::Ranks;
 use gslb_model::{PoolId, RegionId, SteeredName, Target};
 use gslb_state::{Checks, State};
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 /// The answers of steered names that are all answered alike.
@@ -16,6 +17,8 @@ pub struct PossibleAnswers<'s> {
     pub names: Vec<&'s SteeredName>,
     /// The pools of the names, each with its share while all are healthy. A standby has 0.
     pub pools: Vec<(&'s PoolId, f64)>,
+    /// The shares of the pools in the recent queries. Empty for names with one pool.
+    pub measured_pools: BTreeMap<PoolId, f64>,
     pub regions: BTreeSet<RegionId>,
     /// The shares of the regions if every country sends equally many queries.
     pub uniform_shares: RegionShares,
@@ -48,6 +51,9 @@ pub fn possible_answers<'s>(
             sum.add(&outlook.shares(ranks), *rate);
         }
         answers.uniform_shares = sum.shares();
+        if answers.pools.len() > 1 {
+            answers.measured_pools = measured.pool_shares(group, outlook);
+        }
         let failing = assumed.get(&AnswerQuality::Failing);
         let relevant = [assumed.first(), failing, seen.last()].into_iter().flatten();
         let outages = outlook.cut_off().into_iter().filter(|(_, regions, _)| !regions.is_empty());

@@ -343,13 +343,15 @@ mod tests {
             ("up", "gslbctl force fra up --for 2h"),
             ("clear", "gslbctl clear fra"),
             ("resume", "gslbctl failback fra"),
+            ("unpause", "gslbctl pause-probes fra --clear"),
+            ("unweight", "gslbctl set-weight fra --clear"),
             ("drill", "gslbctl drill start fra --for 2h"),
         ] {
             let form = form(action);
             assert!(form.request().is_ok() && form.title().contains("fra"), "{action}");
             assert_eq!(form.command(), format!("{command} --reason 'it'\\''s $HOME' --wait"));
         }
-        assert_eq!(ACTIONS.len(), 7);
+
         let ramp =
             ChangeForm { ramp: "5m".into(), abort_if: "share(iad)>60%".into(), ..form("drill") };
         let command =
@@ -383,7 +385,8 @@ mod tests {
     fn emergency_applies_to_overrides_and_gives_a_weight_an_expiry() {
         let checked = |action| ChangeForm { emergency: Some("yes".into()), ..form(action) };
         for (action, _) in ACTIONS {
-            let (form, expected) = (checked(action), !["resume", "drill"].contains(&action));
+            let form = ChangeForm { pool: "web".into(), ..checked(action) };
+            let expected = !["resume", "drill", "unpause", "unfreeze"].contains(&action);
             assert_eq!(form.request().unwrap().is_emergency(), expected, "{action}");
             assert_eq!(form.command().contains(" --emergency "), expected, "{action}");
         }

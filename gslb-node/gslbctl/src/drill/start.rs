@@ -97,8 +97,10 @@ impl Start {
                 " (too few queries to measure: assumes equal traffic from everywhere)"
             };
             if !started.projected.is_empty() {
+                let is_of_app = matches!(&change, ChangeRequest::Drill(it) if it.app.is_some());
+                let whose = if is_of_app { " of all apps" } else { "" };
                 output.line(&format!(
-                    "traffic while it is out: {}{caveat}",
+                    "traffic{whose} while it is out: {}{caveat}",
                     shares(&started.projected)
                 ));
             }

@@ -110,6 +110,8 @@ impl Case {
         };
         let mut error = first.error.clone();
         let lines = self.findings().into_iter().map(|finding| finding.message);
+        // The reply to a file has this among its notes.
+        let lines = lines.chain(self.forbidden.clone().filter(|_| self.put().is_none()));
         error.body.message = Vec::from_iter(lines.chain(self.advice())).join("\n");
         error.body.findings = self.findings();
         Err(error)

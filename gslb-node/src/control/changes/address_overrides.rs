@@ -322,8 +322,13 @@ mod tests {
             assert_eq!(reply["change"], change);
             assert_notes(&reply, &["this covers the pool shop", "on region fra takes precedence"]);
         }
-        node.request_refused("DELETE", "/v1/overrides/shop-fra?app=shop", "", (400, "bad_request"))
-            .await;
+        node.request_refused(
+            "DELETE",
+            "/v1/overrides/web-iad-1?app=shop",
+            "",
+            (400, "bad_request"),
+        )
+        .await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

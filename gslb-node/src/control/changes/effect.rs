@@ -14,6 +14,7 @@ use crate::context::text::awaits_failback;
 use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use crate::control::status::clients::clients_now;
+use gslb_api::PoolForecast;
 use gslb_api::{ClientsNow, Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::percent::Rounding;
@@ -100,12 +101,18 @@ impl Changes {
             let (failing, failing_note) = failing_after([(&cells, &now), (&cells, &after)]);
             let (assumed, movement) =
                 (measured.is_none(), Movement::new(measured, &uniform, &now, &after));
+            let gain = cells.largest_pool_gain(&now, &after);
             let mut summary = match &region {
+                _ if gain.is_some() && shares_of(&movement.touched).0 < NEGLIGIBLE_SHARE => {
+                    "no traffic moves between regions".to_owned()
+                }
                 Some(region) => describe(&now, &after, region, &command, &movement, keeps_clients),
                 None => movement.total(),
             };
+            summary.extend(gain.map(describe_gain));
+            let whose = if movement.names.is_some() { ", of all clients," } else { "" };
             if !matches!(command, Command::AcceptBrake(_)) {
-                summary.extend(failing_note.map(|note| format!("; then {note}")));
+                summary.extend(failing_note.map(|note| format!("; then{whose} {note}")));
             } else if failing >= NEGLIGIBLE_SHARE {
                 summary +=
                     &format!("; {} of clients still have no healthy endpoint", percent(failing));
@@ -122,6 +129,10 @@ impl Changes {
         let effect = self.summaries.compute(work).await;
         Summary { is_incomplete: effect.is_none(), effect, stays }
     }
+}
+
+fn describe_gain(PoolForecast { name, pool, now, after }: PoolForecast) -> String {
+    format!("; pool {pool} gets {} of {name} instead of {}", percent(after), percent(now))
 }
 
 pub(crate) fn affected_region(state: &State, command: &Command) -> Option<RegionId> {
@@ -357,7 +368,11 @@ fn no_effect_reason(
     shares: &BTreeMap<RegionId, RegionShare>,
     keeps_clients: bool,
 ) -> String {
-    let pools = || before.config.pools.values().filter(|pool| pool.reaches(region));
+    let app = before.app_of(command);
+    let is_concerned =
+        |pool: &Pool| app.is_none() || before.apps.owner_of_pool(&pool.id) == app.as_ref();
+    let pools =
+        || before.config.pools.values().filter(|pool| pool.reaches(region) && is_concerned(pool));
     let is_up = |state: &State, pool: &Arc<Pool>| {
         state.region_in(pool, region).is_up() || state.site_in(pool, region).is_up()
     };
@@ -381,7 +396,11 @@ fn no_effect_reason(
         }
     }
     if !pools().any(|pool| is_up(before, pool) || is_up(after, pool)) {
-        return outage_reason(if command.clears_overrides() { after } else { before }, region);
+        return outage_reason(
+            if command.clears_overrides() { after } else { before },
+            region,
+            &is_concerned,
+        );
     }
     let recovered = |pool: &Arc<Pool>| {
         let mut waiting =
@@ -407,11 +426,12 @@ fn no_effect_reason(
 
 /// Describes why a region was already out of service before a change. Used if the region is out of service in all of
 /// its pools both before and after the change.
-fn outage_reason(state: &State, region: &RegionId) -> String {
+fn outage_reason(state: &State, region: &RegionId, is_concerned: &dyn Fn(&Pool) -> bool) -> String {
     let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
     let takes_out = |set: &&Override| set.kind != OverrideKind::ForceUp;
     // Narrower overrides are the reason only if they cover every endpoint.
-    let endpoints = state.config.endpoints().filter(|(_, it)| it.is_in(region));
+    let endpoints =
+        state.config.endpoints().filter(|(pool, it)| it.is_in(region) && is_concerned(pool));
     let narrower: Option<Vec<&Override>> = endpoints
         .map(|(pool, it)| Some(state.override_for(pool, it)?.0).filter(takes_out))
         .collect();

@@ -70,6 +70,15 @@ fn setting_notes(before: &State, after: &State, put: &PutConfig) -> Vec<String> 
             && !known.contains(&(setting.target.clone(), setting.changed))
         {
             notes.insert(format!("{} also covers {}", whole(setting), setting.target));
+        } else if let SettingTarget::App(app, region) = &setting.target {
+            let own = after
+                .config
+                .pools
+                .values()
+                .filter(|it| after.apps.owner_of_pool(&it.id) == Some(app));
+            let new =
+                own.filter(|it| it.reaches(region) && !before.config.pool_reaches(&it.id, region));
+            notes.extend(new.map(|it| format!("{setting} also covers pool {}", it.id)));
         }
     }
     abbreviated(notes, "gslbctl overrides --all lists all settings")
@@ -175,6 +184,9 @@ pub(super) fn runtime_notes(state: &State, after: &State, owner: Option<&AppId>)
     let shifts = shifts.map(|(name, shift)| {
         let (pool, share, actor) = (&shift.pool, format_per_mille(shift.per_mille), &shift.actor);
         match after.shifts_of(name).contains(shift) {
+            true if owner.is_some() && shift.origin.is_protected => {
+                format!("pool {pool} of {name} is shifted to {share} (by {actor}, from outside the app)")
+            }
             true => format!(
                 "pool {pool} of {name} is shifted to {share} (by {actor}); to clear it: gslbctl shift {name} {pool} --clear"
             ),

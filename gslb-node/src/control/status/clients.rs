@@ -15,8 +15,8 @@ use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use crate::incidents::conditions::with_only;
-use crate::incidents::grouping::{self, Incident};
-use crate::incidents::tracking::{KnownIds, identify};
+use crate::incidents::grouping::Incident;
+use crate::incidents::tracking::continued;
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
@@ -64,7 +64,7 @@ impl CurrentAnswers {
             own_verdicts: own,
             cells,
             tally: None,
-            known_ids: Vec::new(),
+            open: Arc::default(),
             servfail,
         };
         inputs.answers(None, |state| Arc::new(Cells::uniform(state)))
@@ -109,7 +109,7 @@ struct Inputs {
     tally: Option<Arc<Tally>>,
     /// Zones for which this node answers every query with SERVFAIL.
     servfail: BTreeSet<DnsName>,
-    known_ids: KnownIds,
+    open: Arc<[Incident]>,
 }
 
 impl Inputs {
@@ -121,7 +121,7 @@ impl Inputs {
         Arc::ptr_eq(&self.committed, &other.committed)
             && (&self.subtracted, &self.own_verdicts) == (&other.subtracted, &other.own_verdicts)
             && self.servfail == other.servfail
-            && self.known_ids == other.known_ids
+            && self.open == other.open
     }
 
     /// Computes the result. `last` is a result for the same answers and another demand, whose other parts are reused.
@@ -150,10 +150,8 @@ impl Inputs {
             last.map_or_else(|| uniform.unwrap_or_default().failing, |it| it.failing.clone());
         let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
         let loads = cells.map(|cells| cells.loads(&state));
-        let incidents = last.map_or_else(
-            || identify(grouping::current(&state, &checks), self.known_ids.clone()),
-            |it| it.incidents.clone(),
-        );
+        let incidents =
+            last.map_or_else(|| continued(&state, &checks, &self.open), |it| it.incidents.clone());
         CurrentAnswers {
             state,
             checks,
@@ -210,7 +208,7 @@ impl Clients {
             cells,
             tally,
             servfail,
-            known_ids: self.features.incidents.sightings.borrow().known_ids(),
+            open: self.features.incidents.sightings.borrow().open(),
         };
         let last = match &*self.last_answers.lock().ignore_poison() {
             Some((cached, answers)) if cached.has_same_answers(&inputs) => {

@@ -127,7 +127,7 @@ impl Inputs<'_> {
             active: active_line(self.state, steered),
             pool: steered.pool.to_string(),
             app: self.state.apps.owners.names.get(&steered.name).cloned(),
-            pools: self.name_pools(steered),
+            pools: self.name_pools(steered, group),
             policy: steered.policy.as_ref().map(ToString::to_string),
             zone: self.state.config.zone_of(&steered.name).map(|zone| zone.name.clone()),
             shares: match status.regions.is_empty() {
@@ -140,8 +140,10 @@ impl Inputs<'_> {
         }
     }
 
-    fn name_pools(&self, name: &SteeredName) -> Vec<NamePool> {
+    fn name_pools(&self, name: &SteeredName, answers: &PossibleAnswers<'_>) -> Vec<NamePool> {
         let groups = name.groups();
+        let measured =
+            Some(&answers.measured_pools).filter(|it| groups.len() == 1 && !it.is_empty());
         let describe = |entry: &PoolEntry| {
             let shares = groups
                 .iter()
@@ -152,6 +154,7 @@ impl Inputs<'_> {
                 weight: entry.weight,
                 sources: entry.sources.iter().map(ToString::to_string).collect(),
                 share: own.reduce(f64::min).unwrap_or_default(),
+                current_share: measured.map(|it| it.get(&entry.pool).copied().unwrap_or_default()),
                 can_shift: name.entry_of(&entry.pool) == Some(entry)
                     && !shifted_groups(name, &entry.pool).is_empty(),
             }

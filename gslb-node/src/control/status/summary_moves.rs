@@ -162,7 +162,9 @@ impl SummaryInputs<'_> {
         match failed_at.map(|ms| format_span(self.now_ms.saturating_sub(ms) / 1_000)) {
             _ if recovers => format!("{region} has recovered and returns after its cooldown"),
             Some(span) => format!("{region} has been down{extent} for {span}"),
-            None => format!("{region} is down{extent}"),
+            None => self
+                .describe_drain(region, pools)
+                .unwrap_or_else(|| format!("{region} is down{extent}")),
         }
     }
 
@@ -187,15 +189,20 @@ impl SummaryInputs<'_> {
         {
             return Some(incident.title());
         }
-        let state = &*self.answers.state;
+        self.describe_drain(region, pools)
+            .or(pools.first().map(|it| format!("pool {} is out of service in {region}", it.id)))
+    }
+
+    fn describe_drain(&self, region: &RegionId, pools: &[&Pool]) -> Option<String> {
         let pool = pools.first()?;
         let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-        let how = match endpoints.find_map(|endpoint| state.override_for(pool, endpoint)) {
-            Some((set, _)) => {
-                format!("was taken out of {region} {}{}", self.ago(set.since_ms), set_by(set))
-            }
-            None => format!("is out of service in {region}"),
-        };
-        Some(format!("pool {} {how}", pool.id))
+        let (set, _) =
+            endpoints.find_map(|endpoint| self.answers.state.override_for(pool, endpoint))?;
+        Some(format!(
+            "pool {} was taken out of {region} {}{}",
+            pool.id,
+            self.ago(set.since_ms),
+            set_by(set)
+        ))
     }
 }

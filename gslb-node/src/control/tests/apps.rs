@@ -144,7 +144,11 @@ async fn replies_name_new_shares_and_what_remains() {
     file["names"] = json!([{ "name": "www.shop.g.example", "pools": [{ "pool": "shop", "weight": 25 }, { "pool": "next" }] }]);
     let applied = node.request_ok("PUT", "/v1/apps/shop", &file.to_string()).await;
     assert_note(&applied, "pool next has no `weight`");
-    assert_note(&applied, "get shop 20 %, next 80 % (was shop 100 %)");
+    assert_note(&applied, "get shop 20.0 %, next 80.0 % (was shop 100.0 %)");
+    let off = |region| json!({ "region": region, "pool": "next", "weight": 1 }).to_string();
+    node.request_ok("POST", "/v1/weights", &off("fra")).await;
+    let reply = node.request_ok("POST", "/v1/weights", &off("iad")).await;
+    assert!(reply["effect"].to_string().contains("; pool shop gets 9"), "{reply}");
     node.request_ok(
         "POST",
         "/v1/overrides",

@@ -176,6 +176,12 @@ impl TestNode {
             request = request.header(*key, *value);
         }
         let mut request = request.body(Body::from(body.to_owned())).unwrap();
+        if path.starts_with("/sign-in/") {
+            let (from, certificate) = Default::default();
+            request
+                .extensions_mut()
+                .insert(crate::context::caller::ConnectionInfo { from, certificate });
+        }
         if let Some(peer) = peer {
             request.extensions_mut().insert(peer);
         }

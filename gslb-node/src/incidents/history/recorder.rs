@@ -5,7 +5,7 @@ use super::record::{Fact, Failover, Record, Scope};
 use crate::context::text::first_and_more;
 use crate::incidents::conditions::taken_out_since;
 use crate::incidents::conditions::{Condition, Conditions, conditions, is_failing, pools_of};
-use crate::incidents::grouping::{Incident, error_of, with_conditions};
+use crate::incidents::grouping::{Failure, Incident, error_of, is_among, with_conditions};
 use crate::incidents::tracking::KnownIds;
 use crate::incidents::tracking::identify;
 use crate::incidents::tracking::{Phase, follow};
@@ -143,10 +143,18 @@ impl Recorder {
             let subject = Subject::Name(name.clone()).drained_if(is_drained);
             self.facts.push(((!is_planned).then_some(subject), fact));
         }
-        // After a restart, only the outboxes of the webhooks know the IDs.
-        let announced = state.outboxes.values().filter(|_| last.is_none()).flat_map(|it| &it.open);
-        let known = known_ids(self.open.iter().chain(announced));
-        self.incidents = identify(with_conditions(state, &checks, &self.conditions), known).into();
+        self.incidents = self.incidents_in(state, &checks, last.is_none()).into();
+    }
+
+    fn incidents_in(&self, state: &State, checks: &Checks, is_first: bool) -> Vec<Incident> {
+        // After a restart, only the outboxes of the webhooks know the open incidents.
+        let announced = state.outboxes.values().filter(|_| is_first).flat_map(|it| &it.open);
+        let (ids, was_seen) =
+            (known_ids(self.open.iter().chain(announced)), is_among(&self.incidents));
+        let is_known = |it: &Failure| {
+            was_seen(it) || (is_first && ids.iter().any(|(cause, _)| it.is_of(cause)))
+        };
+        identify(with_conditions(state, checks, &self.conditions, &is_known), ids)
     }
 
     /// Notes the endpoints of `pools` that have failed or recovered, and returns them by pool.

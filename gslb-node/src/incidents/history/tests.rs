@@ -263,6 +263,10 @@ fn an_incident_keeps_its_id_until_it_ends() {
         recorder.examine(&Arc::new(scene.0.clone()), scene.0.time_ms, &Default::default);
         Vec::from_iter(recorder.incidents.iter().map(|it| it.line().id))
     };
+    // This failure under an extended drain must not join the incident and keep it open.
+    scene.drain("a2-fra");
+    scene.fail([2], "fra");
+    scene.drain("a2-fra");
     scene.degrade(0, "fra", gslb_state::Degradation::FailedProbes);
     let first = ids(&scene);
     assert_eq!(first.len(), 1);

@@ -167,11 +167,26 @@ impl Cell<'_> {
             self.problems().map(|it| it.degraded.as_ref().map_or(&it.reason, |it| &it.reason));
         let reason =
             reasons.find(|it| !it.is_empty()).map(|it| format!(": {it}")).unwrap_or_default();
-        format!("{} of {} up{reason}", self.0.len() - self.problems().count(), self.0.len())
+        format!("{} of {} in service{reason}", self.0.len() - self.problems().count(), self.0.len())
     }
 }
 
+/// Returns the share that a pool really gets, if that is not its intended share.
+fn deviating_share(pool: &gslb_api::NamePool) -> Option<String> {
+    pool.current_share
+        .filter(|it| (it - pool.share).abs() >= 0.01)
+        .map(|it| gslb_api::percent(it * 100.0))
+}
+
 impl AppPage<'_> {
+    fn mark(&self) -> Mark {
+        match self.own.warnings.is_empty() {
+            _ if self.own.has_failing_clients() => Mark::Failing,
+            true => Mark::Up,
+            false => Mark::Warn,
+        }
+    }
+
     fn may_change(&self) -> bool {
         self.grant.as_ref().is_some_and(|it| it.covers_whole_config() || it.apps.contains(&self.id))
     }
