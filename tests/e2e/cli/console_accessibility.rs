@@ -12,8 +12,10 @@ const DESKTOP_PX: u32 = 1_280;
 const PHONE_PX: u32 = 390;
 
 /// One page for each route, except for the undo page, whose path has a revision.
-const PAGES: [&str; 15] = [
+const PAGES: [&str; 17] = [
     "/",
+    "/apps",
+    "/apps/shop",
     "/regions",
     "/regions/iad",
     "/names",
@@ -122,6 +124,10 @@ mod run_alone {
         operator.run(
             "drill schedule add weekly sin --pool img --for 30m --reason test --at",
             &["tue 10:00"],
+        );
+        operator.run(
+            "apply --app shop -f",
+            &[&scene.cluster.write("shop.toml", super::console_apps::SHOP)],
         );
         operator.run("set-weight sin 90 --reason test", &[]);
         let audit = operator.json("audit");

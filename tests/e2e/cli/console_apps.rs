@@ -3,7 +3,7 @@
 use super::console::{Visitor, token};
 use gslb_tests::operator::Operator;
 
-const SHOP: &str = r#"
+pub(super) const SHOP: &str = r#"
 pools = [{ id = "blue", endpoints = [
     { id = "blue-fra", region = "fra", address = "192.0.2.1" },
     { id = "blue-iad", region = "iad", address = "192.0.2.2" },
@@ -42,7 +42,7 @@ fn a_team_does_its_job_within_its_app() {
     );
 
     let visitor = Visitor::start(&directory.join("ctl.toml"), &directory);
-    let (_, page) = visitor.request(&visitor.address, &["--location"]);
+    let (_, page) = visitor.request(&visitor.address, &[]);
     for part in [
         "<h1>App shop",
         "team.shop.example",
@@ -57,7 +57,7 @@ fn a_team_does_its_job_within_its_app() {
     assert!(!page.contains("<b>INC-1") && !page.contains("action=clear"), "{page}");
     assert_eq!(
         visitor.send("/change", &["action=unweight", "region=iad", "app=shop", "reason=x"]).0,
-        303
+        200
     );
     assert_eq!(count("overrides --all --app shop --json"), 2);
     assert!(

@@ -101,7 +101,11 @@ impl Changes {
             let (failing, failing_note) = failing_after([(&cells, &now), (&cells, &after)]);
             let (assumed, movement) =
                 (measured.is_none(), Movement::new(measured, &uniform, &now, &after));
-            let gain = cells.largest_pool_gain(&now, &after);
+            let unqueried = || uniform.cells(&now).missing_in(&cells, &now, &after);
+            let has_choice = now.config.names.values().any(|name| name.pools.len() > 1);
+            let gain = cells
+                .largest_pool_gain(&now, &after)
+                .or_else(|| has_choice.then(unqueried)?.largest_pool_gain(&now, &after));
             let mut summary = match &region {
                 _ if gain.is_some() && shares_of(&movement.touched).0 < NEGLIGIBLE_SHARE => {
                     "no traffic moves between regions".to_owned()

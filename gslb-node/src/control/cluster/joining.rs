@@ -51,8 +51,10 @@ pub(crate) async fn put(
 ) -> Result<Json<Invited>> {
     let for_ms = duration("for", &request.lasts)?;
     // Refuse the invite unless this node can decrypt the issuing key, which signs the new node's certificate. The new
-    // node may contact any member, including this one.
-    issuing_key(&changes.context, &changes.context.cluster.state()).map(drop)?;
+    // node may contact any member, including this one. Other callers are refused for their rights.
+    if operator.principal.grant.is_admin() {
+        issuing_key(&changes.context, &changes.context.cluster.state()).map(drop)?;
+    }
     let Json(Applied { revision, .. }) =
         change(&changes, operator, &ChangeRequest::Invite(request)).await?;
     let state = changes.context.cluster.state();

@@ -145,10 +145,14 @@ async fn replies_name_new_shares_and_what_remains() {
     let applied = node.request_ok("PUT", "/v1/apps/shop", &file.to_string()).await;
     assert_note(&applied, "pool next has no `weight`");
     assert_note(&applied, "get shop 20.0 %, next 80.0 % (was shop 100.0 %)");
-    let off = |region| json!({ "region": region, "pool": "next", "weight": 1 }).to_string();
-    node.request_ok("POST", "/v1/weights", &off("fra")).await;
-    let reply = node.request_ok("POST", "/v1/weights", &off("iad")).await;
-    assert!(reply["effect"].to_string().contains("; pool shop gets 9"), "{reply}");
+    let drain =
+        |id| json!({ "target": id, "kind": "drain", "for": "1h", "reason": "x" }).to_string();
+    node.request_ok("POST", "/v1/overrides", &drain("next-fra")).await;
+    let reply = node.request_ok("POST", "/v1/overrides", &drain("next-iad")).await;
+    assert!(reply["effect"].to_string().contains("; pool shop gets 100 % of www.shop"), "{reply}");
+    for id in ["next-fra", "next-iad"] {
+        node.request_ok("DELETE", &format!("/v1/overrides/{id}"), "").await;
+    }
     node.request_ok(
         "POST",
         "/v1/overrides",

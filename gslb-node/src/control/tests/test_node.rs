@@ -191,7 +191,7 @@ impl TestNode {
             .unwrap();
         let status = answer.status();
         let bytes = axum::body::to_bytes(answer.into_body(), 64 << 20).await.unwrap();
-        let text = String::from_utf8(bytes.to_vec()).unwrap();
+        let text = String::from_utf8_lossy(&bytes).into_owned();
         let reply = serde_json::from_str(&text).unwrap_or(Value::String(text));
         documented::assert_matches_schema(method, path, status, &reply);
         (status.as_u16(), reply)
