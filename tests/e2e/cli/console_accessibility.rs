@@ -127,7 +127,7 @@ mod run_alone {
         );
         operator.run(
             "apply --app shop -f",
-            &[&scene.cluster.write("shop.toml", super::console_apps::SHOP)],
+            &[&scene.cluster.write("shop.toml", crate::cli::console_apps::SHOP)],
         );
         operator.run("set-weight sin 90 --reason test", &[]);
         let audit = operator.json("audit");
