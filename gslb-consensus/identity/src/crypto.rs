@@ -6,6 +6,7 @@
 //! which keeps short commands fast. The provider's source is used only for ECDSA signatures, key generation and
 //! encrypting secrets.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
 use aws_lc_rs::agreement::{PrivateKey, PublicKey, UnparsedPublicKey, X25519, agree};
@@ -22,6 +23,14 @@ pub struct NoRandomBytes;
 
 pub fn random(buffer: &mut [u8]) -> Result<(), NoRandomBytes> {
     getrandom::fill(buffer).map_err(|_| NoRandomBytes)
+}
+
+/// Returns a random number for an ID. The kernel's bytes also differ after the memory of a VM was restored, and the
+/// hash keeps the number unique if the kernel gives none.
+pub fn unique_number() -> u64 {
+    let mut bytes = [0; 8];
+    let _ = random(&mut bytes);
+    RandomState::new().hash_one(bytes)
 }
 
 /// Returns the crypto provider for all TLS configurations. It is passed explicitly, so no process-wide default is

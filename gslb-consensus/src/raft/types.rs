@@ -1,7 +1,6 @@
 //! The openraft type configuration, and short aliases for openraft's types.
 
 use std::fmt;
-use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
 use openraft::EntryPayload;
@@ -64,12 +63,4 @@ pub(crate) struct Dial {
     /// The UUID of the member's data directory. A wiped node has a different UUID, and does not count as the same
     /// member.
     pub(crate) data_uuid: String,
-}
-
-/// Returns a random number for an ID. The kernel's bytes also differ after the memory of a VM was restored, and the
-/// hash keeps the number unique if the kernel gives none.
-pub(crate) fn unique_number() -> u64 {
-    let mut bytes = [0; 8];
-    let _ = gslb_identity::crypto::random(&mut bytes);
-    RandomState::new().hash_one(bytes)
 }

@@ -25,7 +25,8 @@ use crate::raft::leader::format_upgrade::needs_upgrade;
 use crate::raft::leader::witness::needs_serving_leader;
 use crate::raft::transport::client::{CallError, Lane};
 use crate::raft::transport::upload::Payload;
-use crate::raft::types::{LogData, unique_number};
+use crate::raft::types::LogData;
+use gslb_identity::crypto::unique_number;
 use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 
 /// Timeout for one attempt to commit a command on the leader, after which the command is retried. It excludes the time

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::raft::types::unique_number;
+use gslb_identity::crypto::unique_number;
 use gslb_state::State;
 use gslb_state::takeover::TakeoverId;
 
