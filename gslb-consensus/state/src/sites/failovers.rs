@@ -108,6 +108,8 @@ impl State {
             after.drop_expired(*now_ms);
         }
         let judged = BTreeSet::from_iter(own.keys().map(|subject| &subject.endpoint));
+        // One decision covers all linked pools, so it is repeated only for other failed regions.
+        let mut decided = BTreeMap::<BTreeSet<&RegionId>, BTreeSet<PoolId>>::new();
         for pool in self.config.pools.values().filter(|pool| self.has_manual_failback(&pool.id)) {
             let verdicts = pool
                 .endpoints
@@ -117,7 +119,10 @@ impl State {
             if pool.endpoints.iter().any(|it| judged.contains(&it.id)) {
                 let dead = dead.map(|(region, _)| region).collect();
                 after.update_failback_with(pool, &dead);
-                after.update_active_site(&pool.id, &dead, SwitchCause::Failure);
+                let done = decided.entry(dead.clone()).or_default();
+                if !done.contains(&pool.id) {
+                    done.extend(after.update_active_site(&pool.id, &dead, SwitchCause::Failure));
+                }
             }
         }
         after.awaiting_failback

@@ -12,7 +12,7 @@ use super::linked_pools::{LinkedPools, Regions, Waiting, has_region};
 use crate::{Feature, State};
 use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,19 +83,25 @@ impl State {
     /// failed over, that failure must not return the clients of the other pools.
     pub(crate) fn derive_active_sites(&mut self) {
         let config = Arc::clone(&self.config);
-        for pool in config.pools.values() {
-            let linked = self.linked_pools(&pool.id);
-            if linked.pools.len() > 1 {
-                let [own, common] =
-                    [linked.waiting_in(pool), linked.waiting()].map(|it| linked.all_active(&it));
+        let (mut done, mut down) = (BTreeSet::new(), Vec::new());
+        for id in config.pools.keys() {
+            let group = (!done.contains(id)).then(|| self.linked_pools(id));
+            let Some(linked) = group.filter(|it| it.pools.len() > 1) else { continue };
+            let common = linked.all_active(&linked.waiting());
+            let mut active = BTreeMap::new();
+            for pool in &linked.pools {
+                done.insert(&pool.id);
+                let own = active
+                    .entry(linked.waiting_in(pool))
+                    .or_insert_with_key(|it| linked.all_active(it));
                 let new = pool
                     .endpoints
                     .iter()
                     .filter(|it| common.contains(&it.region) && !own.contains(&it.region));
-                let down = new.map(|it| it.id.clone()).filter(|id| !self.health.is_up(id));
-                Arc::make_mut(&mut self.failed_while_out).extend(down);
+                down.extend(new.map(|it| it.id.clone()).filter(|id| !self.health.is_up(id)));
             }
         }
+        Arc::make_mut(&mut self.failed_while_out).extend(down);
         self.update_active_sites(config.pools.keys(), SwitchCause::Upgrade);
     }
 

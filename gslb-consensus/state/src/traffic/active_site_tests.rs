@@ -1,9 +1,11 @@
 //! Tests for the active site of a name with several pools, and of a nested name.
 
 use super::manual_failback_tests::{resume, traffic_file};
+use crate::addresses::Subject;
 use crate::bench::{Bench, clear, drain, endpoint, region};
 use crate::command::SetGeneration;
 use crate::{Command, Generation, Proposal, RefusalCode, Resume, SwitchCause};
+use gslb_model::EndpointId;
 
 const ALL: &str = "f1 i1 s1 f2 i2 s2";
 
@@ -146,6 +148,38 @@ fn upgrade_chooses_the_standby() {
         (("iad", SwitchCause::Failure), vec!["fra", "fra"])
     );
     assert!(bench.state.active_sites.values().all(|it| it.since_ms == failed_ms));
+}
+
+#[test]
+fn thousand_linked_pools_share_one_decision() {
+    const POOLS: usize = 1_000;
+    let team = |at: usize| {
+        format!(
+            r#"
+[[pools]]
+id = "p{at}"
+monitor = "m"
+endpoints = [
+    {{ id = "f-{at}", region = "fra", address = "10.0.0.1" }},
+    {{ id = "i-{at}", region = "iad", address = "10.0.0.2" }},
+]
+[[names]]
+name = "n{at}.g.example"
+policy = "order"
+pools = [{{ pool = "web" }}, {{ pool = "p{at}", sources = ["10.0.0.0/8"] }}]
+"#
+        )
+    };
+    let text = traffic_file() + &String::from_iter((0..POOLS).map(team));
+    let mut bench = Bench { tick_ms: 1_000, ..Bench::new(Generation::SIXTEENTH, 1, &text) };
+    bench.set("f1", false);
+    bench.done(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
+    assert_eq!((bench.active().0, bench.waiting().len()), ("iad", POOLS + 1));
+
+    // A node without a quorum has its own verdict on an endpoint of each pool.
+    let verdict = |at| (Subject::from(&format!("i-{at}").parse::<EndpointId>().unwrap()), true);
+    let own = (0..POOLS).map(verdict).collect();
+    assert_eq!(bench.state.awaiting_with(&own), bench.state.awaiting_failback);
 }
 
 #[test]
