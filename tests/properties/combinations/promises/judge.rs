@@ -1,7 +1,7 @@
 //! Judges the addresses that one client gets for one name and address family.
 
 use super::plan::Mode;
-use super::servers::{Server, Step, Truth};
+use super::servers::{Client, Server, Step, Truth};
 use gslb_model::{Filter, Policy, Target};
 use gslb_state::Feature;
 use std::collections::BTreeMap;
@@ -231,6 +231,18 @@ impl<'c> Case<'c> {
         server.any(|step| self.truth.settings.brakes.since(&step.pool.id).is_some())
     }
 
+    /// Returns whether the brake may keep failed servers of the same pool in the answers. A fence does not matter.
+    fn is_beside_held(&self, server: &Server<'c>) -> bool {
+        let unfenced = Truth { client: Client::American, ..*self.truth };
+        server.path.iter().any(|step| {
+            let is_held = |it: &Server<'_>| {
+                it.is_dead() && !it.is_drained && it.any(|it| it.pool.id == step.pool.id)
+            };
+            self.truth.settings.brakes.since(&step.pool.id).is_some()
+                && self.permitted.iter().chain(&unfenced.servers(step.name, false)).any(is_held)
+        })
+    }
+
     fn brake(&self, served: &Server<'c>, other: &Server<'c>) -> Option<Exception> {
         if !self.permitted.iter().any(|it| self.is_frozen(it)) {
             return None;
@@ -306,13 +318,13 @@ impl<'c> Case<'c> {
             (Exception::NoQuorum, self.truth.world.emergency.is_some()),
             (
                 Exception::Brake,
-                self.is_frozen(other)
-                    || (self.is_frozen(served)
+                self.is_beside_held(other)
+                    || ((self.is_frozen(served) || self.is_frozen(other))
                         && !self.truth.settings.has(Feature::DegradedUnderBrake)),
             ),
             (
                 Exception::Overload,
-                healthy.filter(|it| !self.is_frozen(it)).count() * 3 < working.count()
+                healthy.filter(|it| !self.is_beside_held(it)).count() * 3 < working.count()
                     || self.is_unmonitored(other)
                     || other.any(is_canary),
             ),
