@@ -2,13 +2,16 @@
 //!
 //! Observers derive their answers from the same verdicts, so a verdict that must have no effect is removed.
 
+use super::outages::Outages;
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{subtracted, without};
-use gslb_model::Pool;
+use gslb_model::{Pool, RegionId};
 use gslb_state::{Feature, State, Subject};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Delay before an expiry counts, so that observers whose clocks are slightly behind agree.
 const EXPIRY_MARGIN_MS: u64 = 1_000;
@@ -88,9 +91,15 @@ impl Isolation {
     }
 
     /// Removes the verdicts that would return an endpoint too early, or switch a name with manual failback against a
-    /// likely majority.
-    pub(super) fn permitted(&self, mut verdicts: OwnVerdicts, may_rescue: bool) -> OwnVerdicts {
+    /// likely majority or while its active site has time to recover.
+    pub(super) fn permitted(
+        &self,
+        mut verdicts: OwnVerdicts,
+        may_rescue: bool,
+        outages: &mut Outages,
+    ) -> OwnVerdicts {
         let state = &*self.state;
+        outages.update(state, &verdicts, Instant::now());
         if verdicts.is_empty() || !state.has(Feature::LocalRescue) {
             return verdicts;
         }
@@ -115,6 +124,16 @@ impl Isolation {
             let here = pool.endpoints.iter().filter(|it| regions.contains(&it.region));
             switching.extend(here.map(|it| &it.id));
         }
+        let awaiting = LazyCell::new(|| served.awaiting_with(&verdicts));
+        for pool in outages.pools().filter_map(|id| state.config.pools.get(id)) {
+            let fails_over = |id: &RegionId| {
+                awaiting.contains_key(&(pool.id.clone(), id.clone()))
+                    && !state.awaits_failback(&pool.id, id)
+            };
+            switching
+                .extend(pool.endpoints.iter().filter(|it| fails_over(&it.region)).map(|it| &it.id));
+        }
+        drop(awaiting);
         verdicts.retain(|subject, _| !switching.contains(&subject.endpoint));
         verdicts
     }
@@ -150,7 +169,7 @@ mod tests {
             let own = ["f4", "f6", "i4"].map(|id| (subject(id), id != failed)).into();
             let state = Arc::clone(&state);
             let node = Isolation { state, now_ms: 0, survives_site_loss, hears_leader: false };
-            let permitted = node.permitted(own, false);
+            let permitted = node.permitted(own, false, &mut Outages::default());
             assert_eq!(permitted.contains_key(&subject(failed)), applies, "{failed}");
         }
     }

@@ -27,6 +27,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::isolation::Membership;
+use super::outages::Outages;
 use crate::config::WhenStale;
 use crate::probe::{Board, Network, Unreported};
 use gslb_data_path::compile::OwnVerdicts;
@@ -71,6 +72,7 @@ pub struct OwnProbes {
     leader: (u64, Instant),
     /// The verdicts from before a restart. They apply until the first probes or the committed health replace them.
     remembered: OwnVerdicts,
+    outages: Outages,
     network: Network,
 }
 
@@ -88,6 +90,7 @@ impl OwnProbes {
             board,
             states,
             remembered: cluster.remembered_verdicts(),
+            outages: Outages::default(),
             cluster: Box::new(cluster),
             timers,
             lost,
@@ -106,10 +109,15 @@ impl OwnProbes {
             let (verdicts, next) = match when_stale {
                 WhenStale::Failover => self.uncommitted_verdicts(&mut findings).await,
                 _ if *self.lost.borrow_and_update() => {
-                    (self.cluster.isolation().permitted(self.board.verdicts(), false), None)
+                    let isolation = self.cluster.isolation();
+                    (isolation.permitted(self.board.verdicts(), false, &mut self.outages), None)
                 }
-                _ => (OwnVerdicts::new(), None),
+                _ => {
+                    self.outages.clear();
+                    (OwnVerdicts::new(), None)
+                }
             };
+            let next = next.into_iter().chain(self.outages.next_end()).min();
             self.cluster.remember(&verdicts);
             output.send_if_modified(|published| replace(published, verdicts) != *published);
             let due = async {
@@ -150,19 +158,23 @@ impl OwnProbes {
     }
 
     /// Applies the cooldown after an uncommitted failure, which the committed health cannot do. The endpoint stays down
-    /// in `own` while it is degraded and another endpoint in service is healthy.
+    /// in `own` while it is degraded and another endpoint in service is healthy. Degradation never switches a site with
+    /// manual failback, so that endpoint must then be in the same region.
     fn keep_cooling_out(&self, state: &State, findings: &Findings, own: &mut OwnVerdicts) {
         let is_degraded =
             |id: &EndpointId| self.board.get(id).map(|it| (it.up, it.degraded.is_some()));
-        let mut has_healthy: BTreeMap<&PoolId, bool> = BTreeMap::new();
+        let mut has_healthy: BTreeMap<(&PoolId, Option<&RegionId>), bool> = BTreeMap::new();
         for id in findings.0.keys().filter(|it| it.address.is_none()).map(|it| &it.endpoint) {
-            let Some((pool, _)) = state.config.endpoint(id) else { continue };
+            let Some((pool, endpoint)) = state.config.endpoint(id) else { continue };
+            let region = state.has_manual_failback(&pool.id).then_some(&endpoint.region);
             let find = || {
-                let in_service = state.split_by_service(pool).0;
-                in_service.iter().any(|other| is_degraded(&other.id) == Some((true, false)))
+                state.split_by_service(pool).0.iter().any(|other| {
+                    region.is_none_or(|id| other.region == *id)
+                        && is_degraded(&other.id) == Some((true, false))
+                })
             };
             if is_degraded(id) == Some((true, true))
-                && *has_healthy.entry(&pool.id).or_insert_with(find)
+                && *has_healthy.entry((&pool.id, region)).or_insert_with(find)
             {
                 own.insert(id.into(), false);
             }
@@ -200,6 +212,7 @@ impl OwnProbes {
             self.remembered.clear();
         }
         if effective.is_empty() && !is_outdated {
+            self.outages.clear();
             return (OwnVerdicts::new(), next);
         }
         if is_steady {
@@ -213,7 +226,8 @@ impl OwnProbes {
             let interval = if lost { CONNECTIVITY_CHECK_INTERVAL } else { SETTLING_INTERVAL };
             next = next.into_iter().chain([now + interval]).min();
         }
-        (isolation.permitted(pool_verdicts(&state, &own, &effective), true), next)
+        let verdicts = pool_verdicts(&state, &own, &effective);
+        (isolation.permitted(verdicts, true, &mut self.outages), next)
     }
 }
 
@@ -333,7 +347,7 @@ mod tests {
     use crate::health::isolation::Isolation;
     use crate::probe::{ReferenceHosts, Rule, parse_config};
     use gslb_model::MonitorId;
-    use gslb_state::{ProbingNode, Vote};
+    use gslb_state::{Generation, ProbingNode, Vote};
     use gslb_test_traffic::TrafficFile;
     use tokio::time::timeout;
 
@@ -426,12 +440,15 @@ mod tests {
 
     impl Node {
         fn start(when: WhenStale, references: ReferenceHosts) -> Self {
-            let config = parse_config(&traffic_file());
+            let state = State { config: parse_config(&traffic_file()), ..State::default() };
+            Self::start_in(state, when, references)
+        }
+
+        fn start_in(state: State, when: WhenStale, references: ReferenceHosts) -> Self {
             let board = Arc::<Board>::default();
-            let rule = Rule::from_monitor(&config.monitors["m"]);
+            let rule = Rule::from_monitor(&state.config.monitors["m"]);
             let ids = ["f", "i", "o"].map(|id| id.parse::<EndpointId>().unwrap());
             board.set_rules(ids.map(|id| (id, rule.clone())).into());
-            let state = State { config, ..State::default() };
             let (states, lost) = (watch::Sender::new(Arc::new(state)), watch::Sender::new(false));
             let (out, effective) = watch::channel(OwnVerdicts::new());
             let probes = OwnProbes {
@@ -440,6 +457,7 @@ mod tests {
                 board: Arc::clone(&board),
                 states: states.subscribe(),
                 remembered: OwnVerdicts::new(),
+                outages: Outages::default(),
                 cluster: Box::new(states.subscribe()),
                 leader: (0, Instant::now()),
                 timers: Timers::Region,
@@ -517,5 +535,58 @@ mod tests {
         assert_eq!(node.effective_verdicts().await, "f- i+ o+");
         node.lost.send_replace(false);
         assert_eq!(node.effective_verdicts().await, "");
+    }
+
+    /// Starts a node without a quorum, whose pool `web` has a name with manual failback.
+    fn with_manual_failback(when: WhenStale) -> Node {
+        let mut file = TrafficFile::extending(traffic_file());
+        file.zone("a.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad"]).string("resume", "manual");
+        file.name("www.a.example", "web").policy("order");
+        let config = parse_config(&file.finish());
+        let state = State { config, generation: Generation::NEWEST, ..State::default() };
+        let node = Node::start_in(state, when, ReferenceHosts::new(Vec::new()));
+        node.lost.send_replace(true);
+        node
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn active_site_has_time_to_recover_after_all_regions_have_failed() {
+        for when in [WhenStale::Failover, WhenStale::Subtract] {
+            let mut node = with_manual_failback(when);
+            node.set_verdict("i", false);
+            node.effective_verdicts().await;
+            node.set_verdict("i", true);
+            let state = Arc::clone(&node.states.borrow());
+            for second in 1..state.recovery_ms(&state.config.pools["web"]) / 1_000 {
+                assert!(!node.effective_verdicts().await.contains("f-"), "{when:?} at {second} s");
+            }
+            node.effective_verdicts().await;
+            assert!(node.effective_verdicts().await.starts_with("f- i+"), "{when:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failure_of_one_site_applies_at_once() {
+        let mut node = with_manual_failback(WhenStale::Failover);
+        assert_eq!(node.effective_verdicts().await, "f- i+");
+        // The standby has no time to recover, because its failure switches nothing.
+        node.set_verdict("i", false);
+        node.effective_verdicts().await;
+        node.set_verdict("f", true);
+        assert_eq!(node.effective_verdicts().await, "f+ i-");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn cooldown_keeps_no_site_with_manual_failback_out() {
+        let plain = Node::start(WhenStale::Failover, ReferenceHosts::new(Vec::new()));
+        for (mut node, is_out) in
+            [(plain, true), (with_manual_failback(WhenStale::Failover), false)]
+        {
+            assert_eq!(node.effective_verdicts().await, "f- i+");
+            node.board.set_cooling_down(&"f".parse().unwrap(), &"m".parse().unwrap());
+            assert_eq!(node.effective_verdicts().await.contains("f-"), is_out);
+        }
     }
 }

@@ -349,6 +349,12 @@ mod tests {
             };
             self.set_verdicts([((endpoint.into(), monitor.clone()), verdict)]);
         }
+
+        pub fn set_cooling_down(&self, endpoint: &EndpointId, monitor: &MonitorId) {
+            let (evidence, degraded) = (Evidence::Doubtful, Some(Degradation::Cooldown));
+            let verdict = OwnVerdict { up: true, reason: String::new(), evidence, degraded };
+            self.set_verdicts([((endpoint.into(), monitor.clone()), verdict)]);
+        }
     }
 
     fn board(need: Need, invert: bool, total: usize) -> (Board, EndpointId) {

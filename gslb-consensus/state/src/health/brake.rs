@@ -141,7 +141,7 @@ impl State {
     }
 
     /// Returns the time within which endpoints with a common failure recover, in ms.
-    pub(crate) fn recovery_ms(&self, pool: &Pool) -> u64 {
+    pub fn recovery_ms(&self, pool: &Pool) -> u64 {
         // Allow one more probe interval, because an endpoint in its cooldown (the minimum down time) is probed only at
         // the normal interval.
         let interval_ms = self.config.monitors_in(pool).map(|monitor| monitor.interval_ms).max();
