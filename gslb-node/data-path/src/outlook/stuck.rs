@@ -2,12 +2,12 @@
 
 use super::{Answer, Outlook, SampleClient};
 use crate::compile::pool_view::Kind;
-use crate::compile::{AllDownAnswer, names_by_group};
+use crate::compile::{AllDownAnswer, Group, names_by_group};
 use crate::steer::Ranks;
 use gslb_api::{StayingNames, StillGet};
 use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
 use gslb_state::{EndpointState, State, StateSource};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Maximum number of names listed for each pool.
@@ -82,13 +82,46 @@ fn stuck_regions<'o>(
                 (is_planned || state.health.is_up(&it.id)) && allowed.contains_key(&it.region)
             }));
         }
-        for region in causes.into_iter().filter_map(|(pool, it)| taken_out(state, pool, it)) {
+        // A flattened answer has one copy of an alias for each address.
+        causes.dedup_by_key(|(_, it)| it.id.clone());
+        for (pool, endpoint) in causes {
+            let Some(region) = taken_out(state, pool, endpoint) else { continue };
+            let is_served = !matches!(get, StillGet::Nodata | StillGet::Servfail);
+            if is_served && has_left(state, endpoint, region) {
+                continue;
+            }
             if *found.entry(region).or_insert(get) != get {
                 found.insert(region, StillGet::Region);
             }
         }
     }
     found
+}
+
+/// Returns whether an endpoint is an alias whose nested names have moved all its clients out of a region.
+fn has_left(state: &State, alias: &Endpoint, region: &RegionId) -> bool {
+    let target = |it: &Endpoint| state.steered_target(state.config.endpoint(&it.id)?.1);
+    let is_out = |pool: &Pool, it: &Endpoint| {
+        target(it).is_none() && taken_out(state, pool, it) == Some(region)
+    };
+    let mut open = Vec::from_iter(target(alias));
+    let (mut seen, mut was_there) = (BTreeSet::from_iter(open.clone()), false);
+    while let Some(name) = open.pop().and_then(|name| state.config.names.get(name)) {
+        let group = Group::all_of(name, state.config.resolves_aliases(name)).next();
+        let Some(outlook) = group.and_then(|it| Outlook::eligible(state, it)) else { return false };
+        let mut pools = name.public_pools().filter_map(|id| state.config.pools.get(id));
+        was_there |= pools.any(|pool| pool.endpoints.iter().any(|it| is_out(pool, it)));
+        for client in SampleClient::by_fence(&outlook) {
+            let answers = outlook.answers(&outlook.ranks(&client));
+            for (pool, endpoint, _) in answers.iter().flat_map(Answer::endpoints_in_pools) {
+                if is_out(pool, endpoint) {
+                    return false;
+                }
+                open.extend(target(endpoint).filter(|inner| seen.insert(inner)));
+            }
+        }
+    }
+    was_there
 }
 
 /// Returns the site or region that an operator or a drill has taken out together with this endpoint.
@@ -107,7 +140,8 @@ fn taken_out<'e>(state: &State, pool: &Pool, endpoint: &'e Endpoint) -> Option<&
 mod tests {
     use super::*;
     use crate::tests::{state, with_override};
-    use gslb_state::{Drill, Generation, OverrideKind, RuntimeWeight};
+    use gslb_state::command::PutConfig;
+    use gslb_state::{Command, Drill, Generation, OverrideKind, RuntimeWeight};
     use gslb_test_traffic::TrafficFile;
 
     fn pools() -> State {
@@ -168,5 +202,31 @@ mod tests {
             let lines = Vec::from_iter(stuck.iter().map(|it| format!("{} {:?}", it.pool, it.get)));
             assert_eq!(lines.join(", "), expected);
         }
+    }
+
+    #[test]
+    fn alias_is_stuck_only_while_its_nested_name_stays() {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        for (pool, regions) in [("both", "fra iad"), ("lone", "fra"), ("away", "iad")] {
+            file.name(format!("{pool}.g.example"), pool);
+            file.pool(pool);
+            for (region, n) in regions.split(' ').zip(1..) {
+                file.endpoint(format!("{pool}-{region}"), region).address(format!("192.0.2.{n}"));
+            }
+        }
+        for pool in ["to-both", "to-to-both", "flat-both", "to-lone", "flat-lone", "to-away"] {
+            let (kind, inner) = pool.split_once('-').unwrap();
+            file.name(format!("{pool}.g.example"), pool);
+            file.pool(pool).value("flatten", (kind == "flat").to_string());
+            file.endpoint(format!("{pool}-1"), "fra").string("alias", format!("{inner}.g.example"));
+        }
+        let put = Command::PutConfig(PutConfig::new(state(&file.finish()).config));
+        let before = State { generation: Generation::NEWEST, ..State::default() };
+        let drained = with_override(&before.dry_run(put).unwrap(), "fra", OverrideKind::Drain);
+        let pools = Vec::from_iter(stuck_names(&drained).into_iter().map(|it| it.pool.to_string()));
+        // The file declares that `to-away` is in fra, and nothing behind that alias moves.
+        assert_eq!(pools, ["flat-lone", "lone", "to-away", "to-lone"]);
     }
 }
