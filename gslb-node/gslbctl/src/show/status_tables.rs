@@ -210,7 +210,7 @@ fn describe_pool(pool: &RegionPool) -> String {
         text.push_str(&format!(" ({} degraded)", pool.degraded));
     }
     if pool.sound != in_use {
-        text.push_str(&format!(" ({} healthy)", pool.sound));
+        text.push_str(&format!(" ({} healthy)", pool.sound.saturating_sub(pool.degraded)));
     }
     text
 }
@@ -277,6 +277,13 @@ n3    -           never      -          -       -
 n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
 ";
         assert_eq!(nodes(&all).render(false), expected);
+    }
+
+    #[test]
+    fn degraded_endpoints_are_not_healthy() {
+        let frozen = r#"{"pool":"web","weight":1,"up":4,"sound":2,"degraded":1,"of":4,"min_healthy":1,"is_up":true}"#;
+        let text = describe_pool(&serde_json::from_str(frozen).unwrap());
+        assert_eq!(text, "web 4 of 4 (1 degraded) (1 healthy)");
     }
 
     #[test]

@@ -124,7 +124,14 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
         let linked = linked_remark(state, pool);
         let prefix =
             format!("region {region} of pool {pool} failed over {since} ago{linked}{active}");
+        let is_down_in = |id: &&PoolId| {
+            state.awaits_failback(id, region)
+                && state.config.pools.get(*id).is_some_and(|it| !state.has_recovered(it, region))
+        };
         let advice = match state.has_recovered(declared, region) {
+            true if state.pools_linked_to(pool).iter().any(is_down_in) => {
+                "is still out in a linked pool; after it returns, fail back with"
+            }
             true => "has recovered; to fail back:",
             false if state.is_only_taken_out(declared, region) => {
                 "is taken out; once that ends, fail back with"
@@ -141,8 +148,8 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
-    use gslb_state::Health;
     use gslb_state::addresses::Exclusion;
+    use gslb_state::{Generation, Health};
     use gslb_test_traffic::TrafficFile;
 
     #[test]
@@ -183,5 +190,39 @@ mod tests {
         );
         fail(&mut state, "a");
         assert_eq!(family_warnings(&state), Vec::<String>::new(), "the region is down");
+    }
+
+    #[test]
+    fn failback_is_advised_once_all_linked_pools_have_recovered() {
+        let mut file = TrafficFile::default();
+        file.zone("a.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "icmp");
+        for pool in ["web", "office"] {
+            file.pool(pool).monitor("m");
+            file.endpoint(format!("{pool}-fra"), "fra").address("192.0.2.1");
+            file.endpoint(format!("{pool}-iad"), "iad").address("192.0.2.2");
+        }
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad"]).string("resume", "manual");
+        let name = r#"
+[[names]]
+name = "www.a.example"
+policy = "order"
+pools = [{ pool = "web" }, { pool = "office", sources = ["10.0.0.0/8"] }]
+"#;
+        let mut state =
+            State { generation: Generation::NEWEST, ..declared(&(file.finish() + name)) };
+        let waiting = |pool: &str| ((pool.parse().unwrap(), "fra".parse().unwrap()), 1);
+        state.awaiting_failback = Arc::new(["web", "office"].map(waiting).into());
+        for (is_up, advised) in [(false, 0), (true, 2)] {
+            let health = &mut Arc::make_mut(&mut state.health).agreed;
+            health.insert("office-fra".parse().unwrap(), Health::new(is_up, 1));
+            let warnings = failback_warnings(&state, 1);
+            let advice =
+                warnings.iter().filter(|it| it.text.contains("has recovered; to fail back"));
+            assert_eq!(advice.count(), advised, "{is_up}");
+        }
     }
 }
