@@ -37,7 +37,6 @@ use gslb_tests::hosts::Hosts;
 use gslb_tests::programs::{self, Programs};
 use incident::{Incident, Settings};
 use network::Network;
-use report::Scores;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -55,7 +54,7 @@ const PACKAGES: &str =
 #[command(name = "incidents", max_term_width = 100)]
 #[command(bin_name = "cargo bench -p gslb-tests --bench incidents --")]
 struct Options {
-    /// Number of runs, 1 to 20. The table shows their mean.
+    /// Number of runs, 1 to 20. The table shows their median.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     runs: u32,
     /// Run only this incident. May be repeated [default: all].
@@ -117,30 +116,29 @@ fn isolate(options: &Options) -> Result<bool, String> {
     Hosts::run_inside(&arguments).map_err(|reason| format!("{reason}; the benchmark needs root"))
 }
 
-/// Performs the runs, and prints the mean of the valid ones. Returns whether all runs were valid.
+/// Performs the runs, and prints the median of the valid ones. Returns whether all runs were valid.
 fn measure(options: &Options) -> bool {
     if let Some(directory) = &options.binaries {
         programs::use_directory(directory.clone());
     }
     let (programs, rows) = (Programs::built(), options.rows());
     let network = Arc::new(Network::new());
-    let (mut total, mut valid) = (Scores::default(), 0);
+    let mut valid = Vec::new();
     for number in 1..=options.runs {
         eprintln!("run {number} of {}, about six minutes ...", options.runs);
         let logs = options.logs.as_ref().map(|directory| directory.join(format!("run-{number}")));
         let outcome = run::run(&network, &programs, &rows, logs.as_deref());
         eprintln!("run {number}: {outcome}");
         if options.runs > 1 || outcome.is_void() {
-            eprintln!("{}", outcome.scores.table(&rows));
+            eprintln!("{}", report::table(std::slice::from_ref(&outcome.scores), &rows));
         }
         if !outcome.is_void() {
-            total.merge(&outcome.scores);
-            valid += 1;
+            valid.push(outcome.scores);
         }
     }
-    if valid > 0 {
-        println!("{}", total.table(&rows));
+    if !valid.is_empty() {
+        println!("{}", report::table(&valid, &rows));
     }
-    println!("Valid runs: {valid} of {}.", options.runs);
-    valid == options.runs
+    println!("Valid runs: {} of {}.", valid.len(), options.runs);
+    valid.len() == options.runs as usize
 }

@@ -84,10 +84,6 @@ impl Scores {
         total.diverted += count.diverted;
     }
 
-    pub(crate) fn merge(&mut self, other: &Self) {
-        other.0.iter().for_each(|(&(incident, server), count)| self.add(incident, server, *count));
-    }
-
     /// Returns the figures of one row, scaled to a client that sends one request per second.
     fn figures(&self, incident: Incident, part: fn(&Count) -> u32) -> [f64; 4] {
         let [gslb, gdnsd, power_dns] = Server::ALL.map(|server| {
@@ -96,33 +92,42 @@ impl Scores {
         });
         [incident.ttl_alone(), gslb, gdnsd, power_dns]
     }
-
-    /// Formats the results as a Markdown table. The control is not part of the sum.
-    pub(crate) fn table(&self, rows: &[(Incident, Settings)]) -> String {
-        let mut text = format!(
-            "| failed requests of {} | TTL alone | gslb | gdnsd | PowerDNS | setting of gslb | setting of the peers |\n\
-             |---|---|---|---|---|---|---|\n",
-            COUNTED.as_secs()
-        );
-        let (mut sum, mut control) = ([0.0; 4], String::new());
-        for &(incident, settings) in rows {
-            let (title, failed) = (incident.title(), self.figures(incident, |count| count.failed));
-            if incident == Incident::Control {
-                let diverted = self.figures(incident, |count| count.diverted);
-                control =
-                    row(title, failed, None) + &row("control: sent to the standby", diverted, None);
-                continue;
-            }
-            text += &row(title, failed, incident.settings().map(|_| settings));
-            sum = std::array::from_fn(|column| sum[column] + failed[column]);
-        }
-        text + &row("**sum**", sum, None) + &control
-    }
 }
 
-/// Formats one row. A row that allows settings is marked with *.
-fn row(title: &str, figures: [f64; 4], settings: Option<Settings>) -> String {
-    let figures = figures.map(|figure| figure.round().to_string()).join(" | ");
+/// Formats the medians of some runs as a Markdown table. The control is not part of the sum.
+pub(crate) fn table(runs: &[Scores], rows: &[(Incident, Settings)]) -> String {
+    let mut text = format!(
+        "| failed requests of {} | TTL alone | gslb | gdnsd | PowerDNS | setting of gslb | setting of the peers |\n\
+         |---|---|---|---|---|---|---|\n",
+        COUNTED.as_secs()
+    );
+    let (mut sums, mut control) = (vec![[0.0; 4]; runs.len()], String::new());
+    for &(incident, settings) in rows {
+        let figures = |part| Vec::from_iter(runs.iter().map(|run| run.figures(incident, part)));
+        let (title, failed) = (incident.title(), figures(|count| count.failed));
+        if incident == Incident::Control {
+            let diverted = figures(|count| count.diverted);
+            control =
+                row(title, &failed, None) + &row("control: sent to the standby", &diverted, None);
+            continue;
+        }
+        text += &row(title, &failed, incident.settings().map(|_| settings));
+        for (sum, failed) in sums.iter_mut().zip(failed) {
+            *sum = std::array::from_fn(|column| sum[column] + failed[column]);
+        }
+    }
+    text + &row("**sum**", &sums, None) + &control
+}
+
+fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
+}
+
+/// Formats the medians of one row. A row that allows settings is marked with *.
+fn row(title: &str, runs: &[[f64; 4]], settings: Option<Settings>) -> String {
+    let figure = |column: usize| median(runs.iter().map(|run| run[column]).collect());
+    let figures = [0, 1, 2, 3].map(|column| figure(column).round().to_string()).join(" | ");
     match settings {
         None => format!("| {title} | {figures} | | |\n"),
         Some(Settings { gslb, peers }) => {
