@@ -84,6 +84,10 @@ impl Scores {
         total.diverted += count.diverted;
     }
 
+    pub(crate) fn merge(&mut self, other: &Self) {
+        other.0.iter().for_each(|(&(incident, server), count)| self.add(incident, server, *count));
+    }
+
     /// Returns the figures of one row, scaled to a client that sends one request per second.
     fn figures(&self, incident: Incident, part: fn(&Count) -> u32) -> [f64; 4] {
         let [gslb, gdnsd, power_dns] = Server::ALL.map(|server| {
