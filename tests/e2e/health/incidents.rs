@@ -158,13 +158,12 @@ fn a_new_node_has_the_history(cluster: &mut Cluster) {
         2,
         "one change, and one reason for new answers: {timeline}"
     );
-    for text in [
-        "pay-fra is down",
-        "get working endpoints in iad (pay-fra failed; failover",
-        "fra has recovered",
-    ] {
+    for text in ["pay-fra is down", "get working endpoints in iad (pay-fra failed; failover"] {
         assert!(timeline.contains(text) && !timeline.contains("wiki-"), "{timeline}");
     }
+    // The site and the app are repaired together, so either can pass its probes first.
+    let ends = ["fra has recovered", "the incident of fra has ended"];
+    assert!(ends.iter().any(|text| timeline.contains(text)), "{timeline}");
     let report = late.json("report --since 1d");
     let [pay, wiki] = ["pay", "wiki"].map(|app| find(&report["apps"], "app", app));
     assert_eq!([&pay["unhealthy_ms"], &pay["incidents"], &pay["failovers"]], [0, 1, 1], "{report}");
