@@ -134,11 +134,15 @@ generations! {
         DisabledEndpoints: "Endpoints can have `enabled = false`.",
         SharedIssuers: "Providers for workloads can share an issuer if their `--keys` differ. Rules accept `memberOf`.",
     ]
+    EIGHTEENTH = 18 { release: "0.7", first_kind: 289, state: 14, feed: 9, backup: 4 } [
+        EmergencyApps: "Emergency changes of weights and addresses take `--app`.",
+        DeclaredShifts: "A team can declare the shares that a shift from outside its app gives. The shift stays.",
+    ]
 }
 
 impl Generation {
     /// The newest generation that this version supports.
-    pub const NEWEST: Self = Self::SEVENTEENTH;
+    pub const NEWEST: Self = Self::EIGHTEENTH;
     /// The newest generation that an upgraded cluster reaches without `gslbctl cluster finish-upgrade`.
     pub const LAST_AUTOMATIC: Self = Self::FIFTEENTH;
 
@@ -196,13 +200,22 @@ mod tests {
 
     #[test]
     fn generations_keep_their_format_versions() {
-        let versions = [1, 2, 13, 14, 15, 16, 17].map(|number| {
+        let versions = [1, 2, 13, 14, 15, 16, 17, 18].map(|number| {
             let Formats { state, feed, backup, .. } = Generation(number).formats();
             (state, feed, backup)
         });
         assert_eq!(
             versions,
-            [(3, 1, 1), (4, 1, 1), (11, 4, 2), (12, 5, 2), (13, 6, 3), (14, 7, 4), (14, 8, 4)]
+            [
+                (3, 1, 1),
+                (4, 1, 1),
+                (11, 4, 2),
+                (12, 5, 2),
+                (13, 6, 3),
+                (14, 7, 4),
+                (14, 8, 4),
+                (14, 9, 4)
+            ]
         );
         assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);
         assert_eq!(Generation::newest_with(|_| true), Some(Generation::NEWEST));

@@ -208,7 +208,7 @@ impl Lab {
 
 #[test]
 fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
-    upgrade_and_downgrade([RELEASED[4]; 2], "0.5", Generation::SIXTEENTH);
+    upgrade_and_downgrade([RELEASED[5]; 2], "0.6", Generation::SEVENTEENTH);
 }
 
 /// Tests that only `cargo verify --released` runs.
@@ -218,6 +218,11 @@ mod older_releases {
     #[test]
     fn upgrade_from_fourth_release_is_rolled_back_and_finished() {
         upgrade_and_downgrade([RELEASED[3]; 2], "0.4", Generation::FIFTEENTH);
+    }
+
+    #[test]
+    fn upgrade_from_fifth_release_is_rolled_back_and_finished() {
+        upgrade_and_downgrade([RELEASED[4]; 2], "0.5", Generation::SIXTEENTH);
     }
 
     #[test]

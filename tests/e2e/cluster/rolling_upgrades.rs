@@ -212,8 +212,8 @@ impl MixedCluster {
 }
 
 #[test]
-fn rolling_upgrade_from_fifth_release() {
-    upgrade_from(RELEASED[4], "0.5.0");
+fn rolling_upgrade_from_sixth_release() {
+    upgrade_from(RELEASED[5], "0.6.0");
 }
 
 #[test]
@@ -261,6 +261,11 @@ mod older_releases {
     #[test]
     fn rolling_upgrade_from_fourth_release() {
         upgrade_from(RELEASED[3], "0.4.0");
+    }
+
+    #[test]
+    fn rolling_upgrade_from_fifth_release() {
+        upgrade_from(RELEASED[4], "0.5.0");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 mod generation_14;
 mod generation_15;
 mod generation_16;
+mod generation_17;
 
 use generation_14::Reopened;
 use gslb_state::{Generation, State};
@@ -41,6 +42,7 @@ struct Release {
     rules: &'static [&'static str],
     /// The rules that the release added to a new cluster, apart from those in `rules`.
     default_rules: &'static [&'static str],
+    schedules: &'static [&'static str],
     retention: &'static str,
     /// The targets of the permanent overrides. All other overrides have expired by now.
     overrides: &'static [&'static str],
@@ -51,7 +53,7 @@ struct Release {
     check_new_content: Option<fn(&Reopened<'_>)>,
 }
 
-const RELEASES: [Release; 5] = [
+const RELEASES: [Release; 6] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -69,14 +71,32 @@ const RELEASES: [Release; 5] = [
         ..SECOND
     },
     FOURTH,
+    FIFTH,
     Release {
-        commit: "0266496",
-        snapshot: "00000000000000000360-00000000000000000001-1.snp",
-        users: &["ann", "bo", "corp:gus", "cy", "di", "gone", "moved", "vi"],
-        check_new_content: Some(generation_16::check),
-        ..FOURTH
+        commit: "9eee5bf",
+        snapshot: "00000000000000000416-00000000000000000046-1.snp",
+        weights: &[
+            ("gru", None, 100),
+            ("rig", None, 80),
+            ("fra", Some("dial"), 25),
+            ("east", Some("later"), 0),
+            ("sin", Some("plain"), 30),
+            ("east", Some("wiki"), 0),
+            ("east", Some("wiki-next"), 0),
+        ],
+        schedules: &["weekly", "weekly-tools", "weekly-web"],
+        check_new_content: Some(generation_17::check),
+        ..FIFTH
     },
 ];
+
+const FIFTH: Release = Release {
+    commit: "0266496",
+    snapshot: "00000000000000000360-00000000000000000001-1.snp",
+    users: &["ann", "bo", "corp:gus", "cy", "di", "gone", "moved", "vi"],
+    check_new_content: Some(generation_16::check),
+    ..FOURTH
+};
 
 const FOURTH: Release = Release {
     commit: "3329b84",
@@ -120,6 +140,7 @@ const SECOND: Release = Release {
     ],
     overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
     default_rules: &[],
+    schedules: &["weekly", "weekly-web"],
     users: &["ann", "bo", "cy", "gone", "moved", "vi"],
     retention: "keep all records",
     old_weight: "",
@@ -217,6 +238,7 @@ fn released_clusters_reopen_with_all_data() {
     let directories = RELEASES.each_ref().map(check_release);
     generation_15::check_outage(&directories[3].path().join("outage"), &generation_15::OUTAGE);
     generation_15::check_outage(&directories[4].path().join("outage"), &generation_16::OUTAGE);
+    generation_15::check_outage(&directories[5].path().join("outage"), &generation_17::OUTAGE);
 }
 
 /// Unpacks, starts, checks and stops the stored cluster of a release. Returns the unpacked files.
@@ -243,7 +265,7 @@ fn check_release(release: &Release) -> TempDir {
     for (line, list, field, wanted) in [
         ("user list", "users", "name", release.users),
         ("rule list", "rules", "name", &rules),
-        ("drill schedule list", "schedules", "name", &["weekly", "weekly-web"]),
+        ("drill schedule list", "schedules", "name", release.schedules),
     ] {
         assert_eq!(column(&operator.json(line), list, field), wanted, "{line}");
     }
