@@ -2,7 +2,7 @@
 //! takeover.
 //!
 //! ```text
-//! format u8 | CRC-32 of the rest, u32 (little endian) | cluster UUID and changes, encoded with postcard
+//! format u8 | CRC-32 of the rest, u32 (little endian) | cluster UUID and changes
 //! ```
 
 use std::fs;
@@ -14,11 +14,18 @@ use super::held::Changes;
 use gslb_identity::write_atomic;
 use gslb_model::small_code::CollectMap;
 use gslb_state::emergency::EmergencyChange;
+use gslb_state::{Encoding, decode_message, encode_message};
 
 /// The entry of the data directory that holds the file.
 const DIRECTORY: &str = "emergency";
 
-const FORMAT: u8 = 1;
+/// Returns the format of a file with this body. Only changes that need `Feature::EmergencyApps` result in format 2.
+fn format_of(body: &[u8]) -> u8 {
+    match Encoding::detect(body).0 {
+        Encoding::Released => 1,
+        Encoding::Extensible => 2,
+    }
+}
 
 pub(super) struct ChangeFile {
     data_dir: PathBuf,
@@ -60,14 +67,14 @@ impl ChangeFile {
     fn decode(&self, bytes: &[u8]) -> Result<Changes, String> {
         let (&[format, a, b, c, d], body) =
             bytes.split_first_chunk::<5>().ok_or("it ends early")?;
-        if format != FORMAT {
-            return Err(format!("its format is {format}; this version supports {FORMAT}"));
+        if format != format_of(body) {
+            return Err(format!("its format is {format}; this version supports 1 and 2"));
         }
         if u32::from_le_bytes([a, b, c, d]) != crc32fast::hash(body) {
             return Err("its checksum does not match".to_owned());
         }
         let (cluster_uuid, changes): (String, Vec<Arc<EmergencyChange>>) =
-            postcard::from_bytes(body).map_err(|error| error.to_string())?;
+            decode_message(body).map_err(|error| error.message)?;
         if cluster_uuid != self.cluster_uuid {
             return Err(format!("it belongs to cluster {cluster_uuid}"));
         }
@@ -77,8 +84,9 @@ impl ChangeFile {
     /// Replaces the file durably.
     pub(super) fn save(&self, changes: &Changes) -> io::Result<()> {
         let changes: Vec<&Arc<EmergencyChange>> = changes.values().collect();
-        let body = postcard::to_stdvec(&(&self.cluster_uuid, changes)).map_err(io::Error::other)?;
-        let bytes = [&[FORMAT][..], &crc32fast::hash(&body).to_le_bytes(), &body].concat();
+        let body = encode_message(&(&self.cluster_uuid, changes));
+        let bytes =
+            [&[format_of(&body)][..], &crc32fast::hash(&body).to_le_bytes(), &body].concat();
         let directory = self.data_dir.join(DIRECTORY);
         if !directory.is_dir() {
             fs::create_dir(&directory)?;

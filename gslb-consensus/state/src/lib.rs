@@ -86,7 +86,7 @@ pub use config::{
     Staged,
 };
 pub use drill::{Drill, Drills};
-pub use formats::{NewerContent, UnknownFormat};
+pub use formats::{Encoding, NewerContent, UnknownFormat, decode_message, encode_message};
 pub use gslb_model::{Feature, Generation};
 pub use health::{
     AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, Health,

@@ -16,6 +16,7 @@ use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_model::small_code::CollectMap;
 use gslb_state::emergency::{DropCause, EmergencyChange, EmergencyId, Outcome, PendingChange};
+use gslb_state::{decode_message, encode_message};
 use gslb_sync::IgnorePoison;
 
 pub(super) const OFFER_PATH: &str = "/emergency/v1/offer";
@@ -80,7 +81,7 @@ impl Core {
         report_on: Option<EmergencyId>,
     ) -> Result<Option<Delivery>, String> {
         let observer = self.view.state().observers.get(&to).cloned();
-        let body = encode(&self.build_offer(observer.is_some(), report_on))?;
+        let body = encode_message(&self.build_offer(observer.is_some(), report_on));
         let reply = match observer.zip(self.emergency.observer_dialer.as_ref()) {
             Some((record, _)) if record.feed.is_empty() => {
                 return Err("the observer has no address".to_owned());
@@ -119,7 +120,7 @@ impl Core {
         let (held, reporter) = (self.emergency.store.held(), &self.emergency.reporter);
         let deliveries: Deliveries =
             held.iter().filter_map(|it| Some((it.id, reporter.delivery(it.id)?))).collect_map();
-        let reply = post(dialer, upstream, POLL_PATH, encode(&deliveries)?).await?;
+        let reply = post(dialer, upstream, POLL_PATH, encode_message(&deliveries)).await?;
         self.take_offer(decode(&reply)?, Some(upstream.to_owned()));
         Ok(())
     }
@@ -134,10 +135,6 @@ async fn post(dialer: &Dialer, address: &str, path: &str, body: Vec<u8>) -> Resu
     timeout(CALL_TIMEOUT, call).await.unwrap_or_else(|_| Err("timed out".to_owned()))
 }
 
-pub(super) fn encode(message: &impl Serialize) -> Result<Vec<u8>, String> {
-    postcard::to_stdvec(message).map_err(|error| error.to_string())
-}
-
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    postcard::from_bytes(bytes).map_err(|error| format!("cannot read the message: {error}"))
+    decode_message(bytes).map_err(|error| format!("cannot read the message: {error}"))
 }

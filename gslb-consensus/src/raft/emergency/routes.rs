@@ -8,9 +8,10 @@ use axum::http::StatusCode;
 use axum::routing::post;
 use axum::{Extension, Router};
 
-use super::exchange::{OFFER_PATH, Offer, OfferReply, POLL_PATH, SERVING_TIMEOUT, decode, encode};
+use super::exchange::{OFFER_PATH, Offer, OfferReply, POLL_PATH, SERVING_TIMEOUT, decode};
 use crate::raft::core::Core;
 use gslb_identity::Peer;
+use gslb_state::encode_message;
 
 /// Maximum size of an offer. A change by address lists up to 10,000 endpoints.
 const OFFER_MAX_BYTES: usize = 64 << 20;
@@ -43,8 +44,7 @@ async fn offer(
         Some(id) => Some(core.emergency.reporter.wait_for(id, SERVING_TIMEOUT).await),
         None => None,
     };
-    encode(&OfferReply { node: core.identity.node_id, delivery })
-        .map_err(|reason| (StatusCode::INTERNAL_SERVER_ERROR, reason))
+    Ok(encode_message(&OfferReply { node: core.identity.node_id, delivery }))
 }
 
 async fn poll(
@@ -64,6 +64,5 @@ async fn poll(
     core.emergency.polled.send_modify(|polled| {
         polled.insert(id, deliveries);
     });
-    encode(&core.build_offer(true, None))
-        .map_err(|reason| (StatusCode::INTERNAL_SERVER_ERROR, reason))
+    Ok(encode_message(&core.build_offer(true, None)))
 }

@@ -116,7 +116,6 @@ impl EmergencyView {
         let (state, envelope) = (&*self.state, submission.envelope);
         let (command, now_ms) = (&envelope.proposal.command, envelope.stamp_ms);
         let for_ms = emergency_duration(command)?;
-        state.check_emergency_support(command)?;
         let proposal = &envelope.proposal;
         state.role_for(envelope)?;
         state.check_token_expiry(envelope)?;
@@ -195,7 +194,8 @@ impl State {
                 "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
             );
         }
-        if command.generation() > self.generation.max(Feature::Apps.generation()) {
+        // Newer commands set optional fields, which 0.6 cannot read in the file or the offers of emergency changes.
+        if command.generation() > Feature::Apps.generation() && !self.has(Feature::EmergencyApps) {
             refuse!(
                 UpgradeUnfinished,
                 "this use of --app needs gslbctl cluster finish-upgrade: use --pool"
@@ -232,6 +232,7 @@ impl State {
         now_ms: u64,
         own_verdicts: &BTreeMap<Subject, bool>,
     ) -> Result<(Self, Vec<Violation>), Reply> {
+        self.check_emergency_support(&proposal.command)?;
         // An emergency change does not store `--expect`, so a drain cannot replace the override of another author.
         proposal.check_precondition(self)?;
         let expect = proposal.expect.filter(|_| proposal.command.clears_overrides());

@@ -8,6 +8,7 @@
 //! To add a field to any stored struct, append it with `#[serde(with = "optional")]`. While the field has its default
 //! value, the bytes of both encodings stay the same. Any other value needs the extensible encoding, so set it only if
 //! the cluster has the field's `Feature`. Readers reject unknown fields, so no node applies only part of a change.
+//! Outside the state and the log, write any type that may contain such a field with [`encode_message`].
 
 pub(crate) mod extensible;
 pub(crate) mod optional;
@@ -43,14 +44,14 @@ impl UnknownFormat {
 const ESCAPE: [u8; 10] = [0xff; 10];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Encoding {
+pub enum Encoding {
     Released,
     Extensible,
 }
 
 impl Encoding {
-    /// Returns the encoding that [`oldest`] chose, and the bytes of the value.
-    pub(crate) fn detect(bytes: &[u8]) -> (Self, &[u8]) {
+    /// Returns the encoding that the writer chose, and the bytes of the value.
+    pub fn detect(bytes: &[u8]) -> (Self, &[u8]) {
         bytes.strip_prefix(&ESCAPE).map_or((Self::Released, bytes), |rest| (Self::Extensible, rest))
     }
 
@@ -78,4 +79,16 @@ pub(crate) fn oldest<T: Serialize>(
         extensible::append(value, &mut bytes);
     }
     bytes
+}
+
+/// Encodes a message or file that released versions read with postcard. Its bytes stay the same until an optional field
+/// is set, which postcard cannot write.
+pub fn encode_message<T: Serialize>(value: &T) -> Vec<u8> {
+    oldest(value, released::codec::write)
+}
+
+/// Decodes the result of [`encode_message`].
+pub fn decode_message<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, UnknownFormat> {
+    let (encoding, mut bytes) = Encoding::detect(bytes);
+    encoding.take(&mut bytes)
 }

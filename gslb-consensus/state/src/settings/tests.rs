@@ -2,14 +2,20 @@
 
 use crate::apps::tests::{cluster, id, put_app, revert, unconfirmed};
 use crate::bench::{Bench, clear, drain, drill, in_pool};
-use crate::command::{OverrideApp, SetWeight, ShiftPool, ShiftTo};
+use crate::command::{
+    AddressAction, AfterExpiry, OverrideAddresses, OverrideApp, SetWeight, ShiftPool, ShiftTo,
+    TimeLimit,
+};
 use crate::drill::{StartDrill, StopDrill};
+use crate::emergency::{EmergencyView, Submission};
 use crate::feed::Serving;
 use crate::health::PauseProbes;
 use crate::history::RevertTarget;
 use crate::{
-    Command, EndpointState, Generation, OverrideKind, Proof, Proposal, RefusalCode, Revision, State,
+    Command, EndpointState, Envelope, Generation, OverrideKind, Proof, Proposal, RefusalCode,
+    Reply, Revision, State, decode_message, encode_message,
 };
+use std::sync::Arc;
 
 const NAME: &str = "www.shop.example";
 
@@ -245,4 +251,38 @@ fn a_rollback_keeps_a_newer_shift() {
     bench.pass(60_000);
     bench.done(bench.state.due_rollbacks().remove(0));
     assert_eq!(percent(&bench, "green"), 100);
+}
+
+#[test]
+fn emergency_change_with_any_optional_field_round_trips_once_the_upgrade_is_finished() {
+    let (reason, app) = ("x".to_owned(), Some(id("shop")));
+    let limit = Some(TimeLimit { for_ms: 1_000, then: AfterExpiry::Previous });
+    let Command::SetWeight(set) = weight("", Some(0)) else { unreachable!() };
+    let set = Command::SetWeight(SetWeight { limit, reason: reason.clone(), ..set });
+    let action = AddressAction::Set { kind: OverrideKind::Drain, for_ms: Some(1_000) };
+    let range = "192.0.2.98".parse().unwrap();
+    let drain =
+        Command::OverrideAddresses(OverrideAddresses { range, pool: None, action, reason, app });
+    for command in [set, drain] {
+        let accept = |generation| {
+            let state = Arc::new(State { generation, ..blue_green().state });
+            let (actor, stamp_ms, proposal) =
+                ("ann".to_owned(), state.time_ms, command.clone().into());
+            EmergencyView::new(&state, [], stamp_ms).accept(Submission {
+                envelope: &Envelope { client: 1, seq: 1, actor, caller: None, stamp_ms, proposal },
+                node: 1,
+                node_name: "n1",
+                own_verdicts: &Default::default(),
+                recent_requests: &[],
+            })
+        };
+        let refused = accept(Generation::SEVENTEENTH);
+        assert!(matches!(
+            refused,
+            Err(Reply::Refused { code: RefusalCode::UpgradeUnfinished, .. })
+        ));
+        let change = accept(Generation::NEWEST).unwrap();
+        assert!(postcard::to_stdvec(&change).is_err(), "the change sets no optional field");
+        assert_eq!(decode_message(&encode_message(&change)), Ok(change));
+    }
 }
