@@ -94,7 +94,7 @@ impl Change for PutConfig {
         let before = state.clone();
         state.record_ownership(self, !deltas.is_empty());
         if !deltas.is_empty() {
-            state.replace_config(&replacement, &before, before.rolled_back_by(self).is_some());
+            state.replace_config(&replacement, &before, before.rolled_back_by(self).is_some(), by);
             state.carry_settings(&before, self)?;
             for (owner, delta) in deltas {
                 state.record_applied(&before, self, owner, delta, by.name);
@@ -175,7 +175,13 @@ impl PutConfig {
 
 impl State {
     /// Replaces the configuration with a checked one and updates all state that depends on it.
-    fn replace_config(&mut self, replacement: &Replacement, before: &Self, is_rollback: bool) {
+    fn replace_config(
+        &mut self,
+        replacement: &Replacement,
+        before: &Self,
+        is_rollback: bool,
+        by: Sender<'_>,
+    ) {
         let (next, zones) = (Arc::clone(&replacement.next), &replacement.zones_with_other_names);
         let mut serials = next_serials(&self.config, &next, zones, &self.serials);
         if self.has(Feature::SecondaryZones) {
@@ -190,7 +196,7 @@ impl State {
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
         self.reconcile_secondary_zones(&old);
-        self.reconcile_shifts(before, is_rollback);
+        self.reconcile_shifts(before, is_rollback, by);
         let touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));
         self.recompute_health(&touched);
         self.reconcile_brakes();

@@ -2,6 +2,7 @@
 
 use super::{Setting, SettingTarget};
 use crate::formats::optional;
+use crate::traffic::shifts::STEP_MILLIONTHS;
 use crate::{Command, Feature, Grant, Proposal, Reply, Role, Sender, State};
 use gslb_model::AppId;
 use gslb_model::limits::REASON_LEN_MAX;
@@ -83,7 +84,7 @@ impl State {
         let mut ended = before.settings_missing_in(self);
         // A newer shift of another pool takes its share first.
         ended.extend(before.settings().into_iter().filter(|it| {
-            matches!(&it.target, SettingTarget::Share(name, pool) if before.millionths_of(name, pool).abs_diff(self.millionths_of(name, pool)) > 1_000)
+            matches!(&it.target, SettingTarget::Share(name, pool) if before.millionths_of(name, pool).abs_diff(self.millionths_of(name, pool)) > STEP_MILLIONTHS)
         }));
         for drill in before.drills.running.values().filter(|_| proposal.command.moves_traffic()) {
             let setting = Setting::of_drill(drill);

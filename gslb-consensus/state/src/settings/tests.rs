@@ -286,3 +286,25 @@ fn emergency_change_with_any_optional_field_round_trips_once_the_upgrade_is_fini
         assert_eq!(decode_message(&encode_message(&change)), Ok(change));
     }
 }
+
+#[test]
+fn team_declares_the_shares_of_a_shift_but_cannot_move_the_clients_back() {
+    for (per_mille, declared) in [(1_000, "blue:0 green:100"), (333, "blue:2 green:1")] {
+        let mut bench = blue_green();
+        bench.done(shift("green", Some(per_mille)));
+        let assert_forbidden = |bench: &mut Bench, change: Proposal| {
+            let (code, message) = bench.refused_as(Proof::UserCertificate, "team", change);
+            assert_eq!(code, RefusalCode::Forbidden, "{message}");
+        };
+        assert_forbidden(&mut bench, release("blue:50 green:50"));
+        bench.state.generation = Generation::SEVENTEENTH;
+        assert_forbidden(&mut bench, release(declared));
+        bench.state.generation = Generation::NEWEST;
+        let applied = as_team(&mut bench, release(declared));
+        assert_forbidden(&mut bench, release("blue:100 green:0"));
+        assert_forbidden(&mut bench, revert(Some("shop"), RevertTarget::Undo(applied)));
+        assert_forbidden(&mut bench, shift("blue", Some(1_000)).into());
+        bench.done(shift("green", None));
+        assert_eq!(percent(&bench, "green"), u32::from(per_mille / 10));
+    }
+}

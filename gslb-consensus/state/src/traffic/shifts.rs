@@ -7,7 +7,7 @@ use crate::Feature;
 use crate::expiry::Expired;
 use crate::formats::optional;
 use crate::settings::Origin;
-use crate::{Revision, State};
+use crate::{Revision, Sender, State};
 use gslb_model::percent::format_per_mille;
 use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{DnsName, PoolEntry, PoolGroup, PoolId, SteeredName};
@@ -17,6 +17,9 @@ use std::sync::Arc;
 
 /// The share of a pool that gets all answers of its group, in per mille.
 pub(super) const WHOLE_SHARE: u16 = 1000;
+
+/// The precision of a shift. Shares that differ by no more than this count as equal.
+pub(crate) const STEP_MILLIONTHS: u32 = 1_000;
 
 /// The shifts of each name, oldest first.
 pub type Shifts = BTreeMap<DnsName, Vec<Shift>>;
@@ -149,14 +152,22 @@ impl State {
 
     /// Drops the shifts whose pools have other declared shares than in `before`. An automatic rollback drops no
     /// shift for that reason, because no operator is there to accept the loss.
-    pub(crate) fn reconcile_shifts(&mut self, before: &Self, is_rollback: bool) {
+    ///
+    /// A team may declare the shares that a protected shift gives. The shift then stays, so that the team's next apply
+    /// cannot move the clients back.
+    pub(crate) fn reconcile_shifts(&mut self, before: &Self, is_rollback: bool, by: Sender<'_>) {
+        let is_team = self.has(Feature::DeclaredShifts) && before.app_grant(by).is_some();
         let (config, keeps_shares) = (Arc::clone(&self.config), self.has(Feature::KeptSettings));
         for name in before.shifts.keys() {
             let both = before.config.names.get(name).zip(config.names.get(name));
             let survives = |shift: &Shift| {
                 both.is_some_and(|(old, new)| {
+                    let is_declared = is_team
+                        && shift.origin.is_protected
+                        && before.gives_shares_of(new, &shift.pool);
                     let [old, new] = [old, new].map(|name| weights_beside(name, &shift.pool));
                     old == new
+                        || is_declared
                         || (keeps_shares
                             && !new.is_empty()
                             && (is_rollback || has_same_shares(&old, &new)))
@@ -167,6 +178,16 @@ impl State {
                 self.pin_standbys(before, new);
             }
         }
+    }
+
+    /// Returns whether the pools beside `pool` already get the shares that `declared` gives them without any shift.
+    fn gives_shares_of(&self, declared: &SteeredName, pool: &PoolId) -> bool {
+        shifted_groups(declared, pool).first().is_some_and(|group| {
+            let mut shares = group.entries.iter().zip(shares_under(declared, group, [].iter()));
+            shares.all(|(entry, share)| {
+                self.millionths_of(&declared.name, &entry.pool).abs_diff(share) <= STEP_MILLIONTHS
+            })
+        })
     }
 
     /// Keeps a new standby from taking clients that a shift has pushed to the other standbys. Each of those gets a shift
