@@ -185,6 +185,8 @@ async fn a_pool_with_sources_is_not_given_to_everybody() {
             .await;
         assert!(message.contains("loses its `sources`"), "{message}");
     }
+    // Another service may use the same ingress.
+    node.request_ok("PUT", "/v1/apps/blog", &app("blog", 3).to_string()).await;
     assert_eq!(
         node.accepting("lost-answers", "PUT", "/v1/apps/shop", &app("shop", 3).to_string()).await.0,
         200

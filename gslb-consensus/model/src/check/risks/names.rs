@@ -130,14 +130,27 @@ fn private_targets<'c>(config: &'c Config, names: &[&'c Arc<SteeredName>]) -> BT
     targets
 }
 
-/// Reports each pool that loses its `sources`, also if the pool or its name is renamed.
+/// Reports each name that gives everybody the addresses that it limited with `sources`, also if the name or its pool is
+/// renamed. Other names may share those addresses, as services behind one ingress do.
 pub fn opened_pools(old: &Config, new: &Config) -> Vec<Fault> {
-    let (everywhere, mut risks) =
-        (private_targets(old, &Vec::from_iter(old.names.values())), Vec::new());
-    for name in differing(&old.names, &new.names).into_iter().filter_map(|it| new.names.get(it)) {
+    let changed = differing(&old.names, &new.names);
+    let removed = changed
+        .iter()
+        .filter(|it| !new.names.contains_key(**it))
+        .filter_map(|it| old.names.get(*it));
+    let mut released = private_targets(old, &Vec::from_iter(removed));
+    if !released.is_empty() {
+        released = &released & &private_targets(old, &Vec::from_iter(old.names.values()));
+        let added = changed.iter().filter(|it| !old.names.contains_key(**it));
+        for target in added.flat_map(|it| private_targets(new, new.names.get(*it).as_slice())) {
+            released.remove(target);
+        }
+    }
+    let mut risks = Vec::new();
+    for name in changed.into_iter().filter_map(|it| new.names.get(it)) {
         let here = private_targets(old, old.names.get(&name.name).as_slice());
         let is_opened = |pool: &&Arc<Pool>| {
-            [&here, &everywhere].iter().any(|private| {
+            [&here, &released].iter().any(|private| {
                 !private.is_empty() && pool.endpoints.iter().any(|it| private.contains(&it.target))
             })
         };
