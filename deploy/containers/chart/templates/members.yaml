@@ -1,4 +1,5 @@
 {{- /* With the default values, this template must equal ../../kubernetes-members.yaml. */}}
+{{- /* `helm upgrade --reuse-values` omits new defaults, so any value that 0.5 lacks may be missing. */}}
 {{- if .Values.members.enabled }}
 apiVersion: v1
 kind: Service
@@ -28,7 +29,7 @@ spec:
   ports:
     - { name: dns-udp, port: 53, protocol: UDP }
     - { name: dns-tcp, port: 53, protocol: TCP }
-{{- if .Values.members.expose.enabled }}
+{{- if (.Values.members.expose).enabled }}
 {{- range until (int .Values.members.replicas) }}
 ---
 apiVersion: v1
@@ -42,7 +43,7 @@ metadata:
 spec:
   type: LoadBalancer
   publishNotReadyAddresses: true
-  loadBalancerSourceRanges: {{ toJson $.Values.members.expose.sourceRanges }}
+  loadBalancerSourceRanges: {{ $.Values.members.expose.sourceRanges | default list | toJson }}
   selector: { statefulset.kubernetes.io/pod-name: gslb-{{ . }} }
   ports:
     - { name: api, port: 8053 }

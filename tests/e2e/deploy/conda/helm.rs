@@ -6,10 +6,11 @@ use crate::deploy::containers::{objects, parse_objects, sample};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::operator::{CommandOutput, find, list};
 use gslb_tests::process::Process;
-use gslb_tests::{programs, tree, wait};
+use gslb_tests::{old, programs, tree, wait};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::symlink;
+use std::process::Command;
 use std::time::Duration;
 
 const API_SERVER_OPTIONS: &str = "--etcd-servers http://127.0.0.1:2379 --cert-dir certs --bind-address 127.0.0.1 \
@@ -98,6 +99,31 @@ fn chart_installs_members_and_observers() {
     kubernetes.run(
         "kubectl apply --dry-run=server --validate=strict -f deploy/updates/external-dns.yaml",
     );
+}
+
+/// `helm upgrade --reuse-values` renders the new templates with the defaults of the installed release.
+#[test]
+fn chart_renders_with_the_values_of_every_release() {
+    let Some(()) = programs::need(&[&programs::from_conda("helm")]) else { return };
+    let home = tempfile::tempdir().unwrap();
+    let copy = Command::new("cp").arg("-r").arg(sample("chart")).arg(home.path()).status();
+    assert!(copy.unwrap().success());
+    let render = || {
+        ["observers.enabled", "members.expose.enabled"].map(|flag| {
+            let line = format!("template gslb chart --set {flag}=true");
+            let output =
+                CommandOutput::from_output(&command("helm", home.path(), &line).output().unwrap());
+            assert_eq!(output.code, 0, "{output:?}");
+            output.out
+        })
+    };
+    let expected = render();
+    // The first four releases had no chart.
+    for commit in &old::RELEASED[4..] {
+        let values = tree::data(&format!("released/{commit}/values.yaml"));
+        fs::copy(values, home.path().join("chart/values.yaml")).unwrap();
+        assert_eq!(render(), expected, "{commit}");
+    }
 }
 
 fn chart_equals_manifests(kubernetes: &Kubernetes) {
