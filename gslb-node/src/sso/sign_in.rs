@@ -68,7 +68,7 @@ pub(crate) async fn device(
     let client = sso.client(&request.provider, false).await?;
     let url = client
         .endpoint("device", client.discovery.endpoints.device_authorization_endpoint.as_ref())?;
-    match client.post(&url, &[("scope", &client.scope)]).await? {
+    match client.post(&url, &[("scope", &client.scope)], Endpoint::Device).await? {
         // RFC 8628 has no PKCE, but Keycloak can require it.
         Err(refusal) if refusal.error == "invalid_request" => {}
         started => return started.map(Json).map_err(Refusal::into_error),
@@ -82,7 +82,8 @@ pub(crate) async fn device(
         ("code_challenge", &challenge),
         ("code_challenge_method", "S256"),
     ];
-    let start: DeviceStart = client.post(&url, &form).await?.map_err(Refusal::into_error)?;
+    let start: DeviceStart =
+        client.post(&url, &form, Endpoint::Device).await?.map_err(Refusal::into_error)?;
     Ok(Json(DeviceStart {
         device_code: format!("{PKCE_PREFIX}{verifier}.{}", start.device_code),
         ..start
@@ -115,7 +116,7 @@ pub(crate) async fn finish(
         }
     };
     let url = client.endpoint("token", client.discovery.endpoints.token_endpoint.as_ref())?;
-    let tokens: Tokens = match client.post(&url, &form).await? {
+    let tokens: Tokens = match client.post(&url, &form, Endpoint::Token).await? {
         Err(refusal)
             if ["authorization_pending", "slow_down"].contains(&refusal.error.as_str()) =>
         {
@@ -176,6 +177,13 @@ impl Refusal {
         }
         unauthorized(&format!("the provider has refused the sign-in: {}{description}", self.error))
     }
+}
+
+/// An endpoint of a provider at which a client authenticates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Endpoint {
+    Device,
+    Token,
 }
 
 /// One of our clients at a provider.
@@ -289,15 +297,21 @@ impl Client {
         &self,
         url: &Url,
         form: &[(&str, &str)],
+        endpoint: Endpoint,
     ) -> Result<Result<T, Refusal>> {
         let methods = self.discovery.endpoints.token_endpoint_auth_methods_supported.as_ref();
         let takes_basic =
             methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic"));
-        let (secret, mut named) =
-            (self.secret.as_deref(), [form, &[("client_id", &self.id)]].concat());
-        if secret.is_none() || !takes_basic {
-            named.extend(secret.map(|secret| ("client_secret", secret)));
-            return self.post_once(url, &named, None).await;
+        let (secret, named) = (self.secret.as_deref(), [form, &[("client_id", &self.id)]].concat());
+        let can_use_basic = secret.is_some() && takes_basic;
+        // The device endpoints of Dex and older versions of authentik read only the body. Dex refuses no request, but
+        // returns a useless code, so the body must be tried first.
+        if !can_use_basic || endpoint == Endpoint::Device {
+            let whole = [&named, secret.map(|it| ("client_secret", it)).as_slice()].concat();
+            let reply = self.post_once(url, &whole, None).await?;
+            if !can_use_basic || reply.is_ok() {
+                return Ok(reply);
+            }
         }
         // Okta refuses a client that is named in both the header and the body. Other providers need it in the body.
         match self.post_once(url, form, secret).await? {
@@ -333,7 +347,16 @@ impl Client {
         let parsed = serde_json::from_slice(&body)
             .map(Ok)
             .or_else(|_| serde_json::from_slice(&body).map(|it| Err(Refusal { status, ..it })));
-        parsed.map_err(|_| failed(format!("unexpected response with HTTP {}", status.as_u16())))
+        let reason = format!("unexpected response with HTTP {}", status.as_u16());
+        parsed.or_else(|_| match status {
+            // Some providers refuse a client without an error response.
+            StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED => Ok(Err(Refusal {
+                error: "invalid_client".to_owned(),
+                error_description: Some(reason),
+                status,
+            })),
+            _ => Err(failed(reason)),
+        })
     }
 
     async fn user_info(&self, url: &str, access_token: &str) -> Result<Claims, String> {

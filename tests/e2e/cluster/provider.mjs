@@ -31,7 +31,7 @@ provider.use(async (context, next) => {
 });
 const tls = { cert: readFileSync('provider.pem'), key: readFileSync('provider.key') };
 // Adds the rules of Okta for client secrets and of Keycloak for PKCE, and fails the first poll of a device code.
-let challenge, hasFailed;
+let challenge, hasFailed, hasNamedClient;
 function refusal(request, form) {
   if (request.headers.authorization && form.has('client_id')) return 'invalid_request';
   if (request.url === '/device/auth') return (challenge = form.get('code_challenge')) ? null : 'invalid_request';
@@ -44,7 +44,13 @@ const callback = provider.callback();
 async function handle(request, response) {
   if (!['/token', '/device/auth'].includes(request.url)) return callback(request, response);
   request.body = await text(request);
-  const error = refusal(request, new URLSearchParams(request.body));
+  const form = new URLSearchParams(request.body);
+  // Dex ignores the header at this endpoint, and returns a code that belongs to no client.
+  if (request.url === '/device/auth' && !form.has('client_id') && !hasNamedClient) {
+    return response.end(JSON.stringify({ device_code: 'x', user_code: 'x', verification_uri: 'x', expires_in: 1 }));
+  }
+  hasNamedClient ||= request.url === '/device/auth';
+  const error = refusal(request, form);
   return error ? response.writeHead(400).end(JSON.stringify({ error })) : callback(request, response);
 }
 createServer(tls, handle).listen(9443, address, () => console.log(`ready with groups ${groupsInToken}`));
