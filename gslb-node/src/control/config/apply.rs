@@ -12,7 +12,7 @@ use gslb_model::document::parts::Part;
 use gslb_model::document::{self, Base, Document, Extent};
 use gslb_model::error::lines;
 use gslb_model::{Config, DnsName, Fault, Faults};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,6 +84,9 @@ pub(super) async fn read(
             return Err(Faults(vec![Fault::new("", message)]));
         }
         notes.extend(lines(&[warnings, advice].concat()));
+        if !current.has(Feature::DisabledEndpoints) {
+            notes.extend(omit_disabled_endpoints(&mut config));
+        }
         notes.extend(unknown_location_notes(&config, &geoip_table));
         Ok((Arc::new(config), notes))
     };
@@ -94,6 +97,20 @@ pub(super) async fn read(
             errors,
         )
     })
+}
+
+/// Removes the endpoints with `enabled = false`, which older formats cannot store. That changes no answer. Returns a note
+/// if there were any.
+fn omit_disabled_endpoints(config: &mut Config) -> Option<String> {
+    let pools = config.pools.values_mut().filter(|pool| !pool.disabled.is_empty());
+    let omitted =
+        Vec::from_iter(pools.flat_map(|pool| std::mem::take(&mut Arc::make_mut(pool).disabled)));
+    Some(format!(
+        "{} endpoint(s) with `enabled = false` are omitted, such as {}: to store them, apply the file again after \
+         gslbctl cluster finish-upgrade",
+        omitted.len(),
+        omitted.first()?.id
+    ))
 }
 
 /// Returns the configuration parts that the request contains, or `None` if it contains the whole document.
