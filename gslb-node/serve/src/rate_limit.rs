@@ -3,6 +3,10 @@
 //! Each network (/24 or /56) gets a limited number of identical UDP answers per second, and a large answer counts as
 //! several. Above the limit, every second answer is truncated and the others are dropped, so a real client can still
 //! retry over TCP. If the limit is not enforced, only every eighth answer is checked, and it counts as eight.
+//!
+//! The kernel may give all queries of a network to one worker, or spread them. Each worker therefore counts in its own
+//! table, and adds to the node's table in steps. It never overestimates the node's count, and only busy networks cause
+//! writes to shared memory.
 
 use super::config::RateLimit;
 use super::cut_networks::LimitedNetworks;
@@ -10,6 +14,7 @@ use gslb_data_path::wire::name::fold;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 /// Number of counters in the hash table. A network whose counter is overwritten starts again from zero.
@@ -24,6 +29,10 @@ const REPORT_EVERY: u32 = 64;
 /// Unit of answer size, in bytes. An answer counts against the limit once per unit, rounded up.
 const COUNTED_BYTES: usize = 512;
 
+/// The multiple of the limit up to which workers share their counts. Beyond it, a flood causes no more contention, and
+/// the reported share of limited answers is already 99 %.
+const SHARED_LIMITS_MAX: u32 = 100;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RateAction {
     Send,
@@ -35,18 +44,21 @@ pub(super) enum RateAction {
     Discard,
 }
 
+/// The limiter of one worker. Its clones share the limit.
+#[derive(Clone)]
 pub(super) struct RateLimiter {
     seed: u64,
     slots: Box<[Slot]>,
-    /// The limit of the whole node.
-    node_answers: u32,
-    /// The number of workers that share the limit.
-    workers: usize,
-    /// Number of identical answers per second that this worker sends in full.
+    /// The counts of the whole node, each with its key in the upper half.
+    shared: Arc<[AtomicU64]>,
+    /// The amount that a worker adds to a shared count at once. It is a power of two.
+    step: u32,
+    /// Number of identical answers per second that the node sends in full.
     max_answers: u32,
+    /// This worker's part of the limit. It sends that many answers in each second without counting them by network.
+    uncounted: u32,
     is_enforced: bool,
-    /// The current second, and the number of answers to all networks in that second. While this number is below the
-    /// limit, no single network can exceed the limit.
+    /// The current second, and the number of answers to all networks in that second.
     total: (u64, u32),
     /// Number of identical answers in the current second for the network that was checked last.
     last_count: u32,
@@ -57,41 +69,48 @@ pub(super) struct RateLimiter {
 
 #[derive(Clone, Copy, Default)]
 struct Slot {
+    /// Identifies the network, the answer and the second.
     key: u32,
-    second: u16,
-    count: u16,
+    /// The node's count at this worker's last step, plus this worker's answers since then.
+    count: u32,
+}
+
+impl Slot {
+    /// Adds the steps that were completed since the count was `before` to the node's count, and adopts the sum.
+    #[cold]
+    fn share(&mut self, shared: &[AtomicU64], before: u32, step: u32) {
+        let Some(shared) = shared.get(self.key as usize % SLOTS) else { return };
+        let (key, known) = (u64::from(self.key), before & !(step - 1));
+        let added = (self.count & !(step - 1)) - known;
+        // If another network has overwritten the node's count, continue from this worker's.
+        let count_in = |word: u64| if word >> 32 == key { known.max(word as u32) } else { known };
+        let previous =
+            shared.update(Relaxed, Relaxed, |word| key << 32 | u64::from(count_in(word) + added));
+        self.count += count_in(previous) - known;
+    }
 }
 
 impl RateLimiter {
-    /// Creates the limiter for one worker. The limit is divided by the number of `workers`, because the queries of a
-    /// network are spread over all workers.
+    /// Creates a limiter, which is to be cloned for each of the `workers`.
     pub(super) fn new(
         limit: RateLimit,
         workers: usize,
         limited_networks: &Arc<LimitedNetworks>,
     ) -> Self {
-        let mut limiter = Self {
+        let part = limit.answers / u32::try_from(workers.max(1)).unwrap_or(u32::MAX);
+        Self {
             seed: RandomState::new().hash_one(0),
             slots: vec![Slot::default(); SLOTS].into(),
-            node_answers: limit.answers,
-            workers: 1,
+            shared: (0..SLOTS).map(|_| AtomicU64::new(0)).collect(),
+            // The unshared counts of all workers stay below a quarter of the limit.
+            step: 1 << (part / 4).max(1).ilog2(),
             max_answers: limit.answers,
+            uncounted: if limit.answers == 0 { u32::MAX } else { part },
             is_enforced: limit.is_enforced,
             total: (0, 0),
             last_count: 0,
             last_cost: 1,
             limited_networks: Arc::clone(limited_networks),
-        };
-        limiter.share_among(workers);
-        limiter
-    }
-
-    /// Sets the number of workers that share the limit. An AF_XDP device with few queues uses only some of the workers.
-    #[inline]
-    pub(super) fn share_among(&mut self, workers: usize) {
-        if std::mem::replace(&mut self.workers, workers) != workers {
-            let workers = u32::try_from(workers.max(1)).unwrap_or(u32::MAX);
-            self.max_answers = self.node_answers.div_ceil(workers);
         }
     }
 
@@ -111,7 +130,7 @@ impl RateLimiter {
         }
         *count = count.saturating_add(1);
         let is_checked = self.is_enforced || *count % SAMPLE == 0;
-        if *count > self.max_answers && self.max_answers != 0 && is_checked {
+        if *count > self.uncounted && is_checked {
             self.count_answer(source, answer, bytes, now_s)
         } else {
             RateAction::Send
@@ -130,19 +149,19 @@ impl RateLimiter {
             IpAddr::V6(v6) => (v6.to_bits() >> 72) as u64 | 1 << 63,
         };
         let hash = fold(network ^ self.seed, u64::from(answer) ^ 0x9e37_79b9_7f4a_7c15);
-        let (key, second) = ((hash >> 32) as u32, now_s as u16);
+        let key = ((hash >> 32) ^ now_s) as u32;
         let Some(slot) = self.slots.get_mut(hash as usize % SLOTS) else { return RateAction::Send };
-        if (slot.key, slot.second) != (key, second) {
-            *slot = Slot { key, second, count: 0 };
+        let before = if slot.key == key { slot.count } else { 0 };
+        let cost = bytes.div_ceil(COUNTED_BYTES).max(1) as u32;
+        *slot = Slot { key, count: before + if self.is_enforced { cost } else { cost * SAMPLE } };
+        if before ^ slot.count >= self.step && before / SHARED_LIMITS_MAX < self.max_answers {
+            slot.share(&self.shared, before, self.step);
         }
-        let cost = bytes.div_ceil(COUNTED_BYTES).max(1) as u16;
-        slot.count =
-            slot.count.saturating_add(if self.is_enforced { cost } else { cost * SAMPLE as u16 });
-        (self.last_count, self.last_cost) = (u32::from(slot.count), u32::from(cost));
+        (self.last_count, self.last_cost) = (slot.count, cost);
         match self.last_count {
             count if count <= self.max_answers => RateAction::Send,
             _ if !self.is_enforced => RateAction::CountOnly,
-            count if count / u32::from(cost) % 2 == 0 => RateAction::Truncate,
+            count if (count / cost).is_multiple_of(2) => RateAction::Truncate,
             _ => RateAction::Discard,
         }
     }
@@ -177,6 +196,29 @@ mod tests {
     }
 
     #[test]
+    fn limit_holds_however_the_queries_are_spread_over_the_workers() {
+        for (workers, used) in [(1, 1), (2, 1), (2, 2), (32, 1), (32, 5), (32, 32), (256, 256)] {
+            let limit = RateLimit { answers: 500, is_enforced: true };
+            let mut all = vec![RateLimiter::new(limit, workers, &Arc::default()); used];
+            let mut send = |network: u8, queries: usize, now_s| {
+                let (source, mut counts) = (IpAddr::from([192, 0, network, 1]), [0_usize; 4]);
+                (0..queries).for_each(|at| {
+                    counts[all[at % used].check(source, 7, 100, now_s) as usize] += 1
+                });
+                counts
+            };
+            for now_s in [1, 2] {
+                let [sent, _, truncated, dropped] = send(1, 80_000, now_s);
+                assert!((500..=1_125).contains(&sent), "{used} of {workers}: {sent}");
+                assert!(truncated.abs_diff(dropped) < 1_000, "{used} of {workers}: {truncated}");
+                // The flood has used up the uncounted answers.
+                assert_eq!(send(2, 500, now_s), [500, 0, 0, 0], "{used} of {workers}");
+                assert!(send(2, 500, now_s)[0] <= 125, "{used} of {workers}");
+            }
+        }
+    }
+
+    #[test]
     fn excess_answers_are_truncated_or_dropped() {
         let mut limiter =
             RateLimiter::new(RateLimit { answers: 100, is_enforced: true }, 1, &Arc::default());
@@ -192,7 +234,7 @@ mod tests {
         assert_eq!(count_actions(&mut limiter, "192.0.4.1", (90, 1_232), 3), [33, 0, 29, 28]);
         let mut counting =
             RateLimiter::new(RateLimit { answers: 100, is_enforced: false }, 2, &Arc::default());
-        assert_eq!(count_actions(&mut counting, "2001:db8::1", (200, 100), 1), [187, 13, 0, 0]);
+        assert_eq!(count_actions(&mut counting, "2001:db8::1", (200, 100), 1), [193, 7, 0, 0]);
         let mut off =
             RateLimiter::new(RateLimit { answers: 0, is_enforced: true }, 1, &Arc::default());
         assert_eq!(count_actions(&mut off, "2001:db8::1", (200, 100), 1), [200, 0, 0, 0]);

@@ -107,19 +107,18 @@ impl Running {
         slow: &SlowSender,
     ) -> Result<(), ServeError> {
         let (workers, sequences, mut order_senders) = (by_worker.len(), Arc::default(), Vec::new());
+        let limiter = RateLimiter::new(config.rate_limit, workers, &self.limited_networks);
         for (number, sockets) in by_worker.into_iter().enumerate() {
             self.sockets.extend(sockets.iter().map(Arc::downgrade));
             let mut worker = self.worker("udp");
             if workers > 1 {
                 worker.share_sequences(&sequences);
             }
-            let limiter = RateLimiter::new(config.rate_limit, workers, &self.limited_networks);
             let (order_sender, orders) = config.xdp.as_ref().map(|_| mpsc::channel()).unzip();
             order_senders.extend(order_sender);
             let worker = UdpWorker {
-                answerer: Answerer::new(config, publication, worker, limiter, slow.clone()),
+                answerer: Answerer::new(config, publication, worker, limiter.clone(), slow.clone()),
                 sockets,
-                workers,
                 orders,
                 stop: Arc::clone(&self.stop),
                 cpu: config.pin_workers.then_some(number),

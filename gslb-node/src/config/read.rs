@@ -29,7 +29,7 @@ const TCP_CONNECTIONS_MAX: i64 = 1_000_000;
 const PEERS_MAX: usize = 64;
 /// Maximum value of a free-space threshold, in MiB.
 const SPACE_MIB_MAX: i64 = 1_000_000;
-/// Maximum rate limit, in responses per second and network. The counters have 16 bits.
+/// Maximum rate limit, in responses per second and network.
 const RATE_LIMIT_MAX: i64 = 60_000;
 const BUDGET_MIB_MAX: i64 = 100_000_000;
 const BACKUPS_MAX: i64 = 10_000;

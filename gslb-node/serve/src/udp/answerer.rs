@@ -91,7 +91,6 @@ impl Answerer {
         let signatures_ended = self.publication.signatures_ended(now_s);
         let context = BatchContext { published, now_s, stale, signatures_ended };
         self.publication.sync_cookie_secrets(&mut responder.worker);
-        responder.limiter.share_among(lane.workers());
         let parse = AssertUnwindSafe(|| parse_batch(queries, published, lane.messages()));
         let is_parsed = catch_unwind(parse).is_ok();
         if is_parsed {

@@ -8,9 +8,6 @@ use std::net::IpAddr;
 
 /// A socket or an AF_XDP queue with a batch of received datagrams, which are answered in place and in ascending order.
 pub(crate) trait Lane {
-    /// Returns the number of workers that share the traffic of this lane's address or device.
-    fn workers(&self) -> usize;
-
     /// Returns the number of datagrams whose destination is one of `addresses`.
     fn count_sent_to(&self, addresses: &[IpAddr]) -> usize;
 

@@ -36,8 +36,6 @@ const SEND_RETRY_DELAY: Duration = Duration::from_millis(1);
 pub(super) struct UdpWorker {
     pub(super) answerer: Answerer,
     pub(super) sockets: Vec<Arc<UdpSocket>>,
-    /// The number of workers, over which the kernel spreads the datagrams of each address.
-    pub(super) workers: usize,
     /// The orders of the AF_XDP supervisor, if AF_XDP is configured.
     pub(super) orders: Option<Receiver<Order>>,
     pub(super) stop: Arc<AtomicBool>,
@@ -58,7 +56,7 @@ impl UdpWorker {
             sys::pin_to_cpu(cpu);
         }
         sys::raise_priority();
-        let lane = |socket| SocketLane::new(Arc::clone(socket), self.workers);
+        let lane = |socket| SocketLane::new(Arc::clone(socket));
         let mut lanes = Lanes {
             sockets: self.sockets.iter().map(lane).collect(),
             queues: Vec::new(),

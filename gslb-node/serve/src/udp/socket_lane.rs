@@ -17,15 +17,14 @@ pub(super) struct SocketLane {
     count: usize,
     /// The address that the socket is bound to. `None` for a wildcard socket.
     address: Option<IpAddr>,
-    workers: usize,
 }
 
 impl SocketLane {
-    pub(super) fn new(socket: Arc<UdpSocket>, workers: usize) -> Self {
+    pub(super) fn new(socket: Arc<UdpSocket>) -> Self {
         let address = socket.local_addr().ok().map(|address| address.ip());
         let wildcard = address.is_some_and(|address| address.is_unspecified());
         let address = address.filter(|_| !wildcard);
-        Self { socket, batch: Batch::new(wildcard), count: 0, address, workers }
+        Self { socket, batch: Batch::new(wildcard), count: 0, address }
     }
 
     /// Receives the next batch and returns its size. If `wait` is set, blocks until the socket's read timeout.
@@ -41,10 +40,6 @@ impl SocketLane {
 }
 
 impl Lane for SocketLane {
-    fn workers(&self) -> usize {
-        self.workers
-    }
-
     /// On a wildcard socket, all datagrams of a batch are assumed to have the same local address as the first one,
     /// because checking each datagram would slow down every query.
     fn count_sent_to(&self, addresses: &[IpAddr]) -> usize {

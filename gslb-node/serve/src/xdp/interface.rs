@@ -102,9 +102,8 @@ impl Interface {
     /// Spreads the queues over the workers, and waits until the workers read them.
     fn hand_over(&self, device_index: u32, queues: Vec<Queue>) {
         let (started, confirmations) = mpsc::channel();
-        let used_workers = queues.len().min(self.workers.len());
         for (queue, worker) in queues.into_iter().zip(self.workers.iter().cycle()) {
-            let lane = Box::new(XdpLane::new(device_index, queue, used_workers));
+            let lane = Box::new(XdpLane::new(device_index, queue));
             // If the worker has ended, its queue stalls, which the next check detects.
             let _ = worker.send(Order::Serve { lane, started: started.clone() });
         }

@@ -27,7 +27,6 @@ pub(crate) enum Order {
 pub(crate) struct XdpLane {
     pub(crate) device_index: u32,
     queue: Queue,
-    workers: usize,
     /// The worker's sockets with their addresses, through which the slow path answers.
     sockets: Vec<(SocketAddr, Arc<UdpSocket>)>,
 }
@@ -36,8 +35,8 @@ impl XdpLane {
     /// The number of batches in a full queue.
     pub(crate) const BATCHES_MAX: usize = Queue::CAPACITY / Queue::BATCH;
 
-    pub(super) fn new(device_index: u32, queue: Queue, workers: usize) -> Self {
-        Self { device_index, queue, workers, sockets: Vec::new() }
+    pub(super) fn new(device_index: u32, queue: Queue) -> Self {
+        Self { device_index, queue, sockets: Vec::new() }
     }
 
     pub(crate) fn with_sockets(self, sockets: &[Arc<UdpSocket>]) -> Self {
@@ -66,10 +65,6 @@ pub(super) fn covers(bound: SocketAddr, ip: IpAddr) -> bool {
 }
 
 impl Lane for XdpLane {
-    fn workers(&self) -> usize {
-        self.workers
-    }
-
     fn count_sent_to(&self, addresses: &[IpAddr]) -> usize {
         let packets = self.queue.packets().iter().flatten();
         packets.filter(|packet| addresses.contains(&packet.destination.ip())).count()
