@@ -1,8 +1,8 @@
 //! Checks how the votes of probing nodes decide an endpoint's health.
 
-use crate::states::Fixture;
 use gslb_state::command::{ExpireProbingNode, RemoveNode};
 use gslb_state::{Command, Report};
+use gslb_test_model::states::Fixture;
 
 fn report(node: u64, incarnation: u64, seq: u64, up: bool) -> Command {
     let changes = vec![("east-1".parse().unwrap(), up, "test".to_owned())];

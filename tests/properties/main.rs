@@ -5,7 +5,6 @@
 mod agreement;
 mod answers;
 mod chunks;
-mod combinations;
 mod configs;
 mod drills;
 mod export;
@@ -17,7 +16,7 @@ mod overrides;
 mod retries;
 mod serials;
 mod since;
-mod states;
+mod status;
 mod tape;
 mod weights;
 mod zone_files;

@@ -1,10 +1,10 @@
 //! Checks the validation and precedence of overrides, and that they expire by cluster time only.
 
-use crate::states::{Fixture, traffic_file};
 use gslb_state::command::{ClearOverride, PassTime, SetOverride};
 use gslb_state::{
     Command, EndpointState, Generation, OverrideKind, OverrideTarget, Reply, StateSource,
 };
+use gslb_test_model::states::{Fixture, traffic_file};
 
 const HOUR_MS: u64 = 3_600_000;
 

@@ -1,8 +1,8 @@
 //! Checks that a retried command is not applied twice.
 
-use crate::states::Fixture;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Envelope, NodeRecord};
+use gslb_test_model::states::Fixture;
 
 fn envelope(client: u128, seq: u64, command: Command) -> Envelope {
     Envelope {

@@ -1,6 +1,6 @@
 //! Checks that an SOA serial changes only when its zone changes, and only increases (RFC 1982).
 
-use crate::states::{Fixture, traffic_file};
+use gslb_test_model::states::{Fixture, traffic_file};
 
 fn serial(fixture: &Fixture) -> u32 {
     *fixture.state.serials.get::<gslb_model::DnsName>(&"example.org.".parse().unwrap()).unwrap()

@@ -1,8 +1,8 @@
 //! Checks how weights set at runtime interact with the weights in the traffic file.
 
-use crate::states::{Fixture, traffic_file};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, RefusalCode, Reply};
+use gslb_test_model::states::{Fixture, traffic_file};
 
 fn set(region: &str, pool: Option<&str>, weight: Option<u16>) -> Command {
     Command::SetWeight(SetWeight {

@@ -50,20 +50,10 @@ fn shipped() -> BTreeSet<String> {
     let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
     let mut command = Command::new(cargo);
     command.current_dir(tree::root()).args(["tree", "--locked", "--workspace"]);
-    command.args([
-        "--exclude",
-        "gslb-tests",
-        "--exclude",
-        "gslb-test-geoip",
-        "--exclude",
-        "gslb-test-traffic",
-        "--exclude",
-        "gslb-tools",
-        "--edges",
-        "normal,build",
-        "--prefix",
-        "none",
-    ]);
+    for package in ["gslb-test*", "gslb-harness", "gslb-tools"] {
+        command.args(["--exclude", package]);
+    }
+    command.args(["--edges", "normal,build", "--prefix", "none"]);
     let words = |line: &str| line.split(' ').take(2).collect::<Vec<_>>().join(" ");
     output(command.args(["--format", "{p}"])).lines().map(words).collect()
 }
@@ -134,6 +124,18 @@ fn gslbctl_has_no_daemon_dependencies() {
             assert!(!tree.lines().any(|line| line.starts_with(node)), "{target}: {node}");
         }
     }
+}
+
+/// `cargo verify TEST` would otherwise build the crates with other features a second time.
+#[test]
+fn tests_use_every_feature_of_the_workspace() {
+    let features = |selection: &str| {
+        let arguments = ["tree", "--locked", "--prefix", "none", "--format", "{p} {f}", selection];
+        let text = output(programs::cargo().args(arguments));
+        BTreeSet::from_iter(text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
+    };
+    let differing = &features("--package=gslb-tests") - &features("--workspace");
+    assert!(differing.is_empty(), "enable their other features in tests/Cargo.toml: {differing:?}");
 }
 
 #[test]

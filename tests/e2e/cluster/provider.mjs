@@ -14,7 +14,10 @@ const provider = new Provider(`https://${address}:9443`, {
   pkce: { required: () => true },
   conformIdTokenClaims: groupsInToken !== 'true',
   clients: [
-    { client_id: 'console', client_secret: 's3cret +&=%', redirect_uris: [`${site}/callback`] },
+    {
+      client_id: 'console', client_secret: 's3cret +&=%', redirect_uris: [`${site}/callback`],
+      grant_types: ['authorization_code', 'urn:ietf:params:oauth:grant-type:device_code'],
+    },
     {
       client_id: 'gslbctl', application_type: 'native', token_endpoint_auth_method: 'none',
       redirect_uris: ['http://127.0.0.1/callback'],

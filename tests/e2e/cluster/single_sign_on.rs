@@ -35,14 +35,14 @@ fn start_provider(
 }
 
 /// Registers the provider, with a rule for the groups `ann` and `bo`.
-fn add_provider(cluster: &Cluster, address: IpAddr) {
+fn add_provider(cluster: &Cluster, address: IpAddr, [clients, secret_flag]: [&str; 2]) {
     let generated = rcgen::generate_simple_self_signed(vec![address.to_string()]).unwrap();
     let ca = cluster.write("provider.pem", generated.cert.pem());
     cluster.write("provider.key", generated.signing_key.serialize_pem());
     let secret = cluster.write("secret", "\u{feff}s3cret +&=%\r\n");
-    let clients = "--client-id gslbctl --console-client-id console --scope email,groups";
-    let add = format!("sso add corp --issuer https://{address}:9443 {clients}");
-    cluster.operator.run(&add, &["--ca", &ca, "--console-secret-file", &secret]);
+    let add =
+        format!("sso add corp --issuer https://{address}:9443 {clients} --scope email,groups");
+    cluster.operator.run(&add, &["--ca", &ca, secret_flag, &secret]);
     cluster.operator.run("sso add-rule corp admins --claim groups=ann --role admin", &[]);
     cluster
         .operator
@@ -98,7 +98,11 @@ fn people_sign_in_and_keep_working_without_the_provider() {
     };
     let (mut cluster, address) = (traffic::cluster(2), loopback::fresh());
     let ((_console, site), admin) = (team_console(&cluster), cluster.operator.clone());
-    add_provider(&cluster, address);
+    add_provider(
+        &cluster,
+        address,
+        ["--client-id gslbctl --console-client-id console", "--console-secret-file"],
+    );
     let mut provider = start_provider(&cluster, address, &site, false);
     let browser = Browser::start(cluster.directory());
 
@@ -157,6 +161,15 @@ fn people_sign_in_and_keep_working_without_the_provider() {
     cluster.nodes[1].start();
     admin.wait_for("audit --actor corp:bo", "INC-3");
     admin.run("audit verify", &[]);
+    device_sign_in_works_with_a_secret(&browser, address, &site);
+}
+
+fn device_sign_in_works_with_a_secret(browser: &Browser, address: IpAddr, site: &str) {
+    let cluster = traffic::cluster(3);
+    add_provider(&cluster, address, ["--client-id console", "--client-secret-file"]);
+    let _provider = start_provider(&cluster, address, site, true);
+    let (_, said) = login(&cluster, browser, "bo", "--device");
+    assert!(said.contains("is operator of region fra"), "{said}");
 }
 
 #[test]

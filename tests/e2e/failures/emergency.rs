@@ -3,7 +3,7 @@
 use crate::cli::console::Visitor;
 use crate::traffic::{self, REGIONS, steers_to, www};
 use gslb_slowdown::scaled;
-use gslb_tests::client::Response;
+use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::node::Node;
@@ -97,6 +97,38 @@ fn survivor_serves_a_drain_and_commits_it_without_a_gap() {
     assert!(record["emergency"]["at_ms"].as_u64().unwrap() < record["at_ms"].as_u64().unwrap());
     let committed = only(&cluster, 2).json("overrides");
     assert_eq!([&committed[0]["owner"], &committed[0]["reason"]], ["ann", "renewed"]);
+}
+
+#[test]
+fn changes_of_an_app_reach_an_observer_and_survive_a_restart() {
+    let mut cluster = traffic::cluster(3);
+    let file = cluster.write(
+        "app.toml",
+        "names = [{ name = 'app.shop.example', pool = 'app' }]\n[[pools]]\nid = 'app'\nendpoints = [\n\
+         { id = 'a1', region = 'fra', address = '192.0.2.201' },\n\
+         { id = 'a2', region = 'iad', address = '192.0.2.202' },\n\
+         { id = 'a3', region = 'iad', address = '192.0.2.203' }]",
+    );
+    let (setup, upstream) = (Setup::default(), [cluster.nodes[2].raft()]);
+    let edge = cluster.add_observer("edge", &setup, &upstream, &setup.geoip_files);
+    cluster.operator.retry("apply --app team --wait -f", &[&file]);
+    cluster.nodes[..2].iter_mut().for_each(Node::kill);
+    for change in ["set-weight fra 0", "drain 192.0.2.202"] {
+        only(&cluster, 2)
+            .retry(&format!("{change} --app team --for 1h --reason x --emergency --wait"), &[]);
+    }
+    cluster.nodes[2].kill();
+    cluster.nodes[2].start();
+    let assert_served = |node: &Node| {
+        for _ in 0..20 {
+            let answer = Query::new("app.shop.example.", "A").until(node.dns(), |_| true);
+            assert_eq!(answer.data(), ["192.0.2.203"], "{}", node.name);
+        }
+    };
+    [&cluster.nodes[2], &edge].into_iter().for_each(assert_served);
+    cluster.nodes[0].start();
+    wait::until_true("the changes to be committed", || changes(&only(&cluster, 2)) == json!([]));
+    assert_served(&cluster.nodes[2]);
 }
 
 fn is_an_ordinary_change_with_a_quorum(operator: &Operator) {

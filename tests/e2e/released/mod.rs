@@ -4,6 +4,7 @@ mod generation_14;
 mod generation_15;
 mod generation_16;
 mod generation_17;
+mod strict_files;
 
 use generation_14::Reopened;
 use gslb_state::{Generation, State};

@@ -98,7 +98,7 @@ fn built() -> &'static Path {
         cargo
             // Build the whole workspace with one test target, so that the features match `cargo test` and its build
             // output is reused.
-            .args(["build", "--locked", "--quiet", "--workspace", "--bins", "--test", "tidy"])
+            .args(["build", "--locked", "--quiet", "--workspace", "--bins", "--test", "more"])
             .arg("--target-dir")
             .arg(&target);
         if profile == "release" {

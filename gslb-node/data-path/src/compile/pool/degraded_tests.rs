@@ -1,4 +1,4 @@
-//! Tests of the answers of pools with degraded endpoints. `tests/properties/combinations` adds the filters.
+//! Tests of the answers of pools with degraded endpoints. `tests/model` adds the filters.
 
 use crate::compile::Group;
 use crate::compile::pool_view::Kind;

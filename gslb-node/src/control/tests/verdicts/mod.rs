@@ -4,7 +4,7 @@
 //! each round: time passes, health changes -> scheduled drills -> ordinary changes -> emergency changes -> their commit
 //! ```
 //!
-//! `tests/properties/combinations` compares the same prediction with DNS responses, address by address.
+//! `tests/model` compares the same prediction with DNS responses, address by address.
 
 mod draw;
 mod served;

@@ -11,6 +11,7 @@ mod output;
 mod packages;
 mod released;
 mod run;
+mod selection;
 mod steps;
 
 use clap::{ArgAction, Parser};
@@ -22,8 +23,8 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::thread;
 use steps::{
-    ALONE, BACKGROUND, BENCHMARKS, BUILD, CONDA, FIXES, FOREGROUND, FORMAT, OLDER_RELEASES, QUICK,
-    RELEASE, SCENARIOS, SHORT_UNIT_TESTS,
+    ALONE, BACKGROUND, BENCHMARKS, BINARIES, BUILD, CONDA, FIXES, FOREGROUND, FORMAT,
+    OLDER_RELEASES, REFERENCE, RELEASE, SCENARIOS, SHORT_UNIT_TESTS,
 };
 
 /// Checks the project, and prints the duration of each step. It does not modify the source tree.
@@ -34,6 +35,16 @@ use steps::{
 #[derive(Parser)]
 #[command(name = "cargo verify")]
 struct Arguments {
+    /// Run only the tests whose paths contain this text, or all tests of a target such as `model`, `simulation` or
+    /// `gslb-state`. Only their crates are built.
+    #[arg(conflicts_with_all = ["fix", "quick", "full", "released", "release", "conda"])]
+    test: Option<String>,
+    /// Further arguments for those tests, such as `--nocapture`.
+    #[arg(last = true, requires = "test")]
+    test_arguments: Vec<String>,
+    /// Only build gslb-node and gslbctl in target/debug.
+    #[arg(long, exclusive = true)]
+    binaries: bool,
     /// Instead of checking, format the code, apply clippy's fixes and regenerate `docs/reference` (`cargo fixup`).
     #[arg(long)]
     fix: bool,
@@ -78,11 +89,12 @@ fn main() -> ExitCode {
         }
     };
     let mut runner = Runner::default();
-    if arguments.fix || arguments.quick {
-        runner.slowdown = Some(calibration::choose_slowdown(configured_slowdown));
-        let steps = if arguments.fix { &FIXES } else { &QUICK };
-        steps.iter().for_each(|step| runner.run(step));
+    if arguments.binaries {
+        runner.run_together(&[&[BINARIES]], &[]);
         return runner.summary();
+    }
+    if arguments.fix || arguments.test.is_some() {
+        return run_selected(runner, &arguments, configured_slowdown);
     }
     disk::print_free_space();
     if arguments.conda {
@@ -93,11 +105,36 @@ fn main() -> ExitCode {
     }
     runner.run_together(&[&[FORMAT, BUILD]], &[]);
     runner.prepare_tests(configured_slowdown);
-    runner.run_together(&SCENARIOS, &[]);
+    if !arguments.quick {
+        runner.run_together(&SCENARIOS, &[]);
+    }
     runner.run_together(&[&[SHORT_UNIT_TESTS]], &[]);
     let code = runner.summary();
     println!("{FULL_ADDS}");
     code
+}
+
+fn run_selected(
+    mut runner: Runner,
+    arguments: &Arguments,
+    configured_slowdown: Option<u32>,
+) -> ExitCode {
+    let steps = match &arguments.test {
+        Some(test) => selection::steps(test, &arguments.test_arguments),
+        None => {
+            FIXES.iter().for_each(|step| runner.run(step));
+            vec![REFERENCE]
+        }
+    };
+    if steps.is_empty() {
+        println!("no test or target matches; pass a part of a test's path, such as `drills::`");
+        return ExitCode::FAILURE;
+    }
+    runner.prepare_tests(configured_slowdown);
+    // Only the tests that start the binaries build them.
+    runner.are_built = false;
+    runner.run_together(&[&steps], &[]);
+    runner.summary()
 }
 
 fn run_full(
@@ -105,7 +142,7 @@ fn run_full(
     arguments: &Arguments,
     configured_slowdown: Option<u32>,
 ) -> ExitCode {
-    runner.forbids_skipping = true;
+    (runner.forbids_skipping, runner.builds_once) = (true, true);
     let missing = Missing::find();
     let setup = missing.announce(!arguments.no_setup);
     if setup == Setup::Declined {

@@ -21,6 +21,9 @@ pub(crate) struct Runner {
     pub(crate) slowdown: Option<u32>,
     /// Whether a step fails if one of its tests is skipped.
     pub(crate) forbids_skipping: bool,
+    /// Whether to disable incremental compilation. It slows down a single build, and inlines differently from a release
+    /// build, which would change the instruction counts.
+    pub(crate) builds_once: bool,
     results: Vec<StepResult>,
 }
 
@@ -118,9 +121,7 @@ impl Runner {
         let Ok((reader, writer)) = std::io::pipe() else { return false };
         let mut command = self.command(step);
         command.env("RUSTC_WORKSPACE_WRAPPER", tree::root().join("tests/tools/rustc-wrapper"));
-        // Disable incremental compilation. It costs time and gigabytes of disk, and inlines differently from a release
-        // build.
-        command.env("CARGO_INCREMENTAL", "0");
+        command.envs(self.builds_once.then_some(("CARGO_INCREMENTAL", "0")));
         // Disable colours, because the output is parsed.
         command.env("CARGO_TERM_COLOR", "never");
         let Ok(errors) = writer.try_clone() else { return false };

@@ -13,15 +13,19 @@ pub(crate) struct Step {
     pub(crate) omitted: &'static [&'static str],
 }
 
-const fn step(heading: &'static str, line: &'static str) -> Step {
+pub(crate) const fn step(heading: &'static str, line: &'static str) -> Step {
     Step { heading, line, flag: None, omitted: &[] }
 }
 
 pub(crate) const FORMAT: Step = step("format", "fmt --all --check");
 
-/// Builds the binaries and all tests. A benchmark is built and linted only by `--full` and `--quick`.
+/// Builds the binaries and all tests. A benchmark is built and linted only by `--full`.
 pub(crate) const BUILD: Step =
     step("build and lints", "test --locked --workspace --no-run --lib --bins --test *");
+
+/// Builds `gslb-node` and `gslbctl`. Their package's smallest test gives the dependencies the same features as in `BUILD`.
+pub(crate) const BINARIES: Step =
+    step("binaries", "test --locked --workspace --no-run --test more");
 
 pub(crate) const BENCHMARKS: Step = step("benchmark lints", "build --locked --workspace --benches");
 
@@ -161,21 +165,15 @@ pub(crate) const CONDA: Step =
 pub(crate) const RELEASE: Step =
     step("a million names", "bench --locked --workspace --bench load -- --size --seconds 2");
 
-/// The steps that every change needs, with the fastest first.
-pub(crate) const QUICK: [Step; 3] = [
-    FORMAT,
-    step("clippy", "clippy --locked --workspace --all-targets -- -D warnings"),
-    step("unit tests", "test --locked --workspace --lib --no-fail-fast"),
-];
-
-pub(crate) const FIXES: [Step; 3] = [
+pub(crate) const FIXES: [Step; 2] = [
     step("clippy", "clippy --workspace --all-targets --fix --allow-dirty --allow-staged"),
     step("format", "fmt --all"),
-    Step {
-        flag: Some("GSLB_WRITE_REFERENCE"),
-        ..step("reference pages", "test --workspace --test e2e -- reference:: openapi::")
-    },
 ];
+
+pub(crate) const REFERENCE: Step = Step {
+    flag: Some("GSLB_WRITE_REFERENCE"),
+    ..step("reference pages", "test --workspace --test e2e -- reference:: openapi::")
+};
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,384 @@
+//! Judges the addresses that one client gets for one name and address family.
+
+use super::plan::Mode;
+use super::servers::{Client, Server, Step, Truth};
+use gslb_model::{Filter, Policy, Target};
+use gslb_state::Feature;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Promise {
+    /// No client gets a failed endpoint while a permitted one works.
+    Working,
+    /// No client gets a degraded endpoint while a healthy one can take the traffic.
+    Healthy,
+    Answered,
+    Moved,
+    Standby,
+    Boundaries,
+    Stable,
+    Truthful,
+    /// A reported cause is an injected event that affects the name. Planned work opens no incident.
+    TrueCause,
+    /// A suggested command changes no name outside its message.
+    SafeAdvice,
+    /// The answers are those that an example expects.
+    Example,
+}
+
+/// The exceptions to the promises. `docs/behaviour.md` explains each under the same name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Exception {
+    Brake,
+    NoQuorum,
+    ManualFailback,
+    Overload,
+    Trial,
+    HostName,
+    Alias,
+}
+
+/// How many of the responses contain each address. `None` counts the responses without an address.
+pub type Counts = BTreeMap<Option<IpAddr>, usize>;
+
+pub struct Case<'c> {
+    pub truth: &'c Truth<'c>,
+    /// The permitted servers of both families.
+    pub permitted: &'c [Server<'c>],
+    pub is_ipv4: bool,
+    pub counts: &'c Counts,
+    pub draws: usize,
+}
+
+/// A broken promise, with the exception that covers it.
+pub type Finding = (Promise, Option<Exception>);
+
+impl<'c> Case<'c> {
+    pub fn findings(&self, is_all_well: bool) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for (address, count) in self.counts {
+            let served = self.family().find(|it| Some(it.address) == *address);
+            if address.is_some() && served.is_none() {
+                found.push((Promise::Boundaries, None));
+            }
+            for other in self.family().filter(|it| it.works() && !self.is_unavailable(it)) {
+                if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
+                    found.push((
+                        Promise::Answered,
+                        self.is_stale(other).or(self.alias(other)).or(self.inner_brake(other)),
+                    ));
+                }
+                found.extend(served.and_then(|served| self.compare(served, other, *count)));
+                if is_all_well && served.is_some_and(|it| is_standby_of(it, other)) {
+                    found.push((Promise::Standby, self.alias(other)));
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns whether the declared settings of a nested name keep a working server from the outer name.
+    fn is_unavailable(&self, server: &Server<'c>) -> bool {
+        let is_reserve = |step: &Step<'_>| {
+            step.is_fallback
+                || step.pool_weight() == 0
+                || self.truth.settings.shifts.contains_key(&step.name.name)
+        };
+        // A name whose IPv4 addresses work gives the IPv6 addresses of its standby or fallback to no client.
+        let has_ipv4 = self
+            .permitted
+            .iter()
+            .any(|it| it.path.len() > 1 && it.address.is_ipv4() && it.is_regular());
+        let is_unused = !self.is_ipv4
+            && has_ipv4
+            && (server.path.is_empty() || server.path.iter().skip(1).any(is_reserve));
+        // `force up` can make a name serve an address that the monitor of its alias rejects.
+        is_unused
+            || self.behind_same_alias(server).any(|it| it.fails_outer_check && it.is_forced_up)
+    }
+
+    /// Covers a server that a nested name does not use, because the brake keeps that name's clients elsewhere.
+    fn inner_brake(&self, other: &Server<'c>) -> Option<Exception> {
+        let inner = &other.path.get(1)?.name.name;
+        let holds = |it: &Server<'c>| {
+            it.any(|step| step.name.name == *inner)
+                && it.is_dead()
+                && self.is_frozen(it)
+                && self.brake(it, other).is_some()
+        };
+        self.family().any(holds).then_some(Exception::Brake)
+    }
+
+    fn family(&self) -> impl Iterator<Item = &Server<'c>> + Clone {
+        self.permitted.iter().filter(|it| it.address.is_ipv4() == self.is_ipv4)
+    }
+
+    /// Returns the promise that is broken if a client gets `served` in `count` responses, although `other` works.
+    fn compare(&self, served: &Server<'c>, other: &Server<'c>, count: usize) -> Option<Finding> {
+        let general = self.is_stale(other).or(self.alias(other));
+        if served.is_dead() {
+            // A declared `all_down` applies as soon as no region meets its minimum.
+            let is_declared = other.is_short
+                && [served, other].iter().any(|it| it.any(|step| !step.fails_open()));
+            let is_outside = self.behind_same_alias(other).all(|it| it.address != served.address);
+            let exception = self
+                .brake(served, other)
+                .or(self.no_quorum(served, other))
+                .or(general)
+                .or(self.inner_brake(other).filter(|_| served.is_fallback() || is_outside));
+            return (!is_declared).then_some((Promise::Working, exception));
+        }
+        // With `families = "together"`, the IPv4 endpoints choose the region.
+        let follows_ipv4 = |it: &Server<'_>| {
+            it.any(|step| step.policy.is_some_and(Policy::keeps_families_together))
+        };
+        if !other.is_regular()
+            || other.is_turned_off
+            || (!self.is_ipv4 && (follows_ipv4(served) || follows_ipv4(other)))
+        {
+            return None;
+        }
+        let manual = [served, other]
+            .iter()
+            .any(|it| it.any(|step| step.is_manual()))
+            .then_some(Exception::ManualFailback);
+        let is_standby = |step: &Step<'_>| step.pool.weights.get(&step.endpoint.region) == Some(&0);
+        if served.is_drained || served.is_drilled || served.is_deleted {
+            let is_outranked = self.behind_same_alias(other).any(Server::is_dead);
+            Some((
+                Promise::Moved,
+                general.or(self.no_quorum(served, other).filter(|_| is_outranked)),
+            ))
+        } else if served.is_turned_off {
+            (!other.any(is_standby)).then_some((Promise::Moved, general.or(manual)))
+        } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
+            None
+        } else if served.is_degraded() {
+            // A partial move stays within its pool, where a degraded region may be the only one left.
+            let pool = |it: &Server<'c>| it.path.last().map(|step| &step.pool.id);
+            if pool(served) != pool(other)
+                && self.family().any(|it| {
+                    pool(it) == pool(served) && it.works() && !it.is_degraded() && it.kept < 1_000
+                })
+            {
+                return None;
+            }
+            Some((Promise::Healthy, self.degradation(served, other, count).or(general).or(manual)))
+        } else {
+            // A partial move sends no clients to a pool or name that has to keep its degraded servers.
+            let is_impaired = self.inner_keeps_degraded(other)
+                || (other.check().is_none() && self.family().any(Server::is_degraded));
+            let general = general.or(is_impaired.then_some(Exception::Overload));
+            let keeps_most = served.kept <= 10 && count * 4 > self.draws * 3;
+            (keeps_most
+                && !other.any(is_standby)
+                && !served.any(is_standby)
+                && self.splits(served, other))
+            .then_some((Promise::Moved, general.or(manual)))
+        }
+    }
+
+    /// Returns whether the settings let a part of the traffic move from one server to another.
+    fn splits(&self, served: &Server<'c>, other: &Server<'c>) -> bool {
+        let is_shifted = |step: &Step<'_>| self.truth.settings.shifts.contains_key(&step.name.name);
+        let has_minimum = |it: &Policy| it.failover().is_some_and(|it| !it.is_plain());
+        let declines = |step: &Step<'_>| {
+            step.pool_weight() == 0
+                || is_shifted(step)
+                || step.pool.partial_weight
+                || step.policy.is_some_and(has_minimum)
+        };
+        // Flattening and the filter `all` put several regions into one answer.
+        let is_flattened = served.path.iter().rev().skip(1).any(|step| !step.is_cname);
+        !(other.any(declines)
+            || is_flattened
+            || served.any(|step| step.policy.is_some_and(Policy::answers_all)))
+    }
+
+    /// Returns the servers behind the same alias as `server`, including itself.
+    fn behind_same_alias(&self, server: &Server<'c>) -> impl Iterator<Item = &Server<'c>> {
+        let alias = |it: &Server<'c>| it.path.iter().rev().nth(1).map(|step| &step.endpoint.id);
+        self.family().filter(move |it| {
+            it.address == server.address || (alias(it).is_some() && alias(it) == alias(server))
+        })
+    }
+
+    /// Returns whether clients that move towards a server could get one without a monitor.
+    fn is_unmonitored(&self, server: &Server<'c>) -> bool {
+        self.behind_same_alias(server)
+            .any(|it| it.check().is_none() && (it.is_regular() || it.address == server.address))
+    }
+
+    /// Returns whether the steered name in front of a server lacks the capacity to avoid its degraded servers.
+    fn inner_keeps_degraded(&self, server: &Server<'c>) -> bool {
+        let working = || self.behind_same_alias(server).filter(|it| it.is_regular());
+        let healthy = || working().filter(|it| !it.is_degraded());
+        working().any(Server::is_degraded)
+            && (healthy().count() * 3 < working().count() || healthy().any(|it| it.kept < 1_000))
+    }
+
+    /// Returns whether a name on the way chooses a CNAME that leads to `served`, but not to `other`.
+    fn is_behind_other_cname(&self, served: &Server<'c>, other: &Server<'c>) -> bool {
+        served
+            .path
+            .iter()
+            .rev()
+            .skip(1)
+            .any(|step| !self.truth.world.config.resolves_aliases(step.name))
+            && self.behind_same_alias(served).all(|it| it.address != other.address)
+    }
+
+    fn is_frozen(&self, server: &Server<'c>) -> bool {
+        server.any(|step| self.truth.settings.brakes.since(&step.pool.id).is_some())
+    }
+
+    /// Returns whether the brake may keep failed servers of the same pool in the answers. A fence does not matter.
+    fn is_beside_held(&self, server: &Server<'c>) -> bool {
+        let unfenced = Truth { client: Client::American, ..*self.truth };
+        server.path.iter().any(|step| {
+            let is_held = |it: &Server<'_>| {
+                it.is_dead() && !it.is_drained && it.any(|it| it.pool.id == step.pool.id)
+            };
+            self.truth.settings.brakes.since(&step.pool.id).is_some()
+                && self.permitted.iter().chain(&unfenced.servers(step.name, false)).any(is_held)
+        })
+    }
+
+    fn brake(&self, served: &Server<'c>, other: &Server<'c>) -> Option<Exception> {
+        if !self.permitted.iter().any(|it| self.is_frozen(it)) {
+            return None;
+        }
+        let region_passes = self.family().any(|it| it.is_beside(served) && it.mode < Mode::Missing);
+        let is_overruled =
+            other.check() == served.check() && other.mode < Mode::Missing && !region_passes;
+        let manual = served.any(|step| step.is_manual()).then_some(Exception::ManualFailback);
+        let is_shared = self.is_behind_other_cname(served, other)
+            && self
+                .behind_same_alias(served)
+                .any(|it| it.is_forced_up || it.check() != served.check());
+        (!is_overruled)
+            .then_some(Exception::Brake)
+            .or(manual)
+            .or(is_shared.then_some(Exception::Alias))
+    }
+
+    /// Covers a server that has recovered after the quorum was lost, and that therefore may still count as failed.
+    fn is_stale(&self, server: &Server<'c>) -> Option<Exception> {
+        let state = self.truth.world.committed();
+        let was_down = |step: &Step<'_>| {
+            !state.health.is_up(&step.endpoint.id)
+                || state.excluded_addresses.contains_key(&step.endpoint.id)
+        };
+        let mut region = self.permitted.iter().filter(|it| it.is_beside(server));
+        let is_stale = region.any(|it| !it.is_dead() && (it.any(was_down) || self.is_frozen(it)));
+        (self.truth.world.emergency.is_some() && is_stale).then_some(Exception::NoQuorum)
+    }
+
+    fn no_quorum(&self, served: &Server<'c>, other: &Server<'c>) -> Option<Exception> {
+        self.truth.world.emergency.as_ref()?;
+        let region = self.permitted.iter().filter(|it| it.is_beside(other) && !it.is_drained);
+        let is_mostly_dead =
+            region.clone().filter(|it| it.mode >= Mode::Missing).count() * 2 > region.count();
+        let is_idle = other.is_turned_off
+            || other.any(|it| it.pool.weights.get(&it.endpoint.region) == Some(&0));
+        let is_manual = [served, other].iter().any(|it| it.any(|step| step.is_manual()));
+        let is_unsound = !other.is_regular()
+            || is_mostly_dead
+            || is_idle
+            || other.mode >= Mode::Missing
+            || self.behind_same_alias(other).any(|it| it.is_forced_up);
+        let can_brake = served.path.last().is_some_and(|it| it.pool.regions().len() > 1);
+        let is_unproven =
+            self.is_unmonitored(other) || (can_brake && other.check() != served.check());
+        let is_shared = self.is_behind_other_cname(served, other)
+            && self.behind_same_alias(served).any(|it| it.works() || it.check() != served.check());
+        (is_shared || is_unproven || is_unsound || is_manual || self.is_frozen(served))
+            .then_some(Exception::NoQuorum)
+    }
+
+    fn degradation(
+        &self,
+        served: &Server<'c>,
+        other: &Server<'c>,
+        count: usize,
+    ) -> Option<Exception> {
+        let counted =
+            self.family().filter(|it| it.check().is_some() && !it.is_fallback() && !it.is_drained);
+        let working = counted.filter(|it| !it.is_dead());
+        let healthy =
+            working.clone().filter(|it| it.is_regular() && !it.is_degraded() && !it.is_turned_off);
+        let is_canary = |step: &Step<'_>| {
+            let is_small = step.pool_weight() == 10
+                || self.truth.settings.shifts.contains_key(&step.name.name);
+            is_small && !served.any(|it| it.pool.id == step.pool.id)
+        };
+        let is_host = |it: &Server<'_>| {
+            it.path.last().is_some_and(|it| matches!(it.endpoint.target, Target::Alias(_)))
+        };
+        let causes = [
+            (Exception::NoQuorum, self.truth.world.emergency.is_some()),
+            (
+                Exception::Brake,
+                self.is_beside_held(other)
+                    || ((self.is_frozen(served) || self.is_frozen(other))
+                        && !self.truth.settings.has(Feature::DegradedUnderBrake)),
+            ),
+            (
+                Exception::Overload,
+                healthy.filter(|it| !self.is_beside_held(it)).count() * 3 < working.count()
+                    || self.is_unmonitored(other)
+                    || other.any(is_canary),
+            ),
+            (Exception::Alias, other.any(|step| step.is_cname) && self.inner_keeps_degraded(other)),
+            (Exception::Trial, served.mode == Mode::Errors && count * 2 < self.draws),
+            (
+                Exception::HostName,
+                is_host(served)
+                    && self.family().any(|it| it.is_beside(served) && it.mode < served.mode),
+            ),
+        ];
+        causes.into_iter().find_map(|(exception, applies)| applies.then_some(exception))
+    }
+
+    /// Covers a CNAME, which is chosen by the IPv4 answers that its target gives to all public clients together.
+    fn alias(&self, other: &Server<'c>) -> Option<Exception> {
+        let has_audiences = |step: &Step<'_>| {
+            step.policy.is_some_and(Policy::has_fence)
+                || step.name.pools.iter().any(|it| !it.sources.is_empty())
+        };
+        let is_nested = (other.path.len() != 1 || other.is_fallback())
+            && self.permitted.iter().any(|it| it.path.len() > 1);
+        let differs = |it: &Server<'_>| {
+            it.path.windows(2).any(|two| {
+                !self.truth.world.config.resolves_aliases(two[0].name)
+                    && (!self.is_ipv4 || has_audiences(&two[1]))
+            })
+        };
+        (is_nested && self.permitted.iter().any(differs)).then_some(Exception::Alias)
+    }
+}
+
+/// Returns whether the first name at which the paths of two servers part keeps `served` as a standby for `other`.
+fn is_standby_of(served: &Server<'_>, other: &Server<'_>) -> bool {
+    let mut steps = served.path.iter().zip(&other.path);
+    let Some((own, other)) =
+        steps.find(|(a, b)| a.endpoint.id != b.endpoint.id).filter(|_| !other.is_fallback())
+    else {
+        return false;
+    };
+    if own.pool.id != other.pool.id {
+        return own.is_fallback || (own.pool_weight() == 0 && other.pool_weight() > 0);
+    }
+    let Some([.., Filter::Failover(order)]) = own.policy.map(|it| &*it.filters) else {
+        return false;
+    };
+    let tier = |step: &Step<'_>| {
+        order.tiers.iter().take_while(|it| !it.regions.contains(&step.endpoint.region)).count()
+    };
+    order.is_plain()
+        && own.pool.weights.is_empty()
+        && served.address.is_ipv4()
+        && tier(own) > tier(other)
+        || (order.is_manual() && own.pool.weights.is_empty() && tier(own) > tier(other))
+}

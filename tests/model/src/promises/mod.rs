@@ -1,0 +1,108 @@
+//! Checks the promises of `docs/behaviour.md` for whole services: several pools, nested names and fallbacks.
+//!
+//! ```text
+//! seed --> plan --> world: verdicts of three nodes, commands --> State --> compiler --> responses --> judge
+//!            `----> servers: which ones work, and which ones the file and the operators permit ---------^
+//! ```
+//!
+//! `teams` makes the service an app, and adds limited callers, applies and undos.
+//!
+//! A failing plan is shrunk and printed as an example (`notation`).
+//! `coverage` fails if a steering field or command is never drawn.
+
+mod active_site;
+mod causes;
+pub mod coverage;
+#[cfg(test)]
+mod examples;
+pub mod judge;
+pub mod notation;
+pub mod plan;
+pub mod run;
+pub mod servers;
+#[cfg(test)]
+mod teams;
+pub mod world;
+
+use coverage::Coverage;
+use gslb_tools::random::Random;
+use judge::Promise;
+use plan::Plan;
+use run::{FurtherCheck, Run, Violation};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The number of failures per promise that are shrunk and printed.
+const SHOWN_MAX: usize = 3;
+
+/// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
+#[test]
+fn promises_are_kept() {
+    check_seeds(gslb_tools::random::seeds(0..50), |_, _| Ok(()));
+}
+
+/// Plays the plan of each seed, and panics if any breaks a promise.
+pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> Coverage {
+    let (mut coverage, mut names, mut broken) =
+        (Coverage::default(), 0, BTreeMap::<Promise, Vec<u64>>::new());
+    for seed in seeds {
+        let mut random = Random::new(seed);
+        let mut plans = std::iter::repeat_with(|| Plan::generate(&mut random, 6));
+        let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap();
+        if let Err(violation) = run.play(&plan.events, further) {
+            let failed = broken.entry(violation.promise).or_default();
+            failed.push(seed);
+            if failed.len() <= SHOWN_MAX {
+                let (plan, Violation { promise, detail }) = shrink(plan, violation, further);
+                eprintln!(
+                    "== GSLB_TEST_SEEDS={seed}..{}: {promise:?}\n# {detail}\n{plan}",
+                    seed + 1
+                );
+            }
+        }
+        names += run.names().count();
+        coverage.add(&run);
+    }
+    eprintln!("{names} names");
+    assert!(broken.is_empty(), "seeds that break each promise: {broken:?}");
+    coverage
+}
+
+/// Removes events, objects and fields for as long as the same promise stays broken.
+fn shrink(mut plan: Plan, mut violation: Violation, further: FurtherCheck) -> (Plan, Violation) {
+    loop {
+        let events =
+            (0..plan.events.len()).map(|at| [&plan.events[..at], &plan.events[at + 1..]].concat());
+        let events = events.map(|events| Plan { events, ..plan.clone() });
+        let services =
+            smaller(&plan.service).into_iter().map(|service| Plan { service, ..plan.clone() });
+        let found = events.chain(services).find_map(|plan| {
+            let found = Run::new(&plan).ok()?.play(&plan.events, further).err()?;
+            (found.promise == violation.promise).then_some((plan, found))
+        });
+        let Some(found) = found else { return (plan, violation) };
+        (plan, violation) = found;
+    }
+}
+
+/// Returns each value that lacks one item or field of `value`, at any depth. Rules stay whole, because the judge knows
+/// only one fence.
+fn smaller(value: &Value) -> Vec<Value> {
+    let mut found = Vec::new();
+    for (at, item) in value.as_array().into_iter().flatten().enumerate() {
+        for inner in [None].into_iter().chain(smaller(item).into_iter().map(Some)) {
+            let mut items = value.as_array().unwrap().clone();
+            items.splice(at..=at, inner);
+            found.push(items.into());
+        }
+    }
+    for (key, field) in value.as_object().into_iter().flatten().filter(|(key, _)| *key != "rules") {
+        for inner in [None].into_iter().chain(smaller(field).into_iter().map(Some)) {
+            let mut fields = value.as_object().unwrap().clone();
+            fields.remove(key);
+            fields.extend(inner.map(|it| (key.clone(), it)));
+            found.push(fields.into());
+        }
+    }
+    found
+}

@@ -1,0 +1,247 @@
+//! Lists the servers that the file permits for a client, each with its real behaviour and the operators' settings.
+//!
+//! This module reads only the configuration and stored settings. It calls no steering code.
+
+use super::plan::Mode;
+use super::world::{World, servers};
+use gslb_model::{
+    AllDown, Endpoint, Fallback, MonitorId, Policy, Pool, RegionId, SteeredName, Target,
+};
+use gslb_state::{OverrideKind, OverrideTarget, State};
+use std::net::IpAddr;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Client {
+    /// A client in Europe, to which all fences apply.
+    European,
+    American,
+    /// A client whose resolver is in `sources`.
+    Office,
+}
+
+/// One name on the way from the queried name to a server.
+#[derive(Clone, Copy)]
+pub struct Step<'w> {
+    pub name: &'w SteeredName,
+    pub policy: Option<&'w Policy>,
+    pub pool: &'w Pool,
+    pub endpoint: &'w Endpoint,
+    pub is_fallback: bool,
+    /// Whether the client gets a CNAME for this step.
+    pub is_cname: bool,
+}
+
+#[derive(Clone)]
+pub struct Server<'w> {
+    pub address: IpAddr,
+    /// Empty for a fallback address.
+    pub path: Vec<Step<'w>>,
+    pub mode: Mode,
+    pub is_offline: bool,
+    pub is_forced_up: bool,
+    pub fails_outer_check: bool,
+    pub is_drained: bool,
+    pub is_drilled: bool,
+    pub is_deleted: bool,
+    /// Whether a region on the path has the runtime weight 0.
+    pub is_turned_off: bool,
+    /// The share of its traffic that weights, drills, shedding and slow start leave the server's region, per mille.
+    pub kept: u16,
+    /// Whether the server's region has fewer working endpoints than `min_healthy`.
+    pub is_short: bool,
+    /// Whether the region would be short without its degraded endpoints.
+    pub needs_degraded: bool,
+}
+
+impl<'w> Server<'w> {
+    fn new(address: IpAddr) -> Self {
+        Self {
+            address,
+            path: Vec::new(),
+            mode: Mode::Healthy,
+            is_offline: false,
+            is_forced_up: false,
+            fails_outer_check: false,
+            is_drained: false,
+            is_drilled: false,
+            is_deleted: false,
+            is_turned_off: false,
+            kept: 1_000,
+            is_short: false,
+            needs_degraded: false,
+        }
+    }
+
+    pub fn is_dead(&self) -> bool {
+        (self.mode >= Mode::Missing || self.is_offline) && !self.is_forced_up
+    }
+
+    pub fn is_degraded(&self) -> bool {
+        matches!(self.mode, Mode::Errors | Mode::Flaky) && !self.is_forced_up
+    }
+
+    /// Returns whether the server works, and nobody has taken it out.
+    pub fn works(&self) -> bool {
+        !(self.is_dead() || self.is_drained || self.is_drilled || self.is_deleted)
+    }
+
+    /// Returns whether the server works in a region that is up, and is no fallback.
+    pub fn is_regular(&self) -> bool {
+        self.works() && !self.is_short && !self.is_fallback()
+    }
+
+    pub fn is_fallback(&self) -> bool {
+        self.path.is_empty() || self.any(|step| step.is_fallback)
+    }
+
+    pub fn check(&self) -> Option<&'w MonitorId> {
+        self.path.last().and_then(|step| step.pool.monitor_of(step.endpoint))
+    }
+
+    pub fn any(&self, is_true: impl Fn(&Step<'_>) -> bool) -> bool {
+        self.path.iter().any(is_true)
+    }
+
+    pub fn is_beside(&self, other: &Self) -> bool {
+        let place = |it: &Self| it.path.last().map(|step| (&step.pool.id, &step.endpoint.region));
+        place(self) == place(other)
+    }
+}
+
+impl Step<'_> {
+    pub fn is_manual(&self) -> bool {
+        self.policy.and_then(Policy::failover).is_some_and(|it| it.is_manual())
+    }
+
+    pub fn fails_open(&self) -> bool {
+        self.policy.is_none_or(|it| it.all_down == AllDown::All)
+    }
+
+    /// Returns the declared weight of the pool in its name.
+    pub fn pool_weight(&self) -> u16 {
+        self.name.entry_of(&self.pool.id).map_or(100, |it| it.weight)
+    }
+}
+
+pub struct Truth<'w> {
+    pub world: &'w World,
+    /// The source of the operators' settings.
+    pub settings: &'w State,
+    pub client: Client,
+}
+
+impl<'w> Truth<'w> {
+    /// Returns the permitted servers of a name. `is_flattened` is set if an outer name returns its addresses.
+    pub fn servers(&self, name: &'w SteeredName, is_flattened: bool) -> Vec<Server<'w>> {
+        let config = &*self.world.config;
+        let policy = name.policy.as_ref().map(|id| &*config.policies[id]);
+        let mut ids = Vec::from_iter(
+            name.pools.iter().filter(|it| !it.sources.is_empty()).map(|it| &it.pool),
+        );
+        if ids.is_empty() || self.client != Client::Office || is_flattened {
+            ids = name.public_pools().collect();
+        }
+        let mut found = Vec::new();
+        match policy.map(|it| &it.all_down) {
+            Some(AllDown::Fallback(Fallback::Addresses(all))) => {
+                found.extend(all.iter().copied().map(Server::new))
+            }
+            Some(AllDown::Fallback(Fallback::Pool(id))) => ids.push(id),
+            _ => {}
+        }
+        let is_fenced = self.client == Client::European && policy.is_some_and(Policy::has_fence);
+        let is_flattened = is_flattened || config.resolves_aliases(name);
+        for pool in ids.into_iter().map(|id| &*config.pools[id]) {
+            let is_fallback = !name.uses_pool(&pool.id);
+            for (region, endpoints) in pool.endpoints_by_region() {
+                if !is_fenced || ["fra", "ams", "europe"].contains(&region.as_str()) {
+                    let step = |endpoint: &'w Endpoint| {
+                        let is_cname = !is_flattened && servers(endpoint).is_empty();
+                        Step { name, policy, pool, endpoint, is_fallback, is_cname }
+                    };
+                    found.extend(in_region(
+                        pool,
+                        endpoints.into_iter().map(|it| self.behind(step(it))).collect(),
+                    ));
+                }
+            }
+        }
+        found
+    }
+
+    fn behind(&self, step @ Step { pool, endpoint, .. }: Step<'w>) -> Vec<Server<'w>> {
+        let (world, state) = (self.world, self.settings);
+        if let (Target::Alias(host), []) = (&endpoint.target, &*servers(endpoint)) {
+            let mut inner = self.servers(&world.config.names[host], !step.is_cname);
+            inner
+                .iter_mut()
+                .filter(|it| !it.path.is_empty())
+                .for_each(|it| it.path.insert(0, step));
+            // An alias with a monitor of its own is not forced up together with the servers behind it.
+            inner.iter_mut().for_each(|it| {
+                it.fails_outer_check |= pool.is_monitored(endpoint) && it.mode >= Mode::Missing
+            });
+            return inner;
+        }
+        let in_pool = |region: &RegionId| (pool.id.clone(), region.clone());
+        let targets = endpoint.regions().flat_map(|it| {
+            [OverrideTarget::Region(it.clone()), OverrideTarget::Pool(pool.id.clone(), it.clone())]
+        });
+        let targets = targets.chain([OverrideTarget::Endpoint(endpoint.id.clone())]);
+        let kinds = Vec::from_iter(targets.filter_map(|it| Some(state.overrides.get(&it)?.kind)));
+        let is_drained = kinds.iter().any(|it| *it != OverrideKind::ForceUp);
+        let weight = |id| {
+            Some(
+                state.weights.pools.get(&in_pool(id)).or(state.weights.regions.get(id))?.weight
+                    * 10,
+            )
+        };
+        let drill = |id: &RegionId| {
+            let mut drills = state.drills.running.values().filter(|it| {
+                it.app_id().is_none_or(|app| state.apps.owner_of_pool(&pool.id) == Some(app))
+            });
+            drills
+                .find(|it| it.region == *id && it.pool.as_ref().is_none_or(|it| *it == pool.id))
+                .map(|it| it.keep)
+        };
+        let region = &endpoint.region;
+        let slow_start =
+            state.slow_starts.get(&in_pool(region)).map(|it| it.keep).filter(|it| *it > 0);
+        let shares = [
+            weight(region),
+            endpoint.regions().filter_map(drill).min(),
+            state.load_shedding.get(region).copied(),
+            slow_start,
+        ];
+        let server = |address| Server {
+            path: vec![step],
+            mode: world.mode(address),
+            is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
+            is_forced_up: !kinds.is_empty() && !is_drained,
+            is_drained,
+            is_drilled: endpoint.regions().any(|it| drill(it) == Some(0)),
+            is_deleted: world.deleted.contains(&endpoint.id),
+            is_turned_off: endpoint.regions().any(|it| weight(it) == Some(0)),
+            kept: shares.into_iter().flatten().min().unwrap_or(1_000),
+            ..Server::new(address)
+        };
+        servers(endpoint).into_iter().map(server).collect()
+    }
+}
+
+/// Applies `min_healthy` to the servers behind each endpoint of one region.
+fn in_region<'w>(pool: &Pool, endpoints: Vec<Vec<Server<'w>>>) -> Vec<Server<'w>> {
+    let needed = usize::from(pool.min_healthy)
+        .max((endpoints.len() * usize::from(pool.min_share.percent())).div_ceil(100));
+    let lacks = |counts: fn(&Server<'_>) -> bool| {
+        endpoints.iter().filter(|it| it.iter().any(counts)).count() < needed
+    };
+    let (is_short, needs_degraded) =
+        (lacks(|it| it.works()), lacks(|it| it.works() && !it.is_degraded()));
+    let mut all = endpoints.concat();
+    for server in &mut all {
+        server.is_short |= is_short;
+        server.needs_degraded |= needs_degraded;
+    }
+    all
+}

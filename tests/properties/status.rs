@@ -1,0 +1,223 @@
+//! Runs the model test together with the checks of `status`, which need the daemon.
+
+use gslb_node::Fuzzing;
+use gslb_state::command::{AcceptBrake, ClearOverride, Resume};
+use gslb_state::history::RevertTarget;
+use gslb_state::{Command, OverrideTarget, Revert, State};
+use gslb_test_model::promises::check_seeds;
+use gslb_test_model::promises::judge::Promise;
+use gslb_test_model::promises::notation::played;
+use gslb_test_model::promises::plan::Mode;
+use gslb_test_model::promises::run::{Answers, Run, Violation, require};
+use gslb_tests::load::random::seeds;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// The default seeds, which take about a minute in an unoptimised build.
+const SEEDS: Range<u64> = 0..600;
+/// Seeds with combinations that occur only once in many thousands.
+const RARE_SEEDS: [u64; 11] =
+    [2_716, 5_899, 9_207, 10_894, 14_008, 17_977, 20_455, 27_312, 38_096, 38_328, 42_214];
+
+#[test]
+fn every_client_gets_the_best_permitted_endpoint() {
+    match seeds(SEEDS) {
+        chosen if chosen != SEEDS => drop(check_seeds(chosen, check_status)),
+        _ => check_seeds(SEEDS.chain(RARE_SEEDS), check_status).assert_complete(),
+    }
+}
+
+/// Checks that only injected failures open incidents, and that the suggested commands are safe.
+fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
+    // Without a quorum, the committed health still has the failures that have ended.
+    if run.world.emergency.is_some() {
+        return Ok(());
+    }
+    let state = run.world.committed();
+    let (incidents, messages) = Fuzzing::diagnose(state);
+    for incident in incidents {
+        let mut servers = run.names().flat_map(|it| run.servers(state, &it.name));
+        let is_unplanned = servers.any(|it| {
+            (it.mode != Mode::Healthy || it.is_offline || it.is_deleted)
+                && it.any(|step| incident.pools.contains(&step.pool.id))
+        });
+        require(is_unplanned, Promise::TrueCause, || incident.text)?;
+    }
+    for message in &messages {
+        for command in message.split("gslbctl ").skip(1).filter_map(|it| parse(state, it)) {
+            check_advice(run, state, message, command, answers)?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs a suggested command. It may change only the pools in the message, and those of the names in it.
+fn check_advice(
+    run: &Run,
+    state: &State,
+    message: &str,
+    command: Command,
+    before: &Answers,
+) -> Result<(), Violation> {
+    let Ok(after) = state.dry_run_as("ann", command) else { return Ok(()) };
+    // A drill aborts itself once the command has confirmed a failure elsewhere.
+    if after.drills.running.len() < state.drills.running.len() {
+        return Ok(());
+    }
+    let words = Vec::from_iter(message.split(|c: char| !c.is_alphanumeric()));
+    let after = run.answers_in(&after);
+    for (((name, ..), _), _) in before.iter().zip(after.values()).filter(|((_, a), b)| a != b) {
+        let is_named = |id: &str| words.contains(&id.trim_end_matches(".z.example."));
+        let is_covered = run.servers(state, name).iter().any(|it| {
+            it.any(|step| {
+                let mut users =
+                    run.names().filter(|it| it.pool_ids().any(|id| *id == step.pool.id));
+                is_named(step.pool.id.as_str()) || users.any(|it| is_named(&it.name.to_string()))
+            })
+        });
+        // A long list ends with a count, such as "and 2 more names".
+        require(is_covered || words.contains(&"more"), Promise::SafeAdvice, || {
+            format!("{name}: {message}")
+        })?;
+    }
+    Ok(())
+}
+
+/// Parses the command at the start of a text. Returns `None` if it changes nothing.
+fn parse(state: &State, text: &str) -> Option<Command> {
+    let reason = "test".to_owned();
+    Some(match *Vec::from_iter(text.split([' ', ')'])) {
+        ["failback", region, "--pool", pool, "--reason", ..] => Command::Resume(Resume {
+            region: region.parse().unwrap(),
+            pool: pool.parse().ok(),
+            app: None,
+            reason,
+        }),
+        ["unfreeze", pool, "--reason", ..] => {
+            Command::AcceptBrake(AcceptBrake { pool: pool.parse().unwrap(), reason })
+        }
+        ["clear", region, "--pool", pool] => {
+            let target = OverrideTarget::Pool(pool.parse().unwrap(), region.parse().unwrap());
+            Command::ClearOverride(ClearOverride { target, reason })
+        }
+        ["clear", id] => Command::ClearOverride(ClearOverride {
+            target: state.override_target(id).unwrap(),
+            reason,
+        }),
+        ["undo", revision] => {
+            let to = RevertTarget::Undo(revision.parse().unwrap());
+            Command::Revert(Revert { to, expect: None, reason, overrules: false })
+        }
+        ["undo", _, "--plan"] | ["names" | "health" | "overrides", ..] => return None,
+        _ => panic!("unknown advice: {text}"),
+    })
+}
+
+const NESTED: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [{ id = "e1", region = "fra", address = "192.0.2.1" }] },
+    { id = "b", monitor = "http", endpoints = [{ id = "e2", region = "iad", address = "192.0.2.2" }] },
+    { id = "top", endpoints = [
+        { id = "top-eu", region = "europe", alias = "eu.z.example" },
+        { id = "top-us", region = "overseas", alias = "us.z.example" },
+    ] },
+]
+policies = [{ id = "p", filters = [{ kind = "proximity" }] }]
+names = [
+    { name = "eu.z.example", policy = "p", pool = "a" },
+    { name = "us.z.example", policy = "p", pool = "b" },
+    { name = "www.z.example", policy = "p", pool = "top" },
+]
+"#;
+
+const TWO_POOLS: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [
+        { id = "e1", region = "fra", address = "192.0.2.1" },
+        { id = "e2", region = "iad", address = "192.0.2.2" },
+    ] },
+    { id = "b", monitor = "http", endpoints = [
+        { id = "e3", region = "fra", address = "192.0.2.3" },
+        { id = "e4", region = "iad", address = "192.0.2.4" },
+    ] },
+]
+policies = [{ id = "p", filters = [{ kind = "proximity" }] }]
+names = [{ name = "www.z.example", policy = "p", pools = [{ pool = "a", weight = 50 }, { pool = "b", weight = 50 }] }]
+"#;
+
+const ALIAS: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [
+        { id = "e1", region = "fra", address = "192.0.2.1" },
+        { id = "e2", region = "iad", address = "192.0.2.2" },
+    ] },
+    { id = "top", endpoints = [{ id = "top-eu", region = "europe", alias = "eu.z.example" }] },
+]
+policies = [{ id = "p", filters = [{ kind = "proximity" }] }]
+names = [
+    { name = "eu.z.example", policy = "p", pool = "a" },
+    { name = "www.z.example", policy = "p", pool = "top" },
+]
+"#;
+
+/// Returns the title and the number of names of each incident, and the messages of `status`.
+fn diagnose(file: &str, events: &[&str]) -> (Vec<String>, Vec<String>) {
+    let (incidents, messages) = Fuzzing::diagnose(played(file, events).committed());
+    (incidents.iter().map(|it| format!("{}: {}", it.title, it.name_count)).collect(), messages)
+}
+
+#[test]
+fn dispute_behind_an_alias_shortens_the_outer_ttl() {
+    let mut state = played(NESTED, &[]).committed().clone();
+    Arc::make_mut(&mut state.disputed).insert("e1".parse().unwrap());
+    assert_eq!(
+        ["a", "b", "top"].map(|id| state.unsettled(&state.config.pools[id]).is_some()),
+        [true, false, true]
+    );
+}
+
+#[test]
+fn stopping_a_standby_pool_opens_no_incident_although_the_brake_engages() {
+    let world = played(&TWO_POOLS.replacen("weight = 50", "weight = 0", 1), &["missing pool=a"]);
+    let state = world.committed();
+    assert_eq!((state.brakes.pools.len(), Fuzzing::diagnose(state).0), (1, Vec::new()));
+}
+
+#[test]
+fn status_names_the_cause_behind_an_alias() {
+    let (incidents, messages) = diagnose(NESTED, &["drill site=fra"]);
+    assert!(
+        incidents.is_empty() && messages[0].ends_with("fra is out of service for a drill."),
+        "{messages:?}"
+    );
+    assert!(diagnose(NESTED, &["drain site=fra"]).0.is_empty());
+    assert_eq!(diagnose(NESTED, &["refusing site=fra"]).0, ["fra is down: 2"]);
+}
+
+#[test]
+fn status_names_the_outer_name_of_a_failover_and_the_end_of_a_harmful_force() {
+    let (incidents, messages) = diagnose(ALIAS, &["refusing site=fra"]);
+    assert_eq!(incidents, ["fra is down: 2"]);
+    assert!(messages[0].contains("and 1 more name get iad instead of fra"), "{messages:?}");
+
+    let (_, messages) = diagnose(ALIAS, &["refusing site=fra", "force-up site=fra"]);
+    assert!(messages[0].contains("fra was forced up"), "{messages:?}");
+    assert!(messages[1].ends_with(": gslbctl clear fra"), "{messages:?}");
+}
+
+#[test]
+fn status_reports_neither_harm_nor_other_regions_for_clients_that_have_left_a_pool() {
+    let events = ["missing pool=a", "flaky endpoint=e1"];
+    for events in [&events[..1], &events] {
+        let line = &diagnose(TWO_POOLS, events).1[0];
+        assert!(!line.contains("failed endpoints") && !line.contains("instead of"), "{line}");
+    }
+}
+
+#[test]
+fn forced_alias_does_not_hide_the_failure_behind_it() {
+    let line =
+        &diagnose(&ALIAS.replace("europe", "fra"), &["force-up site=fra", "refusing site=fra"]).1
+            [0];
+    assert!(line.contains("www.z.example get endpoints that fail"), "{line}");
+}

@@ -1,0 +1,110 @@
+//! Finds the targets that contain some tests. It reads the source, because cargo could list them only after a full build.
+
+use super::steps::{Step, step};
+use gslb_tools::tree;
+use std::collections::BTreeMap;
+use std::fs::read_to_string;
+use std::path::Path;
+
+/// Returns the steps that run the target with the name `wanted`, or else the tests whose paths contain it.
+pub(crate) fn steps(wanted: &str, arguments: &[String]) -> Vec<Step> {
+    let (mut named, mut containing) = (BTreeMap::new(), BTreeMap::new());
+    for file in tree::files("", ".rs") {
+        let Some(Location { target, flags, module }) = Location::of(&file) else { continue };
+        if target == wanted {
+            named.insert(flags, (target, ""));
+        } else if test_paths(&module, &read_to_string(&file).unwrap_or_default())
+            .iter()
+            .any(|path| path.contains(wanted))
+        {
+            containing.insert(flags, (target, wanted));
+        }
+    }
+    let to_step = |(flags, (target, filter)): (String, (String, &str))| {
+        step(
+            target.leak(),
+            format!("test --locked {flags} -- {filter} {}", arguments.join(" ")).leak(),
+        )
+    };
+    if named.is_empty() { containing } else { named }.into_iter().map(to_step).collect()
+}
+
+/// The target and the module of a source file.
+struct Location {
+    target: String,
+    /// The flags with which cargo builds only that target, but with the features of the whole workspace.
+    flags: String,
+    module: String,
+}
+
+impl Location {
+    fn of(file: &Path) -> Option<Self> {
+        let root = file.ancestors().find(|it| it.join("Cargo.toml").is_file())?;
+        let manifest = read_to_string(root.join("Cargo.toml")).ok()?;
+        let package = manifest.split_once("\nname = \"")?.1.split('"').next()?;
+        let path = file.strip_prefix(root).ok()?.to_str()?.strip_suffix(".rs")?;
+        let parts =
+            Vec::from_iter(path.split('/').filter(|it| !["mod", "lib", "main"].contains(it)));
+        let is_declared = |name| manifest.contains(&format!("[[test]]\nname = \"{name}\""));
+        let (target, flags, module) = match *parts {
+            ["src", "bin", name, ref rest @ ..] if !rest.is_empty() => {
+                (name, format!("--workspace --bin {name}"), rest)
+            }
+            ["src", ref rest @ ..] => {
+                let name = package.trim_start_matches("gslb-test-");
+                (name, format!("-p {package} -p gslb-tests --lib"), rest)
+            }
+            ["tests", name, ref rest @ ..] => (name, format!("--workspace --test {name}"), rest),
+            [name, ref rest @ ..] if is_declared(name) => {
+                (name, format!("--workspace --test {name}"), rest)
+            }
+            _ => return None,
+        };
+        Some(Self {
+            target: target.to_owned(),
+            flags,
+            module: module.iter().flat_map(|it| [it, "::"]).collect(),
+        })
+    }
+}
+
+/// Returns the paths of the tests in formatted source code.
+fn test_paths(module: &str, source: &str) -> Vec<String> {
+    let (mut paths, mut inner, mut is_test) = (Vec::new(), String::new(), false);
+    for line in source.lines() {
+        if let Some((_, name)) = line.strip_suffix(" {").and_then(|it| it.split_once("mod ")) {
+            inner = format!("{name}::");
+        } else if line == "}" {
+            inner.clear();
+        } else if let Some((_, rest)) = line.split_once("fn ").filter(|_| is_test) {
+            paths.extend(rest.split('(').next().map(|name| format!("{module}{inner}{name}")));
+            is_test = false;
+        }
+        is_test |= ["#[test]", "#[tokio::test"].iter().any(|it| line.trim_start().starts_with(it));
+    }
+    paths
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_targets_with_matching_tests_are_selected() {
+        for (wanted, expected) in [
+            ("model", &["-p gslb-test-model -p gslb-tests --lib --"][..]),
+            ("simulation", &["--workspace --test simulation --"]),
+            (
+                "downgrade::older_releases::",
+                &["--workspace --test e2e -- downgrade::older_releases::"],
+            ),
+            ("selection::tests::only", &["--workspace --bin verify -- selection::tests::only"]),
+            ("test_paths", &[]),
+        ] {
+            let lines = steps(wanted, &[])
+                .into_iter()
+                .map(|it| it.line.trim_start_matches("test --locked").trim());
+            assert_eq!(Vec::from_iter(lines), expected);
+        }
+    }
+}
