@@ -17,18 +17,10 @@ use std::thread;
 use std::time::Duration;
 
 use crate::table_cache::TableCache;
-use gslb_data_path::compile::subtract::{subtracted, without};
-use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
+use gslb_data_path::compile::{Compiler, Map, MissingMap, Published, ZoneKeys};
 
 /// Interval at which new class tables are stored for the next start.
 const CACHE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The node-local inputs for compiling a state.
-#[derive(Clone, Copy)]
-pub(crate) struct LocalInputs<'a> {
-    pub(crate) own: &'a OwnVerdicts,
-    pub(crate) table: &'a Arc<PlaceTable>,
-}
 
 /// A handle to the node's compiler. Clones share the compiler.
 #[derive(Clone)]
@@ -158,13 +150,12 @@ impl SharedCompiler {
         &self,
         keys: Arc<ZoneKeys>,
         state: &Arc<State>,
-        LocalInputs { own, table }: LocalInputs<'_>,
+        table: &Arc<PlaceTable>,
     ) {
         let mut copy = self.copy();
         copy.set_keys(keys);
-        let state = without(state, &subtracted(state, own, gslb_clock::unix_ms()));
         // A compile error is reported later, when the state is compiled for serving.
-        let _ = catch_unwind(AssertUnwindSafe(|| compile(&mut copy, &state, table)));
+        let _ = catch_unwind(AssertUnwindSafe(|| compile(&mut copy, state, table)));
     }
 
     /// Locks the compiler, ignoring poisoning. A panic leaves the compiler consistent, because it only stores complete

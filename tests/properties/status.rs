@@ -29,11 +29,11 @@ fn every_client_gets_the_best_permitted_endpoint() {
 
 /// Checks that only injected failures open incidents, and that the suggested commands are safe.
 fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
-    // Without a quorum, the committed health still has the failures that have ended.
-    if run.world.emergency.is_some() {
+    let state = &*run.world.served();
+    // A pause or a safeguard keeps a failure that has ended, and most advice needs a quorum.
+    if run.world.nodes.is_alone() || !state.probe_pauses.is_empty() {
         return Ok(());
     }
-    let state = run.world.committed();
     let (incidents, messages) = Fuzzing::diagnose(state);
     for incident in incidents {
         let mut servers = run.names().flat_map(|it| run.servers(state, &it.name));

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId, EmergencyView};
+use gslb_state::served::LocalChanges;
 use gslb_state::sites::LocalFailover;
 use gslb_sync::IgnorePoison;
 
@@ -22,14 +23,17 @@ pub struct HeldChanges {
     /// The time at which expiries are evaluated, in ms since 1970.
     pub(crate) now_ms: u64,
     /// The failovers that this node or others have made without a quorum.
-    pub(super) failovers: Vec<LocalFailover>,
+    pub(crate) failovers: Vec<LocalFailover>,
+    pub(crate) local: Arc<LocalChanges>,
     /// The last committed state that was passed to [`Self::view`], and the result.
     cache: Mutex<Option<(Arc<State>, Arc<EmergencyView>)>>,
 }
 
 impl HeldChanges {
-    pub(super) fn new(changes: Changes, failovers: Vec<LocalFailover>, now_ms: u64) -> Self {
-        Self { changes, failovers, now_ms, cache: Mutex::default() }
+    /// Returns a snapshot with other changes.
+    pub(super) fn with(&self, changes: Changes, now_ms: u64) -> Self {
+        let (failovers, local) = (self.failovers.clone(), Arc::clone(&self.local));
+        Self { changes, failovers, local, now_ms, cache: Mutex::default() }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -44,11 +48,12 @@ impl HeldChanges {
         let build = || {
             Arc::new(
                 EmergencyView::new(committed, self.changes.values(), self.now_ms)
-                    .with_failovers(&self.failovers),
+                    .with_local(&self.failovers, &self.local),
             )
         };
         if self.is_empty()
             && self.failovers.is_empty()
+            && self.local.is_empty()
             && committed.next_emergency_expiry().is_none()
         {
             return build();

@@ -15,6 +15,7 @@ use crate::background::in_place;
 use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId};
+use gslb_state::served::LocalChanges;
 use gslb_state::sites::LocalFailover;
 use gslb_sync::IgnorePoison;
 
@@ -35,7 +36,7 @@ pub(crate) struct EmergencyStore {
 impl EmergencyStore {
     pub(crate) fn open(data_dir: &Path, cluster_uuid: &str, now_ms: u64) -> Self {
         let file = ChangeFile::new(data_dir, cluster_uuid);
-        let held = watch::Sender::new(Arc::new(HeldChanges::new(file.load(), Vec::new(), now_ms)));
+        let held = watch::Sender::new(Arc::new(HeldChanges::default().with(file.load(), now_ms)));
         let has_damaged_file = file.damaged_path().exists();
         let (needed_at, write_error) = (Mutex::default(), Mutex::default());
         Self { file, held, needed_at, write_error, has_damaged_file }
@@ -166,17 +167,17 @@ impl EmergencyStore {
     }
 
     fn publish(&self, changes: Changes, now_ms: u64) {
-        self.held.send_modify(|held| {
-            *held = Arc::new(HeldChanges::new(changes, held.failovers.clone(), now_ms))
-        });
+        self.held.send_modify(|held| *held = Arc::new(held.with(changes, now_ms)));
     }
 
-    /// Replaces the failovers that the effective state includes.
-    pub(crate) fn set_failovers(&self, failovers: Vec<LocalFailover>) {
+    /// Replaces the failovers and the local changes that the served state includes.
+    pub(crate) fn set_local(&self, failovers: Vec<LocalFailover>, local: &Arc<LocalChanges>) {
         self.held.send_if_modified(|held| {
-            let differs = held.failovers != failovers;
+            let differs = held.failovers != failovers || held.local != *local;
             if differs {
-                *held = Arc::new(HeldChanges::new(held.changes.clone(), failovers, held.now_ms));
+                let mut next = held.with(held.changes.clone(), held.now_ms);
+                (next.failovers, next.local) = (failovers, Arc::clone(local));
+                *held = Arc::new(next);
             }
             differs
         });

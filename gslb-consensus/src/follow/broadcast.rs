@@ -13,9 +13,10 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::background::in_background;
 use gslb_state::feed::{
-    ADDRESS_PROBES, Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, Mark, PROBES,
-    Sum, VERSIONS,
+    ADDRESS_PROBES, Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, LOCAL_CHANGES,
+    Mark, PROBES, Sum, VERSIONS,
 };
+use gslb_state::served::LocalChanges;
 use gslb_state::{State, Subject};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,9 +37,8 @@ pub(crate) struct FeederStatus {
 /// state. It returns `None` if the node has no state to send to followers, or is too many hops from a member.
 pub(crate) type FeederStatusSource = Arc<dyn Fn() -> Option<FeederStatus> + Send + Sync>;
 
-/// The results of a node's own probes, by endpoint or address. A result is included only if the node's DNS answers
-/// use it.
-pub(crate) type Probes = BTreeMap<Subject, bool>;
+/// The effect of a node's own probes on its answers.
+pub(crate) type Probes = Arc<LocalChanges>;
 
 #[derive(Clone, Debug)]
 pub(super) struct FeedMessage {
@@ -92,9 +92,7 @@ struct Sent {
     /// Checksum of the state's objects. `None` while there are no followers, because most nodes never have any.
     sum: Option<Sum>,
     places: Bytes,
-    probes: Bytes,
-    /// Empty until the node has had a result for an address.
-    address_probes: Bytes,
+    probes: Vec<FeedMessage>,
 }
 
 impl Sent {
@@ -107,10 +105,8 @@ impl Sent {
 pub(super) struct Joined {
     pub(super) messages: broadcast::Receiver<FeedMessage>,
     pub(super) first: Vec<Bytes>,
-    /// The probe results, sent before the initial messages if the follower supports protocol version [`PROBES`].
-    pub(super) probes: Bytes,
-    /// Like `probes`, for protocol version [`ADDRESS_PROBES`].
-    pub(super) address_probes: Bytes,
+    /// The probe results for each protocol version, which precede the initial messages.
+    pub(super) probes: Vec<FeedMessage>,
     pub(super) follower_state: FollowerState,
 }
 
@@ -187,7 +183,7 @@ impl FeedBroadcast {
                 }
                 Ok(()) = probes.changed() => {
                     let current = probes.borrow_and_update().clone();
-                    self.broadcast_probes(current);
+                    self.broadcast_probes(&current);
                 }
                 () = self.sum_requested.notified() => self.compute_sum().await,
                 _ = beats.tick() => self.beat(),
@@ -195,22 +191,24 @@ impl FeedBroadcast {
         }
     }
 
-    fn broadcast_probes(&self, probes: Probes) {
-        let (addresses, endpoints): (Probes, Probes) =
-            probes.into_iter().partition(|(subject, _)| subject.address.is_some());
+    fn broadcast_probes(&self, changes: &LocalChanges) {
+        let verdicts = changes.verdicts_with_alternatives(&self.state()).into_iter();
+        let (addresses, endpoints): (BTreeMap<_, _>, _) =
+            verdicts.partition(|(subject, _)| subject.address.is_some());
         let endpoints =
             endpoints.into_iter().map(|(subject, up)| (subject.endpoint, up)).collect_map();
-        let send = |frame: Frame, min_version: u16| {
-            let bytes = encode_frames(&[frame]);
-            let _ =
-                self.sender.send(FeedMessage { min_version, ..FeedMessage::new(bytes.clone()) });
-            bytes
-        };
+        let frames = [
+            (Frame::Local(Arc::new(changes.for_observers())), LOCAL_CHANGES),
+            (Frame::Probes(endpoints), PROBES),
+            (Frame::AddressProbes(addresses), ADDRESS_PROBES),
+        ];
+        let messages = frames.map(|(frame, min_version)| FeedMessage {
+            min_version,
+            ..FeedMessage::new(encode_frames(&[frame]))
+        });
         let mut sent = self.sent();
-        sent.probes = send(Frame::Probes(endpoints), PROBES);
-        if !(addresses.is_empty() && sent.address_probes.is_empty()) {
-            sent.address_probes = send(Frame::AddressProbes(addresses), ADDRESS_PROBES);
-        }
+        messages.iter().for_each(|message| _ = self.sender.send(message.clone()));
+        sent.probes = messages.into();
     }
 
     fn beat(&self) {
@@ -311,9 +309,9 @@ impl FeedBroadcast {
             first.extend(all.iter().cloned());
         }
         first.extend(self.beat_at(mark));
-        let Sent { state, probes, address_probes, .. } = sent;
+        let Sent { state, probes, .. } = sent;
         let follower_state = FollowerState { state, sum: mark.sum };
-        Joined { messages, first, probes, address_probes, follower_state }
+        Joined { messages, first, probes, follower_state }
     }
 
     /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. The full state is
@@ -330,9 +328,9 @@ impl FeedBroadcast {
         let Ok((changes, _)) = encoded else { return self.join(None).await };
         let mut first = vec![sent.places.clone(), changes];
         first.extend(self.beat_at(mark));
-        let Sent { state, probes, address_probes, .. } = sent;
+        let Sent { state, probes, .. } = sent;
         let follower_state = FollowerState { state, sum: mark.sum };
-        Joined { messages, first, probes, address_probes, follower_state }
+        Joined { messages, first, probes, follower_state }
     }
 
     /// Returns the encoded full state. Followers that need the same revision at the same time share one encoding.

@@ -5,8 +5,10 @@ use super::stream::stream;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use gslb_state::feed::{
-    ADDRESS_PROBES, Assembly, FeedEvent, FeedHop, Frame, FrameDecoder, GeoIpEdition, PROBES,
+    ADDRESS_PROBES, Assembly, FeedEvent, FeedHop, Frame, FrameDecoder, GeoIpEdition, LOCAL_CHANGES,
+    PROBES,
 };
+use gslb_state::served::LocalChanges;
 use gslb_state::{NodeRecord, ObserverRecord, State, Subject};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -122,46 +124,34 @@ async fn lagging_follower_gets_single_delta() {
 }
 
 #[tokio::test]
-async fn probe_results_are_sent_only_if_supported() {
+async fn local_changes_are_sent_in_the_forms_that_a_follower_supports() {
     let (broadcast, states, probes) = start_with_probes();
-    let results =
-        |up| Probes::from([(Subject { endpoint: "e".parse().unwrap(), address: None }, up)]);
-    for (version, up) in [(PROBES - 1, true), (PROBES, false)] {
-        let joined = broadcast.join(None).await;
-        let before = joined.probes.clone();
-        let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, version, joined));
-        probes.send_replace(results(up));
-        while broadcast.join(None).await.probes == before {
+    for (version, forms) in [(PROBES - 1, 0), (PROBES, 1), (ADDRESS_PROBES, 2), (LOCAL_CHANGES, 3)]
+    {
+        let id = format!("e{version}").parse().unwrap();
+        let [whole, address] =
+            [Subject::from(&id), Subject::at(&id, [192, 0, 2, 1].into())].map(|it| (it, false));
+        let changes =
+            Arc::new(LocalChanges::from_verdicts(&state(1), [whole.clone(), address.clone()]));
+        let early = broadcast.join(None).await;
+        let before = early.probes[0].bytes.clone();
+        probes.send_replace(Arc::clone(&changes));
+        while broadcast.join(None).await.probes[0].bytes == before {
             tokio::task::yield_now().await;
         }
-        // Send a state change last, so that receiving it proves that all earlier messages were read.
-        let newest = broadcast.state().index + 1;
-        states.send_replace(state(newest));
-        let read = read_until(&mut feed, &mut Assembly::default(), newest).await;
-        let probes = |(_, got)| if let FeedEvent::Probes(now) = got { Some(now) } else { None };
-        let received: Vec<Probes> = read.into_iter().filter_map(probes).collect();
-        let all = vec![results(true), results(false)];
-        assert_eq!(received, if version < PROBES { Vec::new() } else { all }, "version {version}");
-    }
-}
-
-#[tokio::test]
-async fn results_for_addresses_are_sent_only_if_supported() {
-    let (broadcast, states, probes) = start_with_probes();
-    let subject = Subject::at(&"e".parse().unwrap(), [192, 0, 2, 1].into());
-    let results = Probes::from([(subject, false)]);
-    probes.send_replace(results.clone());
-    while broadcast.join(None).await.address_probes.is_empty() {
-        tokio::task::yield_now().await;
-    }
-    for (version, expected) in [(ADDRESS_PROBES - 1, vec![]), (ADDRESS_PROBES, vec![results])] {
-        let joined = broadcast.join(None).await;
-        let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, version, joined));
-        let newest = broadcast.state().index + 1;
-        states.send_replace(state(newest));
-        let read = read_until(&mut feed, &mut Assembly::default(), newest).await;
-        let probes =
-            |(_, got)| if let FeedEvent::AddressProbes(now) = got { Some(now) } else { None };
-        assert_eq!(read.into_iter().filter_map(probes).collect::<Vec<Probes>>(), expected);
+        for joined in [early, broadcast.join(None).await] {
+            let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, version, joined));
+            // Send a state change last, so that receiving it proves that all earlier messages were read.
+            let newest = broadcast.state().index + 1;
+            states.send_replace(state(newest));
+            let read = read_until(&mut feed, &mut Assembly::default(), newest).await;
+            let received = read.iter().filter(|(_, got)| match got {
+                FeedEvent::Probes(all) => *all == [whole.clone()].into(),
+                FeedEvent::AddressProbes(all) => *all == [address.clone()].into(),
+                FeedEvent::Local(all) => *all == changes,
+                _ => false,
+            });
+            assert_eq!(received.count(), forms, "version {version}");
+        }
     }
 }

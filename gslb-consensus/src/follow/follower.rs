@@ -35,7 +35,8 @@ use gslb_state::feed::{
     Assembly, FeedError, FeedEvent, FeedHeartbeat, FeedHop, FrameDecoder, GeoIpEdition, Serving,
     VERSIONS,
 };
-use gslb_state::{Revision, State};
+use gslb_state::served::LocalChanges;
+use gslb_state::{Revision, State, Subject};
 
 /// A feed stream that delivers no data for this long is considered lost.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -103,8 +104,7 @@ pub(crate) struct Follower {
     pub(crate) to_store: watch::Sender<Option<Arc<Serving>>>,
     pub(crate) progress: Arc<watch::Sender<FeedProgress>>,
     pub(crate) places: watch::Sender<GeoIpEdition>,
-    /// The upstream node's probe results, with the revision at which they last changed. An endpoint is included only if
-    /// the upstream node's DNS answers use its own result for that endpoint.
+    /// The upstream node's local changes, with the revision at which they last changed.
     pub(crate) probes: watch::Sender<(Revision, Probes)>,
     /// The last logged failure reason for each upstream node.
     pub(crate) logged_failures: BTreeMap<String, String>,
@@ -253,7 +253,7 @@ impl Follower {
         };
         let since = Instant::now();
         // Do not use the node's probe results until a heartbeat has shown that it is a suitable upstream.
-        let (mut probes, mut is_fed) = (Probes::new(), false);
+        let (mut probes, mut local, mut is_fed) = (BTreeMap::<Subject, bool>::new(), None, false);
         loop {
             let got = match stream.next(&mut self.assembly, &mut self.blocks).await {
                 Ok(got) => got,
@@ -288,6 +288,7 @@ impl Follower {
                     }
                     is_fed = true;
                 }
+                FeedEvent::Local(changes) => local = Some(changes),
                 FeedEvent::Probes(current) => {
                     probes.retain(|subject, _| subject.address.is_some());
                     probes.extend(current);
@@ -297,9 +298,12 @@ impl Follower {
                     probes.extend(current);
                 }
             }
-            if is_fed && self.probes.borrow().1 != probes {
+            let of_older_node =
+                || Arc::new(LocalChanges::from_verdicts(&self.states.borrow(), probes.clone()));
+            let changes = local.clone().unwrap_or_else(of_older_node);
+            if is_fed && self.probes.borrow().1 != changes {
                 let revision = self.assembly.mark().unwrap_or_default().revision;
-                self.probes.send_replace((revision, probes.clone()));
+                self.probes.send_replace((revision, changes));
             }
         }
     }

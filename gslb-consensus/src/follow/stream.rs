@@ -9,7 +9,7 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 use super::broadcast::{FeedBroadcast, FeedMessage, FollowerState, Joined};
-use gslb_state::feed::{ADDRESS_PROBES, PROBES, Versions};
+use gslb_state::feed::Versions;
 
 struct FollowerStream {
     hub: Arc<FeedBroadcast>,
@@ -42,10 +42,8 @@ pub(super) fn stream(
 impl Joined {
     /// Returns the initial messages for a follower with the given protocol version.
     pub(super) fn queue(&self, version: u16) -> VecDeque<Bytes> {
-        let probes = Some(&self.probes).filter(|_| version >= PROBES);
-        let addresses = Some(&self.address_probes);
-        let addresses = addresses.filter(|bytes| version >= ADDRESS_PROBES && !bytes.is_empty());
-        probes.into_iter().chain(addresses).chain(&self.first).cloned().collect()
+        let probes = self.probes.iter().filter(|it| it.min_version <= version).map(|it| &it.bytes);
+        probes.chain(&self.first).cloned().collect()
     }
 }
 

@@ -49,7 +49,7 @@ pub struct FeedConfig {
     pub cookies: Arc<watch::Sender<Bytes>>,
     /// The endpoint probe results on which this node bases its answers. They come from its own probes or from its
     /// upstream node.
-    pub probes: watch::Sender<BTreeMap<Subject, bool>>,
+    pub probes: watch::Sender<Probes>,
     /// Adapts the traffic state to an earlier configuration. Without it, nothing overtakes a new configuration.
     pub combine: Option<CombineStates>,
 }
@@ -375,7 +375,7 @@ impl Cluster {
 
     /// Returns a receiver for the probe results that the upstream node uses for its answers. Each value includes the
     /// revision from which the results apply. Returns `None` on a member.
-    pub fn fed_probes(&self) -> Option<watch::Receiver<(Revision, BTreeMap<Subject, bool>)>> {
+    pub fn fed_probes(&self) -> Option<watch::Receiver<(Revision, Probes)>> {
         self.core.observer.as_ref().map(|part| part.probes.subscribe())
     }
 

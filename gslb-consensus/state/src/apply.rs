@@ -181,6 +181,10 @@ impl State {
                 self.reconcile_addresses();
             }
             self.update_offline_regions();
+            if self.lone_voter.is_some() {
+                // This is a preview on a node without a quorum.
+                self.end_drains_as_last_resort();
+            }
             if let Some(before) = &before {
                 self.update_all_held();
                 self.reconcile_after_command(before, &proposal.command);

@@ -3,6 +3,7 @@
 use super::State;
 use super::audit::{AuditEntry, cluster_action};
 use super::command::change::NONE;
+use std::sync::Arc;
 
 /// The descriptions of an expired object for the audit trail.
 pub(crate) struct Expired {
@@ -43,13 +44,38 @@ impl State {
             .filter_map(|kind| (kind.next_ms)(self))
             .chain(self.staged.next_expiry())
             .chain(self.drills.next_ms())
-            .chain(self.next_slow_start_step_ms())
+            .chain(self.next_health_step_ms())
+            .chain(self.next_rollback_ms())
+            .min()
+    }
+
+    pub(crate) fn next_health_step_ms(&self) -> Option<u64> {
+        self.next_slow_start_step_ms()
+            .into_iter()
             .chain(self.next_release_ms())
             .chain(self.active_sites.values().filter_map(|site| site.recovery_ends_ms()))
             .chain(self.settling.values().copied().min())
             .chain(self.next_kept_address_expiry())
-            .chain(self.next_rollback_ms())
             .min()
+    }
+
+    /// Takes the due steps that follow from earlier health changes.
+    pub(crate) fn advance_health(&mut self) {
+        self.advance_slow_starts();
+        self.release_brakes();
+        self.finish_recoveries();
+        self.finish_settling();
+        if self.release_kept_addresses() {
+            self.reconcile_addresses();
+        }
+    }
+
+    /// Removes the overrides and drills that a leader would have ended by `now_ms`.
+    pub(crate) fn drop_expired(&mut self, now_ms: u64) {
+        Arc::make_mut(&mut self.overrides).retain(|_, set| !set.has_expired(now_ms));
+        Arc::make_mut(&mut self.drills)
+            .running
+            .retain(|_, drill| drill.ahead.iter().any(|step| step.at_ms > now_ms));
     }
 
     /// Removes expired objects and executes the due steps of drills, slow starts and mass-failure brakes. If
@@ -66,13 +92,7 @@ impl State {
             self.audit_action(AuditEntry { after, ..cluster_action(change, before) });
         }
         self.advance_drills();
-        self.advance_slow_starts();
-        self.release_brakes();
-        self.finish_recoveries();
-        self.finish_settling();
-        if self.release_kept_addresses() {
-            self.reconcile_addresses();
-        }
+        self.advance_health();
         // Check the abort conditions of drills here, right after cluster time has advanced. The usual check after a
         // command is skipped if that command is refused or is a retry.
         self.evaluate_drills();

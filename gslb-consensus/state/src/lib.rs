@@ -52,6 +52,7 @@ pub mod records;
 pub mod safety;
 pub mod secondaries;
 pub mod secondary_zones;
+pub mod served;
 pub mod settings;
 pub mod sites;
 pub mod sso;
@@ -103,6 +104,7 @@ pub use reply::{RefusalCode, Reply};
 pub use restore::RestoreDetails;
 pub use revision::Revision;
 pub use safety::SafetyRule;
+pub use served::ServedState;
 pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
     ActiveSite, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, LinkedPools,

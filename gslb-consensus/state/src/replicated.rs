@@ -50,13 +50,13 @@ state! {
         4 latency: Arc<Latency>, keep, |a, b| Arc::ptr_eq(&a.measured, &b.measured);
         5 places: Arc<GeoIpRollouts>, keep, |a, b| a.active.files == b.active.files;
         /// Resolved addresses of endpoints that are configured by host name.
-        6 hosts: Arc<Hosts>, keep;
+        6 hosts: Arc<Hosts>, keep, PartialEq::eq;
         /// Endpoints that follow their previous target until their new host name resolves.
         7 previous_targets: Arc<PreviousTargets>, keep;
         /// The host names of endpoints in the cluster's own zones. Empty below format generation 16.
         80 own_hosts: Arc<OwnHosts>, keep;
         /// The deleted addresses that pools with `flatten` still serve.
-        81 kept_addresses: Arc<BTreeMap<EndpointId, KeptAddresses>>, keep;
+        81 kept_addresses: Arc<BTreeMap<EndpointId, KeptAddresses>>, keep, PartialEq::eq;
         /// Dynamic records, which are set outside the traffic file.
         8 dynamic_records: Arc<DynamicRecords>, keep;
         9 secondary_zones: Arc<SecondaryZones>, keep;
@@ -97,9 +97,9 @@ state! {
         /// The failures that a mass-failure brake keeps from the committed health. They follow from the votes, and are
         /// stored only from format generation 17 on.
         87 held: Arc<HeldFailures>, derived;
-        /// The probe results of a node without a quorum: `false` for a failure, and `true` for an endpoint that may
-        /// take over. Always empty in the committed state.
-        88 own_results: Arc<BTreeMap<EndpointId, bool>>, derived;
+        /// The failures of a node without a quorum that must not select a declared `all_down`, each with the time until
+        /// which later failures count as simultaneous. Always empty in the committed state.
+        92 unproven: Arc<BTreeMap<EndpointId, u64>>, derived;
         /// The active site of each pool with manual failback, from format generation 17 on.
         89 active_sites: Arc<BTreeMap<PoolId, ActiveSite>>, keep;
     }
@@ -169,6 +169,8 @@ state! {
         60 emergencies: Arc<Emergencies>, keep;
         /// Whether each node reaches its references. Nodes without usable references are not listed.
         63 uplinks: Arc<BTreeMap<u64, bool>>, derived;
+        /// The node whose vote is enough by itself. Always `None` in the committed state.
+        93 lone_voter: Option<u64>, derived;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, derived;

@@ -42,7 +42,7 @@ macro_rules! state {
                 Self { $($t: Arc::clone(traffic.$t),)+ ..self }
             }
 
-            /// Returns whether two states share their structure. It is compared by pointer, so equal copies differ.
+            /// Returns whether two states share their structure. Large parts are compared by pointer.
             pub fn has_same_structure(&self, other: &Self) -> bool {
                 self.history == other.history
                     && self.steering_generation() == other.steering_generation()

@@ -6,7 +6,7 @@ use gslb_api::SettingsParams;
 use gslb_api::{Consistency, ErrorCode, Miss, ReadLabel};
 use gslb_clock as clock;
 use gslb_consensus::raft::RaftStatus;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -45,19 +45,19 @@ impl Context {
         &self,
         params: &SettingsParams,
     ) -> Result<(Arc<State>, ReadLabel)> {
-        let (state, read) = self.read_effective(params.consistency).await?;
-        let Some(app) = &params.app else { return Ok((state, read)) };
+        let (state, read) = self.read_served(params.consistency).await?;
+        let Some(app) = &params.app else { return Ok((state.into(), read)) };
         state.check_app(app)?;
         Ok((Arc::new(state.with_settings_of(app)), read))
     }
 
-    /// Like [`Self::read`], but includes the emergency changes that this node serves.
-    pub(crate) async fn read_effective(
+    /// Like [`Self::read`], but returns the state from which this node answers.
+    pub(crate) async fn read_served(
         &self,
         consistency: Consistency,
-    ) -> Result<(Arc<State>, ReadLabel)> {
+    ) -> Result<(ServedState, ReadLabel)> {
         let (_, label) = self.read(consistency).await?;
-        Ok((self.cluster.effective_state(), label))
+        Ok((self.cluster.served_state(), label))
     }
 }
 

@@ -93,7 +93,7 @@ impl Sampler {
             let queries = all.count(dns.total(|counters| counters.by_type().map(|(_, n)| n).sum()));
             let every = all.one_in(queries, QUESTIONS_PER_SECOND);
             dns.questions().iter().for_each(|ring| ring.sample_one_in(every));
-            let (sampler, dns, state) = (self.clone(), Arc::clone(&dns), cluster.effective_state());
+            let (sampler, dns, state) = (self.clone(), Arc::clone(&dns), cluster.served_state());
             let count = move || {
                 drop(sampler.collect_questions());
                 dns.pool_answers.lock().ignore_poison().add(&state, steered_queries, &batch);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! probe -> verdicts -> reports -> Raft -> committed health -> routes, warnings
-//!      |           `-> own_probes, isolation, outages: verdicts that apply without a quorum -> serving
+//!      |           `-> own_probes: the health without a quorum -> served state
 //!      `-> measurements -> routes, metrics, capacity
 //! references -> uplink -> Raft, site_warnings
 //! ```
@@ -11,10 +11,8 @@ pub(crate) mod active_sites;
 pub(crate) mod addresses;
 pub(crate) mod degraded;
 pub(crate) mod hints;
-mod isolation;
 pub(crate) mod lost_paths;
 pub(crate) mod metrics;
-mod outages;
 pub(crate) mod own_probes;
 pub(crate) mod remarks;
 pub(crate) mod reports;

@@ -8,9 +8,10 @@ use crate::context::Context;
 use gslb_model::DnsName;
 use gslb_model::small_code::CollectMap;
 use gslb_state::hosts::PutHosts;
-use gslb_state::{Command, Feature, State};
+use gslb_state::{Command, Feature, Hosts, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -63,6 +64,29 @@ pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
         if !hosts.is_empty() {
             context.propose_automatic(Command::PutHosts(PutHosts { hosts })).await;
         }
+    }
+}
+
+/// Makes the leader's decisions from one node's lookups, for a node without a quorum.
+pub(crate) struct OwnLookups(Arc<HostNames>, Decisions);
+
+impl OwnLookups {
+    pub(crate) fn new(found: Arc<HostNames>) -> Self {
+        Self(found, Decisions::default())
+    }
+
+    /// Returns the host names whose addresses differ from those in `state`.
+    pub(crate) fn changed(&mut self, node: u64, state: &State) -> Hosts {
+        let reports = Reports::from([(node, self.0.report())]);
+        let names = BTreeSet::from_iter(reports.values().flat_map(|it| it.0.keys()));
+        self.1.retain(&names);
+        let decide = |name: &DnsName| {
+            let before = state.hosts.get(name);
+            let now =
+                or_served_addresses(state, name, self.1.decide(name, before, &reports, 1, false)?);
+            (before != Some(&now)).then(|| (name.clone(), now))
+        };
+        names.into_iter().filter_map(decide).collect_map()
     }
 }
 

@@ -25,6 +25,7 @@ mod results;
 pub(crate) mod warnings;
 
 pub(crate) use findings::lookup_warnings;
+pub(crate) use leader::OwnLookups;
 pub use lookup::run_lookups;
 pub(crate) use new_names::{LOOKUP_TIMEOUT, Lookups, resolve_new};
 pub use report::LookupResult;

@@ -9,7 +9,6 @@ use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use crate::context::now_ms;
 use crate::probe::Measures;
 
-use gslb_data_path::compile::subtract::{Subtracted, without};
 use gslb_state::State;
 use std::io;
 use std::sync::Arc;
@@ -32,11 +31,7 @@ const LOGGED_PER_MINUTE: u64 = 60;
 
 impl Incidents {
     /// Examines the states that this node serves, until the node stops.
-    pub(crate) async fn watch(
-        self: Arc<Self>,
-        subtracted: impl Fn() -> Arc<Subtracted>,
-        measures: Arc<Measures>,
-    ) {
+    pub(crate) async fn watch(self: Arc<Self>, measures: Arc<Measures>) {
         let cluster = &self.context.cluster;
         let (mut states, mut writer) = (cluster.watch(), Writer::new(Arc::clone(&self.history)));
         let mut is_current = false;
@@ -46,12 +41,12 @@ impl Incidents {
                 cluster.status().quorum_age_ms.is_some_and(|ms| ms <= QUORUM_AGE_MS_MAX);
             is_current = has_quorum && (is_current || cluster.linearizable().await.is_ok());
             states.mark_unchanged();
-            let (mut state, started) = (cluster.effective_state(), Instant::now());
+            let (view, started) = (cluster.emergency_view(), Instant::now());
             let is_alone = !has_quorum
                 && (writer.day.is_some() || self.context.started.elapsed() > STARTUP_TIMEOUT);
-            if is_alone {
-                state = without(&state, &subtracted());
-            }
+            // With a quorum, all members record the same history.
+            let state = Arc::clone(if is_alone { &view.served } else { &view.state });
+            drop(view);
             if (is_current || is_alone) && !state.nodes.is_empty() {
                 let (revision, measures) = (state.revision(), Arc::clone(&measures));
                 let work = spawn_blocking(move || {

@@ -97,7 +97,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
     }
     if !report.rescued.is_empty() {
         alarms.push(format!(
-            "node {name} returned {} to its answers without a quorum, because everything else fails",
+            "node {name} returned {} to its answers without a quorum, because they pass their probes",
             report.rescued.join(", ")
         ));
     }

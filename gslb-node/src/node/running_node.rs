@@ -33,7 +33,7 @@ use crate::features::Features;
 use crate::geoip::files::GeoipFiles;
 use crate::geoip::rollout::GeoipRollout;
 use crate::health::metrics::prune_probe_metrics;
-use crate::health::own_probes::{OwnProbes, QuorumLoss};
+use crate::health::own_probes::{OwnProbes, publish_served, relay_upstream_changes};
 use crate::probe::workload::ProbeThreads;
 use crate::probe::{
     Network, OneOffProber, Outlets, ReferenceHosts, Reporter, Scheduler, TlsSettings, Watcher,
@@ -115,12 +115,12 @@ impl RunningNode {
         let feed = cluster.feed.clone();
         let (cluster, geoip_watcher, trail) =
             open_all(cluster, sockets.raft, geoip_watcher).await?;
-        let alone = QuorumLoss::default();
+        let (lost, is_lost) = watch::channel(false);
         let signatures = signatures.with_feed(identity.observer.then_some(&cluster));
         let (fallback, sampler) = (Fallback::open(&config.data), Sampler::default());
         let rollout =
             GeoipRollout::new(&geoip_watcher, &cluster, &compiling, &fallback, &config.data);
-        let sources = Sources::new(&cluster, tables, alone.effective.subscribe(), fallback);
+        let sources = Sources::new(&cluster, tables, fallback);
         let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &sampler, &metrics)
             .map_err(StartError::System)?;
         let wiring = Wiring {
@@ -149,7 +149,7 @@ impl RunningNode {
             node.start_api(sockets.api, sockets.plain)?;
             return Ok(node);
         }
-        node.wait_for_state(alone.lost.clone());
+        node.wait_for_state(lost);
         node.start_cookies(feed.cookies);
         node.start_file_watchers(geoip_watcher, rollout);
         node.start_parent_watch();
@@ -159,7 +159,7 @@ impl RunningNode {
         node.tasks.spawn(lanes.run(node.cluster().timers().clock_check_duration()));
         node.tasks.spawn(compiling.cache_maps());
         node.start_backups();
-        node.start_probes(alone).map_err(|error| StartError::System(error.to_string()))?;
+        node.start_probes(is_lost).map_err(|error| StartError::System(error.to_string()))?;
         node.start_api(sockets.api, sockets.plain)?;
         Ok(node)
     }
@@ -375,15 +375,12 @@ impl RunningNode {
     }
 
     /// Starts the health probes. An observer does not probe, and receives the results of its upstream node instead.
-    fn start_probes(
-        &mut self,
-        QuorumLoss { lost, effective: counting }: QuorumLoss,
-    ) -> std::io::Result<()> {
+    fn start_probes(&mut self, lost: watch::Receiver<bool>) -> std::io::Result<()> {
         let when = self.config.dns.when_stale;
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         if self.identity().observer {
             if when == WhenStale::Failover {
-                self.tasks.spawn(health::own_probes::relay_upstream_verdicts(cluster, counting));
+                self.tasks.spawn(relay_upstream_changes(cluster));
             }
             return Ok(());
         }
@@ -401,7 +398,9 @@ impl RunningNode {
         };
         let tls = Arc::new(TlsSettings::new(self.config.probe_certificate.clone()));
         let scheduler = Scheduler::new(node, outlets, Arc::clone(&tls));
-        self.tasks.spawn(ProbeThreads::start()?.run(scheduler, cluster.watch()));
+        let (output, served) = watch::channel(cluster.served_state().into());
+        self.tasks.spawn(publish_served(cluster.clone(), output));
+        self.tasks.spawn(ProbeThreads::start()?.run(scheduler, served));
         self.tasks.spawn(health::hints::send(Arc::clone(&self.features.probes)));
         self.tasks.spawn(prune_probe_metrics(self.features.metrics.clone(), node, cluster.watch()));
         let sink = health::reports::sink(&cluster, &self.features.metrics);
@@ -427,15 +426,9 @@ impl RunningNode {
             hears,
         );
         self.tasks.spawn(reporter.run());
-        if matches!(when, WhenStale::Failover | WhenStale::Subtract) {
-            let own = OwnProbes::new(
-                cluster,
-                board,
-                lost.subscribe(),
-                Network::new(hosts.as_check(), tls),
-            );
-            self.tasks.spawn(own.run(when, counting));
-        }
+        let (names, network) =
+            (Arc::clone(&self.features.host_names), Network::new(hosts.as_check(), tls));
+        self.tasks.spawn(OwnProbes::new(cluster, board, names, lost, network).run(when));
         Ok(())
     }
 
@@ -482,12 +475,8 @@ impl RunningNode {
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
-            let Features { incidents, probes, serving, .. } = &*self.features;
-            let serving = Arc::clone(serving);
-            self.tasks.spawn_deferred(
-                Arc::clone(incidents)
-                    .watch(move || serving.subtracted(), Arc::clone(&probes.measures)),
-            );
+            let Features { incidents, probes, .. } = &*self.features;
+            self.tasks.spawn_deferred(Arc::clone(incidents).watch(Arc::clone(&probes.measures)));
             self.tasks.spawn(Arc::clone(incidents).fill_gaps());
             self.tasks
                 .spawn(crate::webhooks::queue::run(Arc::clone(context), Arc::clone(incidents)));

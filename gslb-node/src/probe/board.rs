@@ -4,6 +4,7 @@ use super::schedule::TaskId;
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
 use gslb_state::hosts::PreviousTargets;
+use gslb_state::served::{Failure, OwnResult, OwnResults};
 use gslb_state::{Degradation, Revision, State, Subject};
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
@@ -248,6 +249,18 @@ impl Board {
         self.with(|all| all.get(id)?.verdict.clone())
     }
 
+    pub(crate) fn results(&self) -> OwnResults {
+        let result = |(subject, OwnVerdict { up, reason, evidence, degraded })| {
+            let failure = match evidence {
+                Evidence::Refusal => Failure::Refusal,
+                Evidence::Silence => Failure::Timeout,
+                _ => Failure::Doubtful,
+            };
+            (subject, OwnResult { failure: (!up).then_some(failure), degraded, reason })
+        };
+        self.with(|all| all.iter().flat_map(|(id, entry)| entry.verdicts(id)).map(result).collect())
+    }
+
     /// Returns whether each endpoint and address with a verdict is up.
     pub fn verdicts(&self) -> BTreeMap<Subject, bool> {
         self.with(|all| {
@@ -347,12 +360,6 @@ mod tests {
                 evidence: Evidence::Doubtful,
                 degraded: None,
             };
-            self.set_verdicts([((endpoint.into(), monitor.clone()), verdict)]);
-        }
-
-        pub fn set_cooling_down(&self, endpoint: &EndpointId, monitor: &MonitorId) {
-            let (evidence, degraded) = (Evidence::Doubtful, Some(Degradation::Cooldown));
-            let verdict = OwnVerdict { up: true, reason: String::new(), evidence, degraded };
             self.set_verdicts([((endpoint.into(), monitor.clone()), verdict)]);
         }
     }

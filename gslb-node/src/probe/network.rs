@@ -3,7 +3,8 @@
 use futures::stream::{FuturesUnordered, StreamExt};
 use gslb_model::{EndpointId, Monitor};
 use gslb_state::State;
-use std::collections::BTreeSet;
+use gslb_state::served::{Connectivity, Failure, OwnResults};
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +18,9 @@ use super::tls::TlsSettings;
 /// Time after which an endpoint that has not responded counts as unreachable.
 const REACH_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Number of endpoints per region that a check without references probes.
+const CHECKED_PER_REGION: usize = 2;
+
 /// Tests this node's own network, using reference hosts or endpoints.
 pub struct Network {
     references: ReferenceCheck,
@@ -28,12 +32,36 @@ impl Network {
         Self { references, tls }
     }
 
-    /// Returns whether a reference host is reachable. Without usable references, returns whether any of `endpoints`
-    /// passes a probe now.
-    pub async fn is_working(&self, state: &State, endpoints: &BTreeSet<EndpointId>) -> bool {
-        if let Some(is_reached) = (self.references)().await {
-            return is_reached;
+    /// Tests whether a reference is reachable. Without usable references, new failures count only if one of them is a
+    /// refusal, or if another endpoint passes a probe now.
+    pub async fn check(&self, served: &State, results: &OwnResults) -> Connectivity {
+        match (self.references)().await {
+            Some(true) => return Connectivity::ReachesReference,
+            Some(false) => return Connectivity::Broken,
+            None => {}
         }
+        let (mut failures, mut passing) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        for (subject, result) in results {
+            if result.failure.is_some() {
+                let is_known = served.is_committed_down(subject)
+                    || served.held.contains_key(&subject.endpoint);
+                failures.extend(result.failure.filter(|_| !is_known));
+            } else if let Some((_, endpoint)) = served.config.endpoint(&subject.endpoint) {
+                passing.entry(&endpoint.region).or_default().push(&endpoint.id);
+            }
+        }
+        let sample = passing
+            .values()
+            .flat_map(|all| all.iter().take(CHECKED_PER_REGION))
+            .map(|id| (*id).clone())
+            .collect();
+        let works = failures.is_empty()
+            || failures.contains(&Failure::Refusal)
+            || self.reaches_any(served, &sample).await;
+        if works { Connectivity::Working } else { Connectivity::Broken }
+    }
+
+    async fn reaches_any(&self, state: &State, endpoints: &BTreeSet<EndpointId>) -> bool {
         let mine = |endpoint: &EndpointId, _: &Monitor| endpoints.contains(endpoint);
         let targets = targets(state, &mine);
         // Assume that the network works if one of the endpoints cannot be tested here. An endpoint with a push monitor
@@ -61,6 +89,7 @@ mod tests {
     use super::*;
     use crate::probe::ReferenceHosts;
     use crate::probe::parse_config;
+    use gslb_state::served::OwnResult;
     use gslb_test_traffic::TrafficFile;
     use std::net::TcpListener;
 
@@ -88,18 +117,29 @@ mod tests {
                 Arc::default(),
             ),
         );
-        for (network, endpoints, expected) in [
-            (&with, &["gone"][..], true),
-            (&with, &[], true),
-            (&without, &[], false),
-            (&without, &["gone"], false),
-            (&without, &["gone", "there"], true),
-            (&without, &["beats"], true),
-        ] {
-            let ids = endpoints.iter().map(|id| id.parse().unwrap()).collect();
-            assert_eq!(network.is_working(&state, &ids).await, expected, "{endpoints:?}");
-        }
         let lost = Network::new(ReferenceHosts::as_check(&ReferenceHosts::lost()), Arc::default());
-        assert!(!lost.is_working(&state, &["there".parse().unwrap()].into()).await);
+        let [timeout, refusal] = [Failure::Timeout, Failure::Refusal].map(Some);
+        for (network, results, expected) in [
+            (&with, &[("gone", timeout)][..], Connectivity::ReachesReference),
+            (&lost, &[("there", None)], Connectivity::Broken),
+            (&without, &[], Connectivity::Working),
+            (&without, &[("gone", timeout)], Connectivity::Broken),
+            (&without, &[("gone", refusal)], Connectivity::Working),
+            (&without, &[("there", timeout), ("gone", None)], Connectivity::Broken),
+            (&without, &[("gone", timeout), ("there", None)], Connectivity::Working),
+            (&without, &[("gone", timeout), ("beats", None)], Connectivity::Working),
+        ] {
+            let result = |&(id, failure): &(&str, _)| {
+                (
+                    id.parse::<EndpointId>().unwrap().into(),
+                    OwnResult { failure, ..OwnResult::default() },
+                )
+            };
+            assert_eq!(
+                network.check(&state, &results.iter().map(result).collect()).await,
+                expected,
+                "{results:?}"
+            );
+        }
     }
 }

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
-use crate::compiling::{LocalInputs, SharedCompiler, run_low_priority};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
@@ -215,19 +215,16 @@ impl Builder {
             let held = Arc::clone(&emergencies.borrow());
             held.view(&sources.committed().0)
         };
-        let newest = || fallback.filter(&view().state);
-        let Inputs { state, own, table, .. } = inputs;
-        let keys =
-            feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served).await;
-        let is_local = !own.is_empty() || view().is_overlaid;
+        let newest = || fallback.filter(&view().served);
+        let (Inputs { state, table, .. }, is_cut_off) = (inputs, !view().local.is_empty());
+        let keys = feed.prepare(&self.compiling, state, &newest, table, is_cut_off, served).await;
+        let is_local = is_cut_off || view().is_overlaid;
         let lacks_keys = is_local && keys.values().any(Option::is_none);
         // If signatures are missing, drop this observer's local probe results and emergency changes, and retry with the
         // committed state. No upstream node signs the answers that follow from those inputs, and the committed answers
         // are better than no answers.
-        let retry = lacks_keys.then(|| {
-            own.clear();
-            feed.prepare(&self.compiling, state, &committed, LocalInputs { own, table }, served)
-        });
+        let retry = lacks_keys
+            .then(|| feed.prepare(&self.compiling, state, &committed, table, false, served));
         Some(OptionFuture::from(retry).await.unwrap_or(keys))
     }
 }

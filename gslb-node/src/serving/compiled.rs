@@ -2,7 +2,6 @@
 
 use geo::PlaceTable;
 use gslb_data_path::compile::pending_change::with_structure_of;
-use gslb_data_path::compile::subtract::{Subtracted, subtracted, without};
 use gslb_data_path::compile::{Compiler, Published, SigningBacklog, SigningLimit, ZoneKeys};
 use gslb_state::State;
 use std::sync::Arc;
@@ -27,14 +26,12 @@ pub(super) struct Compiled {
     pub(super) built_from: Inputs,
     /// The inputs that supplied the traffic state of the serving set, such as health, drains and weights.
     pub(super) traffic_from: Inputs,
-    /// The state that is served, before the node's own probe results are applied. It combines the configuration,
+    /// The state that is served. It combines the configuration,
     /// records, keys, latency table and GeoIP data of `built_from` with the traffic state of `traffic_from`.
     pub(super) state: Arc<State>,
     pub(super) keys: Arc<ZoneKeys>,
     /// The GeoIP table, including the prefixes that operators have declared.
     pub(super) locations: Arc<PlaceTable>,
-    /// The endpoints that are removed from answers only because of this node's own probes.
-    pub(super) subtracted: Subtracted,
     pub(super) backlog: SigningBacklog,
     /// Whether the last step failed to obtain a signature.
     pub(super) lacks_signature: bool,
@@ -53,9 +50,8 @@ impl Compiled {
         limit: SigningLimit,
     ) -> Result<Self, String> {
         compiler.set_keys(Arc::clone(&keys));
-        let subtracted = subtracted(&inputs.state, &inputs.own, gslb_clock::unix_ms());
         let (state, table) =
-            (with_suspects(without(&inputs.state, &subtracted), &inputs.suspects), &inputs.table);
+            (with_suspects(Arc::clone(&inputs.state), &inputs.suspects), &inputs.table);
         build_maps(compiler, &state, table)?;
         let mut published = compiler.update(&state, table).map_err(|error| error.to_string())?;
         compiler.sign(&mut published, limit).map_err(|error| error.to_string())?;
@@ -66,7 +62,6 @@ impl Compiled {
             traffic_from: inputs.clone(),
             built_from: inputs,
             keys,
-            subtracted,
             backlog: compiler.signing_backlog(),
             lacks_signature: false,
             defers_override: false,
@@ -139,8 +134,7 @@ impl Compiled {
             // The history number seeds the choice of region for sticky clients, so it belongs to the structure.
             combined.state.history = self.state.history;
             (next.state, next.defers_override) = (combined.state.into(), combined.defers_override);
-            next.subtracted = subtracted(&next.state, &latest.own, gslb_clock::unix_ms());
-            let state = with_suspects(without(&next.state, &next.subtracted), &latest.suspects);
+            let state = with_suspects(Arc::clone(&next.state), &latest.suspects);
             let published = compiler.update(&state, &self.built_from.table);
             next.published = Arc::new(published.map_err(|error| error.to_string())?);
             next.traffic_from = latest;

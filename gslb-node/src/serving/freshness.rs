@@ -59,7 +59,7 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
 pub async fn catch_up(cluster: &Cluster) {
     // After a failover without a quorum, the committed state may still exclude the region that took over.
     let has_unsettled_failover =
-        || cluster.effective_state().awaiting_failback != cluster.state().awaiting_failback;
+        || cluster.served_state().awaiting_failback != cluster.state().awaiting_failback;
     let current = async {
         if cluster.is_observer() {
             return cluster.wait_until_fed().await;

@@ -4,7 +4,6 @@ use futures::future::OptionFuture;
 use geo::PlaceTable;
 use gslb_consensus::emergency::{HeldChanges, ServingReporter};
 use gslb_consensus::raft::Cluster;
-use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::emergency::EmergencyView;
 use gslb_state::{Revision, State};
@@ -22,8 +21,6 @@ pub(crate) struct Sources {
     /// On an observer, the traffic state that has overtaken a large change.
     ahead: Option<watch::Receiver<Arc<State>>>,
     pub(crate) tables: watch::Receiver<GeoipTables>,
-    /// The node's own probe results, which apply while it has no quorum.
-    pub(crate) own: watch::Receiver<OwnVerdicts>,
     pub(crate) suspects_sender: watch::Sender<Suspects>,
     suspects: watch::Receiver<Suspects>,
     pub(crate) fallback: Fallback,
@@ -35,14 +32,13 @@ pub(crate) struct Sources {
 /// A snapshot of the inputs of a serving set.
 #[derive(Clone)]
 pub(super) struct Inputs {
-    /// The committed state with the emergency changes, and without the parts (such as a configuration or GeoIP data)
+    /// The served state, without the parts (such as a configuration or GeoIP data)
     /// whose build has crashed this node.
     pub(super) state: Arc<State>,
     /// The revision up to which `state` has all health changes, drains and weights. It may exceed that of `state`.
     pub(super) traffic_revision: Revision,
     /// The emergency changes that `state` contains.
     pub(super) emergencies: Arc<EmergencyView>,
-    pub(super) own: OwnVerdicts,
     pub(super) suspects: Suspects,
     pub(super) table: Arc<PlaceTable>,
     /// Whether the GeoIP files of the state are loaded. If not, `table` contains other data.
@@ -55,23 +51,12 @@ impl Sources {
     pub(crate) fn new(
         cluster: &Cluster,
         tables: watch::Receiver<GeoipTables>,
-        own: watch::Receiver<OwnVerdicts>,
         fallback: Fallback,
     ) -> Self {
         let (states, emergencies) = (cluster.watch(), cluster.watch_emergencies());
         let (ahead, reporter) = (cluster.watch_ahead(), cluster.serving_reporter());
         let (suspects_sender, suspects) = watch::channel(Suspects::default());
-        Self {
-            states,
-            ahead,
-            suspects_sender,
-            suspects,
-            tables,
-            own,
-            fallback,
-            emergencies,
-            reporter,
-        }
+        Self { states, ahead, suspects_sender, suspects, tables, fallback, emergencies, reporter }
     }
 
     /// Returns the committed state with the newest known traffic state, and the revision of that traffic state.
@@ -92,14 +77,13 @@ impl Sources {
     pub(super) fn read(&mut self) -> Inputs {
         // Read the local probe results and the emergency changes before the state. Each is withdrawn once it is
         // committed, so with the opposite order it could be missing from both reads.
-        let own = self.own.borrow_and_update().clone();
         let held = Arc::clone(&self.emergencies.borrow_and_update());
         self.states.mark_unchanged();
         self.ahead.iter_mut().for_each(watch::Receiver::mark_unchanged);
         let (committed, traffic_revision) = self.committed();
         let emergencies = held.view(&committed);
-        let state = self.fallback.filter(&emergencies.state);
-        let is_fallback = !state.has_same_structure(&committed);
+        let state = self.fallback.filter(&emergencies.served);
+        let is_fallback = !state.has_same_structure(&emergencies.served);
         let tables = self.tables.borrow_and_update();
         let has_geoip_files = tables.is_loaded(&state.places.active.files);
         Inputs {
@@ -107,7 +91,6 @@ impl Sources {
             state,
             traffic_revision,
             emergencies,
-            own,
             suspects: Arc::clone(&self.suspects.borrow_and_update()),
             has_geoip_files,
             is_fallback,
@@ -119,7 +102,6 @@ impl Sources {
         tokio::select! {
             changed = self.states.changed() => changed.is_ok(),
             changed = self.tables.changed() => changed.is_ok(),
-            Ok(()) = self.own.changed() => true,
             Ok(()) = self.suspects.changed() => true,
             Some(Ok(())) = OptionFuture::from(self.ahead.as_mut().map(|it| it.changed())) => true,
             Ok(()) = self.emergencies.changed() => true,
@@ -133,8 +115,6 @@ impl Inputs {
     }
 
     pub(super) fn has_same_traffic(&self, other: &Self) -> bool {
-        self.own == other.own
-            && self.suspects == other.suspects
-            && self.state.has_same_traffic(&other.state)
+        self.suspects == other.suspects && self.state.has_same_traffic(&other.state)
     }
 }

@@ -7,10 +7,11 @@ use gslb_api::PendingChange;
 use gslb_clock as clock;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_consensus::raft::Reading;
-use gslb_data_path::compile::subtract::Subtracted;
-use gslb_data_path::compile::{Compiler, OwnVerdicts, Published, SigningLimit};
+use gslb_data_path::compile::{Compiler, Published, SigningLimit};
 use gslb_serve::Publication;
 use gslb_state::Revision;
+use gslb_state::emergency::EmergencyView;
+use gslb_state::served::LocalChanges;
 use std::mem::replace;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,10 +48,8 @@ pub(crate) struct Outputs {
     pub(crate) pending: watch::Sender<PendingChange>,
     /// The GeoIP table, including the prefixes that operators have declared.
     pub(crate) locations: watch::Sender<Arc<PlaceTable>>,
-    /// The endpoints that are removed from answers only because of this node's own probes.
-    pub(crate) subtracted: watch::Sender<Arc<Subtracted>>,
     /// The local probe results that this node applies to its answers, for its downstream observers.
-    own_for_observers: watch::Sender<OwnVerdicts>,
+    own_for_observers: watch::Sender<Arc<LocalChanges>>,
 }
 
 pub(crate) struct Lanes {
@@ -61,6 +60,7 @@ pub(crate) struct Lanes {
     demand: Sampler,
     metrics: Metrics,
     active: Compiled,
+    logged_subjects: [Vec<String>; 2],
 }
 
 /// The state of the loop that publishes serving sets.
@@ -86,7 +86,7 @@ impl Lanes {
         sources: Sources,
         compiling: &SharedCompiler,
         signatures: Signatures,
-        own_for_observers: watch::Sender<OwnVerdicts>,
+        own_for_observers: watch::Sender<Arc<LocalChanges>>,
         demand: &Sampler,
         metrics: &Metrics,
     ) -> Result<Self, String> {
@@ -94,7 +94,6 @@ impl Lanes {
             state: Arc::default(),
             traffic_revision: Revision::default(),
             emergencies: Arc::default(),
-            own: OwnVerdicts::new(),
             suspects: Arc::default(),
             table: Arc::clone(&sources.tables.borrow().own),
             has_geoip_files: true,
@@ -108,11 +107,20 @@ impl Lanes {
             served: watch::Sender::default(),
             pending: watch::Sender::default(),
             locations: watch::Sender::new(Arc::clone(&active.locations)),
-            subtracted: watch::Sender::default(),
             own_for_observers,
         };
         let (compiling, demand, metrics) = (compiling.clone(), demand.clone(), metrics.clone());
-        Ok(Self { outputs, sources, compiling, signatures, demand, metrics, active })
+        let logged_subjects = Default::default();
+        Ok(Self {
+            outputs,
+            sources,
+            compiling,
+            signatures,
+            demand,
+            metrics,
+            active,
+            logged_subjects,
+        })
     }
 
     /// Keeps the serving set up to date until the node stops. `clock_timeout` limits the wait for the clock readings of
@@ -132,7 +140,6 @@ impl Lanes {
     pub(crate) fn serving(&self) -> Serving {
         Serving {
             publication: Arc::clone(&self.outputs.publication),
-            subtracted: self.outputs.subtracted.subscribe(),
             compiling: self.compiling.clone(),
             fallback: self.sources.fallback.clone(),
             keys: self.signatures.keys.clone(),
@@ -150,10 +157,7 @@ impl Lanes {
     }
 
     fn publish(&mut self, compiled: Compiled) -> Compiled {
-        self.report_subtracted(compiled.subtracted.clone());
         self.outputs.publication.publish(Arc::clone(&compiled.published));
-        let own = compiled.traffic_from.own.clone();
-        self.outputs.own_for_observers.send_if_modified(|sent| replace(sent, own) != *sent);
         replace(&mut self.active, compiled)
     }
 
@@ -176,6 +180,9 @@ impl Lanes {
         if is_current {
             self.sources.reporter.set_served(Arc::clone(&latest.emergencies));
         }
+        if !active.needs_update(latest) {
+            self.report_local_changes(&latest.emergencies);
+        }
         let failed = self.sources.fallback.failed_parts(&Arc::clone(&self.sources.states.borrow()));
         self.outputs.pending.send_if_modified(|pending| {
             let traffic_served =
@@ -184,28 +191,26 @@ impl Lanes {
         });
     }
 
-    /// Logs and reports the endpoints that the node's own probes remove, if they have changed.
-    fn report_subtracted(&self, mut now: Subtracted) {
-        let before = Arc::clone(&self.outputs.subtracted.borrow());
-        let has_same_health = before.health.keys().eq(now.health.keys());
-        if has_same_health && before.results == now.results {
+    /// Passes the served local changes on to observers, and logs the endpoints that they affect.
+    fn report_local_changes(&mut self, view: &EmergencyView) {
+        let local = Arc::clone(&view.local);
+        if !self.outputs.own_for_observers.send_if_modified(|sent| replace(sent, local) != *sent) {
             return;
         }
-        let now_ms = clock::unix_ms();
-        for (id, health) in &mut now.health {
-            health.since_ms = before.health.get(id).map_or(now_ms, |known| known.since_ms);
+        let subjects = super::removed_and_returned(view);
+        if replace(&mut self.logged_subjects, subjects) == self.logged_subjects {
+            return;
         }
-        if now.health.is_empty() && !has_same_health {
+        let [endpoints, rescued] = self.logged_subjects.each_ref().map(|it| it.join(", "));
+        if endpoints.is_empty() && rescued.is_empty() {
             tracing::info!("no endpoints are removed by this node's own probes any more");
-        } else if !has_same_health {
-            let [endpoints, rescued] = [false, true].map(|up| super::subjects(&now, up).join(", "));
+        } else {
             tracing::warn!(
                 endpoints,
                 rescued,
                 "no quorum: endpoints that fail probes are removed from the answers"
             );
         }
-        self.outputs.subtracted.send_replace(Arc::new(now));
     }
 }
 

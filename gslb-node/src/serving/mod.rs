@@ -29,10 +29,10 @@ use crate::dnssec::keyring::Keyring;
 use crate::fallback::Fallback;
 use crate::geoip::tables::GeoipTables;
 use gslb_data_path::answer::Staleness;
-use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{Published, ZoneKeys};
 use gslb_serve::Publication;
 use gslb_state::State;
+use gslb_state::emergency::EmergencyView;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -42,7 +42,6 @@ pub(crate) use lanes::Lanes;
 /// A read-only view of the serving set, for the other features.
 pub(crate) struct Serving {
     pub(crate) publication: Arc<Publication>,
-    subtracted: watch::Receiver<Arc<Subtracted>>,
     pub(crate) compiling: SharedCompiler,
     pub(crate) fallback: Fallback,
     pub(crate) keys: Keyring,
@@ -50,11 +49,6 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Returns the endpoints that this node omits because its own probes fail while it has no quorum.
-    pub(crate) fn subtracted(&self) -> Arc<Subtracted> {
-        Arc::clone(&self.subtracted.borrow())
-    }
-
     /// Returns whether this node answers only SERVFAIL because it has had no quorum for too long.
     pub(crate) fn answers_servfail(&self) -> bool {
         self.publication.staleness() == Staleness::Refused
@@ -76,12 +70,10 @@ impl Serving {
     }
 }
 
-/// Lists the endpoints and addresses that the node has rescued (`up`) or removed.
-pub(crate) fn subjects(local: &Subtracted, up: bool) -> Vec<String> {
-    local
-        .health
-        .iter()
-        .filter(|(_, health)| health.up == up)
-        .map(|(subject, _)| subject.to_string())
-        .collect()
+/// Lists the endpoints and addresses that the node has removed from its answers by itself, and those that it has returned.
+pub(crate) fn removed_and_returned(view: &EmergencyView) -> [Vec<String>; 2] {
+    let verdicts = view.local.verdicts(&view.state);
+    [false, true].map(|wanted| {
+        verdicts.iter().filter(|(_, up)| **up == wanted).map(|(it, _)| it.to_string()).collect()
+    })
 }

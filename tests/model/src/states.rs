@@ -50,6 +50,7 @@ pub fn config(text: &str) -> Config {
     document::read(text, None, &|path| Err(path.to_owned())).unwrap_or_else(|f| panic!("{f}"))
 }
 
+#[derive(Clone)]
 pub struct Fixture {
     pub state: State,
     pub now_ms: u64,

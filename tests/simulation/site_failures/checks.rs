@@ -48,7 +48,7 @@ pub(super) fn during_failure(lab: &Lab, since_ms: u64) -> String {
 
         let has_quorum = cluster.status().quorum_age_ms.is_some_and(|age_ms| age_ms < 5_000);
         assert_eq!(has_quorum, cell.site_without_quorum() != Some(site), "the quorum of node {id}");
-        let state = cluster.effective_state();
+        let state = cluster.served_state();
         assert_eq!(!state.awaiting_failback.is_empty(), answers.db == Iad, "failback on node {id}");
         assert_eq!(!state.offline_regions.is_empty(), cell.event == Event::Uplink);
         if site == Iad {

@@ -7,8 +7,7 @@ use crate::probing_node::probe;
 use clap::ValueEnum as _;
 use geo::PlaceTable;
 use gslb_consensus::raft::Cluster;
-use gslb_data_path::compile::subtract::{subtracted, without};
-use gslb_data_path::compile::{Compiler, OwnVerdicts, Published, Steered};
+use gslb_data_path::compile::{Compiler, Published, Steered};
 use gslb_node::config::WhenStale;
 use gslb_node::node::{OwnProbes, catch_up, mark_stale, watch_uplink};
 use gslb_node::probe::{
@@ -27,16 +26,22 @@ pub(super) async fn run(lab: Arc<Lab>, id: u64, site: Site) {
 
 async fn tasks(lab: &Arc<Lab>, id: u64, site: Site, cluster: Cluster) {
     let (board, when) = (Arc::new(Board::default()), WhenStale::Failover);
-    let (lost, (verdicts, own)) = (watch::Sender::new(false), watch::channel(OwnVerdicts::new()));
+    let lost = watch::Sender::new(false);
     let network = Network::new(references(lab, site), Arc::new(TlsSettings::new(None)));
-    let own_probes = OwnProbes::new(cluster.clone(), Arc::clone(&board), lost.subscribe(), network);
+    let own_probes = OwnProbes::new(
+        cluster.clone(),
+        Arc::clone(&board),
+        Arc::default(),
+        lost.subscribe(),
+        network,
+    );
     let publication = Publication::new(Arc::new(compile(&State::default())));
     tokio::join!(
         probe(&lab.nodes[&id], cluster.clone(), board, checker(lab, site), references(lab, site)),
-        own_probes.run(when, verdicts),
+        own_probes.run(when),
         mark_stale(cluster.clone(), publication, Duration::from_secs(60), when, lost),
         watch_uplink(cluster.clone(), Some(references(lab, site)), watch::Sender::default()),
-        record_answers(lab, id, &cluster, own),
+        record_answers(lab, id, &cluster),
     );
 }
 
@@ -70,28 +75,29 @@ fn checker(lab: &Arc<Lab>, from: Site) -> Checker {
     })
 }
 
-async fn record_answers(
-    lab: &Lab,
-    id: u64,
-    cluster: &Cluster,
-    mut own: watch::Receiver<OwnVerdicts>,
-) {
+async fn record_answers(lab: &Lab, id: u64, cluster: &Cluster) {
     catch_up(cluster).await;
     let (mut states, mut held) = (cluster.watch(), cluster.watch_emergencies());
     states.wait_for(|state| !state.config.pools.is_empty()).await.unwrap();
     let mut last = None;
     loop {
-        let state = cluster.effective_state();
+        let state = cluster.served_state();
         assert!(
             matches!(state.awaiting_failback.len(), 0 | 2),
             "the pools of app use different sites"
         );
-        let local = subtracted(&state, &own.borrow_and_update(), lab.nodes[&id].wall_ms());
-        let published = compile(&without(&state, &local));
+        let published = compile(&state);
         let answers =
             Answers { db: site_of(&published, "\x02db"), www: site_of(&published, "\x03www") };
         if last.replace(answers) != Some(answers) {
-            let own = Vec::from_iter(local.health.keys().map(ToString::to_string));
+            let own = Vec::from_iter(
+                cluster
+                    .emergency_view()
+                    .local
+                    .verdicts(&cluster.state())
+                    .keys()
+                    .map(ToString::to_string),
+            );
             lab.journal.log(format_args!(
                 "node {id}: {answers:?} at {}, own verdicts on {own:?}",
                 state.revision()
@@ -101,7 +107,6 @@ async fn record_answers(
         tokio::select! {
             Ok(()) = states.changed() => {}
             Ok(()) = held.changed() => {}
-            Ok(()) = own.changed() => {}
         }
     }
 }

@@ -121,7 +121,7 @@ fn obstacle(cluster: &Cluster, state: &State) -> Option<&'static str> {
 /// Compares the states of all nodes, which are at the same revision.
 fn check_equal_states(lab: &SiteLab, expected: &State) -> Result<(), String> {
     for (id, cluster) in lab.clusters() {
-        let state = cluster.effective_state();
+        let state = cluster.served_state();
         let (own, leaders) = if cluster.is_observer() {
             (served_settings(&state), served_settings(expected))
         } else if expected.nodes.contains_key(&id) && *state != *expected {

@@ -1,7 +1,7 @@
-//! Remembers the failovers that a node makes without a quorum.
+//! Remembers the local changes and manual failovers that a node makes without a quorum.
 //!
 //! ```text
-//! own probes -> memory -> effective state, and the file `failovers`
+//! own probes -> memory -> served state, and the file `failovers`
 //!                 |  <--poll-- nodes that have just started or lack a quorum, so that they do not fail back
 //!                 `--quorum--> RecordFailovers: reversed if another site had a quorum throughout, otherwise kept
 //! ```
@@ -14,9 +14,9 @@ use std::sync::{Arc, MutexGuard};
 use axum::Json;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use gslb_identity::write_atomic;
-use gslb_model::small_code::CollectMap;
+use gslb_state::served::LocalChanges;
 use gslb_state::sites::{LocalFailover, RecordFailovers};
-use gslb_state::{AwaitingFailback, Command, Feature, Revision, State, Subject};
+use gslb_state::{Command, Feature, Revision, State, Subject, decode_message, encode_message};
 use gslb_sync::IgnorePoison;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ pub(in crate::raft) const PATH: &str = "/cluster/v1/failovers";
 const FILE: &str = "failovers";
 
 /// The content of the file, as JSON.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 enum Stored {
     #[default]
     Empty,
@@ -40,13 +40,18 @@ enum Stored {
         own: Vec<LocalFailover>,
         verdicts: Vec<(Subject, bool)>,
     },
+    /// Requires `Feature::LocalChanges`.
+    V2 {
+        own: Vec<LocalFailover>,
+        changes: Vec<u8>,
+    },
 }
 
 #[derive(Default)]
 pub(super) struct Memory {
     own: Vec<LocalFailover>,
-    /// The node's own verdicts that affect its answers.
-    verdicts: Vec<(Subject, bool)>,
+    /// `None` until the daemon has read the stored changes, which stay in the file meanwhile.
+    local: Option<Arc<LocalChanges>>,
     saved: Stored,
     /// The failovers in `own` that the majority has outlasted. Each ends together with the verdicts that caused it.
     overruled: Vec<LocalFailover>,
@@ -63,15 +68,17 @@ pub(in crate::raft) struct Report {
     serving_since_ms: Option<u64>,
     own: Vec<LocalFailover>,
     committed: Vec<LocalFailover>,
+    /// The endpoints and addresses that the node has removed by itself.
+    #[serde(default)]
+    removed: Vec<Subject>,
 }
 
 impl Memory {
     pub(super) fn load(data_dir: &Path) -> Self {
         let path = data_dir.join(FILE);
         match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-            Ok(Stored::V1 { own, verdicts }) => {
-                let memory = Self { own, verdicts, ..Self::default() };
-                return Self { saved: memory.stored(), ..memory };
+            Ok(ref saved @ (Stored::V1 { ref own, .. } | Stored::V2 { ref own, .. })) => {
+                return Self { own: own.clone(), saved: saved.clone(), ..Self::default() };
             }
             Ok(Stored::Empty) => {}
             Err(error) if error.kind() == ErrorKind::NotFound => {}
@@ -82,24 +89,32 @@ impl Memory {
         Self::default()
     }
 
-    fn stored(&self) -> Stored {
-        if self.own.is_empty() && self.verdicts.is_empty() {
+    fn local(&self, state: &State) -> Arc<LocalChanges> {
+        let stored = || match &self.saved {
+            Stored::Empty => LocalChanges::default(),
+            Stored::V1 { verdicts, .. } => LocalChanges::from_verdicts(state, verdicts.clone()),
+            Stored::V2 { changes, .. } => decode_message(changes).unwrap_or_default(),
+        };
+        self.local.clone().unwrap_or_else(|| Arc::new(stored()))
+    }
+
+    fn stored(&self, state: &State) -> Stored {
+        let (own, local) = (self.own.clone(), self.local(state));
+        if state.has(Feature::LocalChanges) && !local.is_empty() {
+            return Stored::V2 { own, changes: encode_message(&local) };
+        }
+        let verdicts = Vec::from_iter(local.verdicts_with_alternatives(state));
+        if own.is_empty() && (verdicts.is_empty() || !state.has(Feature::RememberedFailovers)) {
             return Stored::Empty;
         }
-        Stored::V1 { own: self.own.clone(), verdicts: self.verdicts.clone() }
+        Stored::V1 { own, verdicts }
     }
 
     /// Returns whether the node's own verdicts still keep the region out. The majority may be about to agree.
     fn still_fails(&self, state: &State, LocalFailover { key, .. }: &LocalFailover) -> bool {
-        let mut down = self
-            .verdicts
-            .iter()
-            .filter(|it| !it.1)
-            .filter_map(|it| state.config.endpoint(&it.0.endpoint));
-        let linked = state.linked_pools(&key.0).pools;
-        down.any(|(pool, endpoint)| {
-            endpoint.region == key.1 && linked.iter().any(|it| it.id == pool.id)
-        })
+        let (local, linked) = (self.local(state), state.linked_pools(&key.0).pools);
+        let mut behind = linked.iter().flat_map(|pool| state.endpoints_behind(pool, &key.1));
+        behind.any(|(_, endpoint)| local.removes(&endpoint.id))
     }
 
     pub(super) fn all(&self) -> Vec<LocalFailover> {
@@ -113,28 +128,40 @@ impl Cluster {
         self.core.quorum_age().is_some_and(|age| age <= self.core.timers.heartbeat() * 2)
     }
 
-    /// Remembers that the node's own probes have changed the regions that await failback from `before` to `after`.
-    pub fn remember_failovers(&self, before: &AwaitingFailback, after: &AwaitingFailback) {
-        let core = &self.core;
-        let at_ms = core.emergency_time_ms();
-        core.change_failovers(|memory| {
-            memory.own.retain(|failover| after.contains_key(&failover.key));
-            for key in after.keys().filter(|key| !before.contains_key(key)) {
-                // A later time for the same failover would let a quorum that has only just formed overrule it.
-                if memory.own.iter().all(|known| known.key != *key) {
-                    memory.own.push(LocalFailover { key: key.clone(), at_ms });
-                }
+    /// Serves and stores the node's local changes. `hears_leader` is the value under which they were made.
+    pub fn set_local_changes(&self, changes: Arc<LocalChanges>, hears_leader: bool) {
+        let remembers = !hears_leader && self.state().has(Feature::RememberedFailovers);
+        self.core.change_failovers(|memory| {
+            if remembers {
+                changes.update_failovers(&mut memory.own);
             }
+            memory.local = Some(changes);
         });
     }
 
-    /// Stores the node's own verdicts that affect its answers, so that a restart does not return clients to a dead site.
-    pub fn remember_verdicts(&self, verdicts: &BTreeMap<Subject, bool>) {
-        self.core.change_failovers(|memory| memory.verdicts = Vec::from_iter(verdicts.clone()));
-    }
-
-    pub fn remembered_verdicts(&self) -> BTreeMap<Subject, bool> {
-        self.core.failovers().verdicts.iter().cloned().collect_map()
+    /// Returns the local changes with which a node starts, so that it does not return clients to a dead site. These are
+    /// its stored changes, or else the failures that another member has found without a quorum.
+    pub async fn initial_local_changes(&self) -> Arc<LocalChanges> {
+        let (core, state) = (&self.core, self.state());
+        let stored = core.failovers().local(&state);
+        self.set_local_changes(Arc::clone(&stored), true);
+        if !stored.verdicts(&state).is_empty() {
+            return stored;
+        }
+        let mut responses = core.poll_members(&state);
+        while let Some(response) = responses.next().await {
+            if let Some((_, report)) = response.filter(|(_, it)| !it.removed.is_empty()) {
+                // Manual failovers are adopted by their own rules, under which a majority can overrule them.
+                let manual = state.manual_sites();
+                let removed =
+                    report.removed.into_iter().filter(|it| !manual.contains_key(&it.endpoint));
+                return Arc::new(LocalChanges::from_verdicts(
+                    &state,
+                    removed.map(|it| (it, false)),
+                ));
+            }
+        }
+        stored
     }
 
     /// Returns whether other members have reported failovers that this node's committed state lacks.
@@ -160,11 +187,30 @@ impl Core {
         served.retain(|failover| {
             !memory.overruled.contains(failover) || memory.still_fails(&state, failover)
         });
-        self.emergency.store.set_failovers(served);
+        self.emergency.store.set_local(served, &memory.local.clone().unwrap_or_default());
+    }
+
+    fn poll_members(
+        &self,
+        state: &State,
+    ) -> FuturesUnordered<impl Future<Output = Option<(u64, Report)>>> {
+        self.learn_addresses(state);
+        let poll = |id: u64| async move {
+            let call = self.messenger.call(
+                Lane::Request,
+                Method::GET,
+                PATH,
+                id,
+                "",
+                self.timers.ping_timeout(),
+            );
+            Some((id, serde_json::from_slice(&call.await.ok()?.1).ok()?))
+        };
+        state.nodes.keys().copied().filter(|id| *id != self.identity.node_id).map(poll).collect()
     }
 
     fn save_failovers(&self) -> io::Result<()> {
-        let stored = self.failovers().stored();
+        let stored = self.failovers().stored(&self.view.state());
         if stored != self.failovers().saved {
             let bytes = serde_json::to_vec(&stored)?;
             in_place(|| write_atomic(&self.data_dir.join(FILE), &bytes, 0o600))?;
@@ -185,7 +231,9 @@ pub(in crate::raft) async fn report(core: axum::extract::State<Arc<Core>>) -> Js
         .awaiting_failback
         .iter()
         .map(|(key, at_ms)| LocalFailover { key: key.clone(), at_ms: *at_ms });
+    let verdicts = core.emergency.store.held().local.verdicts(&state);
     Json(Report {
+        removed: verdicts.into_iter().filter_map(|(it, up)| (!up).then_some(it)).collect(),
         revision: state.revision(),
         serving_since_ms,
         own,
@@ -272,20 +320,10 @@ impl Exchange<'_> {
     /// Polls the other members, and adopts their failovers as the responses arrive.
     async fn poll(&mut self, state: &State) {
         let core = self.core;
-        core.learn_addresses(state);
         self.reports.retain(|_, (at, _)| at.elapsed() < core.timers.quorum_timeout());
-        let poll = async |id: u64| {
-            let (_, body) = core
-                .messenger
-                .call(Lane::Request, Method::GET, PATH, id, "", core.timers.ping_timeout())
-                .await
-                .ok()?;
-            Some((id, (Instant::now(), serde_json::from_slice(&body).ok()?)))
-        };
-        let others = state.nodes.keys().copied().filter(|id| *id != core.identity.node_id);
-        let mut responses = FuturesUnordered::from_iter(others.map(poll));
+        let mut responses = core.poll_members(state);
         while let Some(response) = responses.next().await {
-            self.reports.extend(response);
+            self.reports.extend(response.map(|(id, report)| (id, (Instant::now(), report))));
             let adopted = self.adopted(&core.view.state());
             core.change_failovers(|memory| memory.adopted = adopted);
         }

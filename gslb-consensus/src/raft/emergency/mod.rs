@@ -66,7 +66,7 @@ impl EmergencyPart {
         let now_ms = config.clock.voters_ms();
         let store = EmergencyStore::open(&config.data_dir, &identity.cluster_uuid, now_ms);
         let failovers = failovers::Memory::load(&config.data_dir);
-        store.set_failovers(failovers.all());
+        store.set_local(failovers.all(), &Arc::default());
         Ok(Self {
             store,
             failovers: Mutex::new(failovers),

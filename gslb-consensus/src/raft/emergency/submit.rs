@@ -18,8 +18,8 @@ use crate::emergency::{
 use crate::raft::changes::propose::Origin;
 use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
-use gslb_state::emergency::{EmergencyId, EmergencyView, RequestTag, Submission};
-use gslb_state::{Envelope, Proposal, RefusalCode, Reply, State, Subject};
+use gslb_state::emergency::{EmergencyChange, EmergencyId, EmergencyView, RequestTag, Submission};
+use gslb_state::{Envelope, Proposal, RefusalCode, Reply, ServedState, State, Subject};
 use gslb_sync::IgnorePoison;
 
 /// How long a node waits for the leader to confirm a quorum.
@@ -44,9 +44,9 @@ impl Cluster {
         self.core.emergency_view()
     }
 
-    /// Returns the committed state with the uncommitted emergency changes applied. The node answers from this state.
-    pub fn effective_state(&self) -> Arc<State> {
-        Arc::clone(&self.emergency_view().state)
+    /// Returns the state from which the node answers.
+    pub fn served_state(&self) -> ServedState {
+        self.emergency_view().served.clone()
     }
 
     pub fn watch_emergencies(&self) -> watch::Receiver<Arc<HeldChanges>> {
@@ -124,12 +124,20 @@ impl Core {
             return Err(EmergencyError::Observer { members });
         }
         let now_ms = self.emergency_time_ms();
-        let view = EmergencyView::new(&committed, held.iter(), now_ms);
-        let (origin, before) = (&request.origin, Arc::clone(&view.state));
+        let view_of = |state: &Arc<State>, added: Option<&Arc<EmergencyChange>>| {
+            EmergencyView::new(state, held.iter().chain(added), now_ms)
+                .with_local(&held.failovers, &held.local)
+        };
+        let view = view_of(&committed, None);
+        let (origin, before) = (&request.origin, Arc::clone(&view.served));
         let tag = RequestTag::new(origin.client, origin.seq);
         if let Some(change) = held.iter().find(|it| it.request == tag && it.author == origin.actor)
         {
-            return Ok(EmergencyPlan { change: Arc::clone(change), after: view.state, before });
+            return Ok(EmergencyPlan {
+                change: Arc::clone(change),
+                after: view.served.into(),
+                before,
+            });
         }
         let unconfirmed = self.unconfirmed_changes();
         let mut recent = Vec::from(self.emergency.recent_requests.lock().ignore_poison().clone());
@@ -147,12 +155,12 @@ impl Core {
             // A clear must also be able to reverse an unconfirmed change.
             Err(Reply::Refused { code: RefusalCode::NotFound, .. }) => {
                 let assumed = with_settings_of(&committed, &unconfirmed);
-                EmergencyView::new(&assumed, held.iter(), now_ms).accept(submission)
+                view_of(&assumed, None).accept(submission)
             }
             other => other,
         };
         let change = Arc::new(accepted.map_err(EmergencyError::Refused)?);
-        let after = EmergencyView::new(&committed, held.iter().chain([&change]), now_ms).state;
+        let after = view_of(&committed, Some(&change)).served.into();
         Ok(EmergencyPlan { change, before, after })
     }
 

@@ -131,7 +131,7 @@ async fn last_node_and_its_observers_serve_a_drain_until_it_is_committed() {
     let request = drain_request("fra", HOUR_MS);
     let receipt = three.submit_emergency(request.clone()).await.unwrap();
     assert_eq!(deliveries(&receipt)[..4], ["unreachable", "unreachable", "serving", "serving"]);
-    assert!(is_drained(&dialed.effective_state(), "fra") && !is_drained(&three.state(), "fra"));
+    assert!(is_drained(&dialed.served_state(), "fra") && !is_drained(&three.state(), "fra"));
     let refused = dialed.submit_emergency(request.clone()).await;
     assert!(matches!(refused, Err(EmergencyError::Observer { .. })), "{refused:?}");
     until_view(&polling, "the observer has polled", |view| is_drained(&view.state, "fra")).await;
@@ -186,7 +186,7 @@ async fn majority_wins_against_a_returning_node_with_a_wrong_clock() {
     for node in [&one, &two, &three] {
         until(node, "both are settled", |_, state| state.emergencies.outcome(ids[1]).is_some())
             .await;
-        let state = node.effective_state();
+        let state = node.served_state();
         assert!(!is_drained(&state, "fra") && is_drained(&state, "iad"));
         assert!(state.overrides[&region("iad")].expires_ms <= Some(state.time_ms + HOUR_MS));
         let dropped = &state.emergencies.dropped[0];
@@ -282,8 +282,7 @@ async fn unconfirmed_drain_is_listed_and_can_be_cleared_before_a_takeover() {
     let lab = stopped_with_unconfirmed_drain().await;
     let one = lab.start(1);
     assert!(
-        is_drained(&one.state_with_unconfirmed(), "iad")
-            && !is_drained(&one.effective_state(), "iad")
+        is_drained(&one.state_with_unconfirmed(), "iad") && !is_drained(&one.served_state(), "iad")
     );
     let clear = |id| {
         let clear = ClearOverride { target: region(id), reason: "typo".to_owned() };

@@ -48,6 +48,12 @@ pub struct AddressReport {
 }
 
 impl AddressHealth {
+    /// Returns whether the verdict and all votes are `up`.
+    pub(crate) fn is_unanimous(&self, up: bool) -> bool {
+        let verdict = if up { AddressVerdict::Up } else { AddressVerdict::Down };
+        self.verdict == verdict && self.votes.values().all(|vote| vote.up == up)
+    }
+
     pub(super) fn new(verdict: AddressVerdict, since_ms: u64) -> Self {
         Self { verdict, since_ms, votes: BTreeMap::new() }
     }
@@ -179,7 +185,7 @@ impl State {
         host
     }
 
-    pub(super) fn update_exclusions(&mut self, id: &EndpointId) {
+    pub(crate) fn update_exclusions(&mut self, id: &EndpointId) {
         let exclusions = self.address_health.get(id).map(HostHealth::exclusions);
         let exclusions = exclusions.filter(|all| !all.is_empty());
         if exclusions.as_ref() == self.excluded_addresses.get(id) {

@@ -35,7 +35,6 @@ impl State {
     /// the pool has no other region, because drills skip such pools.
     pub fn drill_on(&self, pool: &PoolId, region: &RegionId) -> Option<&Drill> {
         let drill = self.drills.running.values().find(|drill| drill.applies_to(pool, region))?;
-        (!self.is_spared_by_drills(pool, region) && !self.has_rescued(pool, region))
-            .then_some(drill)
+        (!self.is_spared_by_drills(pool, region)).then_some(drill)
     }
 }

@@ -107,11 +107,11 @@ impl Action {
 }
 
 impl EmergencyView {
-    /// Checks a request against the effective state, and returns the emergency change that carries it out.
+    /// Checks a request against the served state, and returns the emergency change that carries it out.
     ///
     /// # Errors
-    /// Returns the refusal that the ordinary change would get, either with the committed health or with the failures
-    /// that the node's own probes add. Both checks count the endpoints that the node has rescued.
+    /// Returns the refusal that the ordinary change would get, either with the served health or with the failures that
+    /// `when_stale` or a safeguard keeps out of it.
     pub fn accept(&self, submission: Submission<'_>) -> Result<EmergencyChange, Reply> {
         let (state, envelope) = (&*self.state, submission.envelope);
         let (command, now_ms) = (&envelope.proposal.command, envelope.stamp_ms);
@@ -119,7 +119,7 @@ impl EmergencyView {
         let proposal = &envelope.proposal;
         state.role_for(envelope)?;
         state.check_token_expiry(envelope)?;
-        let (after, found) = state.rehearse_emergency(
+        let (after, found) = self.served.rehearse_emergency(
             Sender::from_envelope(envelope),
             proposal,
             now_ms,
@@ -224,7 +224,7 @@ impl State {
         Ok(())
     }
 
-    /// Rehearses a change with the committed health, and adds the violations that the node's own failures cause.
+    /// Rehearses a change with the served health, and adds the violations that the node's own failures cause.
     pub fn rehearse_emergency(
         &self,
         by: Sender<'_>,
@@ -244,7 +244,6 @@ impl State {
                 seen.end_drill(*id, &reason);
             }
         }
-        seen.rescue_all(own_verdicts, now_ms);
         let (after, mut found) = seen.rehearse(by, proposal, now_ms)?;
         for mut own in seen.with_failures(own_verdicts).rehearse(by, proposal, now_ms)?.1 {
             if !found.iter().any(|known| known.risk == own.risk) {

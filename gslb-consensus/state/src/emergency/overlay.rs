@@ -4,6 +4,7 @@ use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{EmergencyChange, EmergencyId, Outcome};
 use crate::State;
+use crate::served::{LocalChanges, ServedState};
 use crate::sites::LocalFailover;
 use gslb_model::small_code::OrderBy;
 use std::sync::Arc;
@@ -20,8 +21,13 @@ pub struct PendingChange {
 /// A committed state together with the emergency changes that it has not settled.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EmergencyView {
-    /// The effective state, from which the node answers. It has the revision and the time of the committed state.
+    /// The state with the emergency changes and remembered failovers. It has the revision, the time and the health of
+    /// the committed state.
     pub state: Arc<State>,
+    /// The state from which the node answers, which also has its local changes.
+    pub served: ServedState,
+    /// The local changes together with the remembered failovers.
+    pub local: Arc<LocalChanges>,
     /// The uncommitted changes, in the order of their IDs.
     pub changes: Vec<PendingChange>,
     /// Whether `state` can differ from the committed state, because of `changes`, a failover without a quorum, or the
@@ -46,7 +52,7 @@ impl EmergencyView {
         changes.order_by_key(|change| change.id);
         changes.dedup_by_key(|change| change.id);
         if changes.is_empty() && committed.next_emergency_expiry().is_none_or(|at| at > now_ms) {
-            return Self { state: Arc::clone(committed), changes: Vec::new(), is_overlaid: false };
+            return Self::of(Arc::clone(committed));
         }
         let mut state = State::clone(committed);
         state.expire_emergency_settings(now_ms, &running);
@@ -65,18 +71,29 @@ impl EmergencyView {
             PendingChange { change: Arc::clone(change), outcome, detail }
         });
         let changes = pending.collect();
-        Self { state: Arc::new(state), changes, is_overlaid: true }
+        Self { changes, is_overlaid: true, ..Self::of(Arc::new(state)) }
     }
 
-    /// Lets the regions of the unsettled `failovers` await failback.
+    fn of(state: Arc<State>) -> Self {
+        let served = ServedState(Arc::clone(&state));
+        Self { state, served, local: Arc::default(), changes: Vec::new(), is_overlaid: false }
+    }
+
+    /// Lets the regions of the unsettled `failovers` await failback, and adds the node's `local` changes.
     #[must_use]
-    pub fn with_failovers(mut self, failovers: &[LocalFailover]) -> Self {
+    pub fn with_local(mut self, failovers: &[LocalFailover], local: &Arc<LocalChanges>) -> Self {
+        self.local = Arc::clone(local);
         for failover in failovers {
             if self.state.is_unsettled(failover) {
                 let awaiting = Arc::make_mut(&mut Arc::make_mut(&mut self.state).awaiting_failback);
                 awaiting.insert(failover.key.clone(), failover.at_ms);
+                let local = &mut Arc::make_mut(&mut self.local).awaiting_failback;
+                local.entry(failover.key.clone()).or_insert(Some(failover.at_ms));
                 self.is_overlaid = true;
             }
+        }
+        if !self.local.is_empty() {
+            self.served = ServedState(Arc::new(local.applied_to(&self.state)));
         }
         self
     }

@@ -3,6 +3,7 @@
 use super::frame::{FeedHeartbeat, Frame, GeoIpEdition, Hello, Mark};
 use super::serving::Serving;
 use super::sum::Sum;
+use crate::served::LocalChanges;
 use crate::{Revision, State, Subject};
 use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
@@ -44,6 +45,7 @@ pub enum FeedEvent {
     Probes(BTreeMap<Subject, bool>),
     /// Like `Probes`, but for the addresses behind host names.
     AddressProbes(BTreeMap<Subject, bool>),
+    Local(Arc<LocalChanges>),
 }
 
 /// Assembles frames into serving states.
@@ -90,6 +92,7 @@ impl Assembly {
                 probes.into_iter().map(|(id, up)| (id.into(), up)).collect_map(),
             )),
             Frame::AddressProbes(probes) => Ok(FeedEvent::AddressProbes(probes)),
+            Frame::Local(changes) => Ok(FeedEvent::Local(changes)),
             Frame::Begin { from } => self.begin(from).map(|()| FeedEvent::Nothing),
             Frame::Objects { gone, put } => {
                 let pending = self.pending.as_mut();

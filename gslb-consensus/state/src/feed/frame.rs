@@ -9,10 +9,12 @@ use super::object::{Key, Object};
 use super::sum::Sum;
 use crate::formats::released::codec::write;
 use crate::formats::{Encoding, oldest};
+use crate::served::LocalChanges;
 use crate::{Revision, Subject};
 use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Maximum frame size in bytes, which is well above the size of the largest zone.
 pub(super) const FRAME_MAX: usize = 256 << 20;
@@ -49,6 +51,8 @@ pub enum Frame {
     Probes(BTreeMap<EndpointId, bool>),
     /// Like `Probes`, but for the addresses behind host names. Requires feed version 6.
     AddressProbes(BTreeMap<Subject, bool>),
+    /// The sender's local changes, which replace `Probes` and `AddressProbes`. Requires feed version 9.
+    Local(Arc<LocalChanges>),
 }
 
 /// The cluster and software version of the sender.

@@ -520,9 +520,9 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         server_shares,
         offline_regions,
         settling,
-        // Observers derive this field from the probe results of their upstream node.
+        // These two fields travel in `Frame::Local`.
         rescued: _,
-        own_results: _,
+        unproven: _,
         // The committed health already includes the effect of the brakes.
         brakes: _,
         // `stored_held` returns this field once observers can read it.

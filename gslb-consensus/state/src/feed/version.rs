@@ -20,6 +20,9 @@ pub const PROBES: u16 = Feature::FeedProbes.generation().formats().feed;
 /// The first feed version that carries the sender's local probe results for the addresses behind host names.
 pub const ADDRESS_PROBES: u16 = Feature::AddressHealth.generation().formats().feed;
 
+/// The first version with `Frame::Local`.
+pub const LOCAL_CHANGES: u16 = Feature::LocalChanges.generation().formats().feed;
+
 /// An inclusive range of feed versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {

@@ -27,7 +27,10 @@ impl State {
         {
             bytes.truncate(start);
             extensible::append(&(TAGGED, self.generation), &mut bytes);
-            Self { held: self.stored_held(), ..self.clone() }.write_sections(&mut bytes);
+            // A node also stores its served state, whose local fields older versions cannot read.
+            let (rescued, unproven, lone_voter) = Default::default();
+            Self { held: self.stored_held(), rescued, unproven, lone_voter, ..self.clone() }
+                .write_sections(&mut bytes);
             extensible::append(&END, &mut bytes);
         }
         bytes

@@ -174,7 +174,7 @@ impl State {
     }
 
     /// Returns the length of the time window in which failures count as simultaneous, in ms.
-    pub(super) fn window_ms(&self, pool: &Pool) -> u64 {
+    pub(crate) fn window_ms(&self, pool: &Pool) -> u64 {
         let probes = self.config.monitors_in(pool).flat_map(|monitor| self.config.leaves(monitor));
         let slowest = probes.map(|probe| probe.verdict_spread_ms()).max().unwrap_or_default();
         slowest.saturating_add(REPORT_DELAY_MS).min(BRAKE_WINDOW_MS_MAX)
@@ -240,7 +240,9 @@ impl State {
         let (confirmed, others): (Vec<_>, Vec<_>) =
             self.live_votes(id).partition(|(_, vote)| vote.is_confirmed);
         let confirming: BTreeSet<&str> = confirmed.iter().map(|(node, _)| site(*node)).collect();
-        confirming.len() > 1 || (sites.len() == 1 && others.is_empty() && !confirmed.is_empty())
+        let is_alone = matches!(*confirmed, [(node, _)] if self.lone_voter == Some(node));
+        confirming.len() > 1
+            || ((sites.len() == 1 || is_alone) && others.is_empty() && !confirmed.is_empty())
     }
 
     /// Returns whether an endpoint is up now or was still up at `since_ms`.

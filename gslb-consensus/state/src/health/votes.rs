@@ -282,6 +282,11 @@ impl State {
             return None;
         }
         let votes = Vec::from_iter(votes);
+        if let [(node, vote)] = *votes
+            && self.lone_voter == Some(node)
+        {
+            return Some(passes(vote));
+        }
         let verdict = |(node, vote): &(u64, &Vote)| (*node, passes(vote));
         let all = self.count_votes(monitor.quorum, votes.iter().map(verdict));
         if votes.iter().all(|(_, vote)| !vote.is_old) {

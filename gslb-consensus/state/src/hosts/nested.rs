@@ -222,7 +222,7 @@ impl State {
         is_eligible: impl Fn(&Endpoint) -> bool,
     ) -> bool {
         let can_take_over = |other: &Pool| {
-            let in_service = self.split_by_service(other).0;
+            let in_service = self.in_service(other);
             other.id != pool.id
                 && in_service.iter().any(|it| self.steered_target(it).is_none() && is_eligible(it))
         };

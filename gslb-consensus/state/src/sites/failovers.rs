@@ -1,7 +1,7 @@
 //! Failovers with manual failback that a node has made without a quorum.
 
 use crate::command::change::{Change, Scope, Sender};
-use crate::{AwaitingFailback, Feature, Generation, Reply, State, Subject, SwitchCause};
+use crate::{Feature, Generation, Reply, State, SwitchCause};
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,36 +95,5 @@ impl State {
             Arc::make_mut(&mut self.settled_failovers)
                 .insert(key.clone(), SettledFailover { at_ms, overruled });
         }
-    }
-
-    /// Returns the regions that must await failback, given that this state includes the node's `own` verdicts. A drained
-    /// region counts too, because a failure that coincides with the loss of the quorum is not planned.
-    pub fn awaiting_with(&self, own: &BTreeMap<Subject, bool>) -> Arc<AwaitingFailback> {
-        // Cluster time does not advance without a quorum, so nothing may wait for a recovery.
-        let mut after = Self { active_sites: Arc::default(), ..self.clone() };
-        // A drain that has ended for a rescued endpoint has also ended in the linked pools.
-        if let Some(now_ms) = self.rescued.values().max().filter(|_| self.has(Feature::ActiveSites))
-        {
-            after.drop_expired(*now_ms);
-        }
-        let judged = BTreeSet::from_iter(own.keys().map(|subject| &subject.endpoint));
-        // One decision covers all linked pools, so it is repeated only for other failed regions.
-        let mut decided = BTreeMap::<BTreeSet<&RegionId>, BTreeSet<PoolId>>::new();
-        for pool in self.config.pools.values().filter(|pool| self.has_manual_failback(&pool.id)) {
-            let verdicts = pool
-                .endpoints
-                .iter()
-                .filter_map(|it| Some((&it.region, *own.get(&Subject::from(&it.id))?)));
-            let dead = verdicts.filter(|(region, up)| !up && !self.can_be_active(pool, region));
-            if pool.endpoints.iter().any(|it| judged.contains(&it.id)) {
-                let dead = dead.map(|(region, _)| region).collect();
-                after.update_failback_with(pool, &dead);
-                let done = decided.entry(dead.clone()).or_default();
-                if !done.contains(&pool.id) {
-                    done.extend(after.update_active_site(&pool.id, &dead, SwitchCause::Failure));
-                }
-            }
-        }
-        after.awaiting_failback
     }
 }

@@ -3,17 +3,15 @@
 //! ```text
 //! votes of nodes ------> voting: one opinion per site, silent nodes lose ties --> committed health
 //! references ----------> uplinks: offline regions ------------------------------> endpoint states
-//! one node's probes --+-> rescue: passing endpoints return ---------------------> that node's answers
-//!  (no quorum)        `-> failovers: remembered, and committed later -----------> regions that await failback
+//! one node's probes ---> failovers: remembered, and committed later -----------> regions that await failback
 //! ```
 
 mod failovers;
-mod rescue;
 mod uplinks;
 mod voting;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use failovers::{LocalFailover, RecordFailovers, SettledFailover, SettledFailovers};
 pub use uplinks::ReportUplink;
@@ -58,7 +56,10 @@ impl State {
         let uplink = self.config.regions.get(region).and_then(|region| region.uplink.as_deref());
         let site = uplink.unwrap_or(region.as_str());
         let here = self.sites.iter().filter(|(id, name)| *name == site && !self.is_witness(**id));
-        here.map(|(id, _)| self.is_silent(*id) || self.is_lost(*id)).min() == Some(true)
+        let is_gone = |id| {
+            self.is_silent(id) || self.is_lost(id) || self.lone_voter.is_some_and(|own| own != id)
+        };
+        here.map(|(id, _)| is_gone(*id)).min() == Some(true)
     }
 
     fn is_silent(&self, node: u64) -> bool {

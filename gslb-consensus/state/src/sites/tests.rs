@@ -4,7 +4,7 @@ use crate::command::{FinishUpgrade, SetGeneration};
 use crate::{Command, EndpointState, Generation, OverrideKind, StateSource, Subject};
 use std::sync::Arc;
 
-const TRAFFIC: &str = r#"
+pub(crate) const TRAFFIC: &str = r#"
 zones = [{ name = "shop.example", records = "@ 60 SOA ns h 1 7200 900 86400 60\n@ 60 NS ns\nns 60 A 192.0.2.1" }]
 regions = [{ id = "fra" }, { id = "iad" }]
 monitors = [{ id = "m", kind = "http" }]
@@ -16,7 +16,7 @@ monitor = "m"
 endpoints = [{ id = "f", region = "fra", address = "192.0.2.80" }, { id = "i", region = "iad", address = "192.0.2.81" }]
 "#;
 
-fn with_monitor(setting: &str) -> String {
+pub(crate) fn with_monitor(setting: &str) -> String {
     TRAFFIC.replace(r#""http""#, &format!(r#""http", {setting}"#))
 }
 
@@ -25,7 +25,7 @@ fn with_uplink() -> String {
 }
 
 /// Builds a cluster with nodes 1 and 2 in fra, and node 3 in iad. All endpoints are up.
-fn two_and_one(generation: Generation, text: &str) -> Bench {
+pub(crate) fn two_and_one(generation: Generation, text: &str) -> Bench {
     let mut bench = Bench::new(generation, 3, text);
     bench.state.sites = Arc::new((1..).zip(["fra", "fra", "iad"].map(String::from)).collect());
     bench.tick_ms = 10;
@@ -103,38 +103,6 @@ fn region_fails_with_its_uplink_unless_it_is_the_last() {
     assert!(bench.state.lowered_to(Generation::LAST_AUTOMATIC).is_err());
     (1..=3).for_each(|node| bench.vote(node, false, &["i"]));
     assert!(is_up(&bench, "f"));
-}
-
-#[test]
-fn rescue_waits_until_everything_fails_and_an_override_has_expired() {
-    let force_down = set_override(region("iad"), OverrideKind::ForceDown, 60_000);
-    let endless = set_override(region("iad"), OverrideKind::Drain, None);
-    for (command, ends) in [
-        (drain(region("iad")), true),
-        (force_down, true),
-        (Command::StartDrill(drill("iad")), true),
-        (endless, false),
-    ] {
-        let mut bench = two_and_one(Generation::NEWEST, TRAFFIC);
-        bench.done(command.clone());
-        bench.pass(4_000);
-        let serves = |fra_passes, after_ms: u64| {
-            let verdict = |(id, up): (&str, bool)| {
-                (Subject { endpoint: id.parse().unwrap(), address: None }, up)
-            };
-            let mut state = bench.state.clone();
-            state.rescue_all(
-                &[("f", fra_passes), ("i", true)].map(verdict).into(),
-                bench.now_ms + after_ms,
-            );
-            is_up(&Bench { state, ..bench }, "i")
-        };
-        assert_eq!(
-            [serves(false, 0), serves(true, 60_000), serves(false, 60_000)],
-            [false, false, ends],
-            "{command:?}"
-        );
-    }
 }
 
 #[test]

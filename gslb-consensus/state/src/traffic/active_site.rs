@@ -73,10 +73,17 @@ impl State {
         alone.active(order, &alone.waiting_in(pool)).1
     }
 
+    /// Returns the active regions of a pool under all its failover orders.
+    pub(crate) fn active_regions_in<'s>(&'s self, pool: &'s Pool) -> Regions<'s> {
+        super::manual_failback::manual_failovers(&self.config, &pool.id)
+            .flat_map(|order| self.active_regions(pool, order))
+            .collect()
+    }
+
     /// Returns whether a region gets no clients of names with manual failback, while their active site may recover.
     pub fn is_held_back(&self, pool: &PoolId, region: &RegionId) -> bool {
         let site = self.active_sites.get(pool).filter(|site| site.recovery_ends_ms().is_some());
-        site.is_some_and(|site| !site.regions.contains(region)) && !self.has_rescued(pool, region)
+        site.is_some_and(|site| !site.regions.contains(region))
     }
 
     /// Derives the active sites from the regions that await failback. If a standby is already down in a pool that has not
@@ -121,18 +128,13 @@ impl State {
         let mut done = BTreeSet::new();
         for pool in pools {
             if !done.contains(pool) {
-                done.extend(self.update_active_site(pool, &BTreeSet::new(), cause));
+                done.extend(self.update_active_site(pool, cause));
             }
         }
     }
 
-    /// Decides one active site, and returns its pools. The regions in `dead` count as failed even while drained.
-    pub(crate) fn update_active_site(
-        &mut self,
-        pool: &PoolId,
-        dead: &BTreeSet<&RegionId>,
-        cause: SwitchCause,
-    ) -> Vec<PoolId> {
+    /// Decides one active site, and returns its pools.
+    fn update_active_site(&mut self, pool: &PoolId, cause: SwitchCause) -> Vec<PoolId> {
         if !self.has(Feature::ActiveSites) || !self.has_manual_failback(pool) {
             return Vec::new();
         }
@@ -141,10 +143,7 @@ impl State {
         let before = linked.all_active(&waiting);
         let outages = Vec::from_iter(linked.pools.iter().map(|pool| self.outage_of(pool, &before)));
         if outages.iter().all(Option::is_none) {
-            linked
-                .orders()
-                .into_iter()
-                .for_each(|order| linked.fail_over(order, dead, &mut waiting));
+            linked.orders().into_iter().for_each(|order| linked.fail_over(order, &mut waiting));
         }
         let regions = linked.all_active(&waiting);
         let same = linked
@@ -224,10 +223,10 @@ impl<'s> LinkedPools<'s> {
     }
 
     /// Lets the failed regions wait, if another region can take their clients.
-    fn fail_over(&self, order: &Failover, dead: &BTreeSet<&RegionId>, waiting: &mut Waiting<'s>) {
+    fn fail_over(&self, order: &Failover, waiting: &mut Waiting<'s>) {
         let (state, tiers, (_, active)) =
             (self.state, self.tiers(order), self.active(order, waiting));
-        let has_failed = |id: &RegionId| dead.contains(id) || self.has_failed(id);
+        let has_failed = |id: &RegionId| self.has_failed(id);
         let must_switch = active.iter().all(|id| has_failed(id));
         // A pool without the new region would keep its clients on the old one.
         let stays = |pool: &Pool, id| {

@@ -4,6 +4,7 @@ use super::manual_failback_tests::{resume, traffic_file};
 use crate::addresses::Subject;
 use crate::bench::{Bench, clear, drain, endpoint, region};
 use crate::command::SetGeneration;
+use crate::served::{Facts, Survivor};
 use crate::{Command, Generation, Proposal, RefusalCode, Resume, SwitchCause};
 use gslb_model::EndpointId;
 
@@ -176,10 +177,9 @@ pools = [{{ pool = "web" }}, {{ pool = "p{at}", sources = ["10.0.0.0/8"] }}]
     bench.done(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
     assert_eq!((bench.active().0, bench.waiting().len()), ("iad", POOLS + 1));
 
-    // A node without a quorum has its own verdict on an endpoint of each pool.
-    let verdict = |at| (Subject::from(&format!("i-{at}").parse::<EndpointId>().unwrap()), true);
-    let own = (0..POOLS).map(verdict).collect();
-    assert_eq!(bench.state.awaiting_with(&own), bench.state.awaiting_failback);
+    let mut survivor = Survivor::default();
+    survivor.advance(&bench.state, Facts { node: 1, ..Facts::default() });
+    assert!(survivor.changes.awaiting_failback.is_empty());
 }
 
 #[test]

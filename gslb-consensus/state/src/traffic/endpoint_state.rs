@@ -148,6 +148,21 @@ impl State {
             && self.nested_failure(pool, endpoint).is_none()
     }
 
+    /// Returns the endpoints of a pool that are more than a last resort.
+    pub(crate) fn in_service<'p>(&self, pool: &'p Pool) -> Vec<&'p Endpoint> {
+        let regions = self.regions_in(pool);
+        pool.endpoints
+            .iter()
+            .filter(|endpoint| {
+                self.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                    && !self.is_held_back(&pool.id, &endpoint.region)
+                    && regions
+                        .get(&endpoint.region)
+                        .is_some_and(|it| it.is_up() && it.weight > 0 && !it.awaits_failback)
+            })
+            .collect()
+    }
+
     pub fn is_offline(&self, endpoint: &Endpoint) -> bool {
         !self.offline_regions.is_empty()
             && endpoint.regions().any(|region| self.offline_regions.contains(region))

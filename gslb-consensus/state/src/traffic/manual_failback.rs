@@ -109,7 +109,13 @@ impl State {
     /// Updates a pool's failback state for each policy with manual failback. After a health change, call
     /// `update_failback` instead.
     pub(super) fn update_failback_by_policies(&mut self, pool: &Pool) {
-        self.update_failback_with(pool, &BTreeSet::new());
+        if self.has(Feature::ActiveSites) {
+            return;
+        }
+        let config = Arc::clone(&self.config);
+        for failover in manual_failovers(&config, &pool.id) {
+            self.update_failback_by_order(pool, failover);
+        }
     }
 
     pub fn has_manual_failback(&self, pool: &PoolId) -> bool {
@@ -120,17 +126,6 @@ impl State {
     pub(crate) fn can_await_failback(&self, pool: &PoolId, region: &RegionId) -> bool {
         let has_region = self.config.pools.get(pool).is_some_and(|p| p.regions().contains(region));
         has_region && waiting_regions(&self.config, pool).contains(region)
-    }
-
-    /// Like `update_failback_by_policies`, but the regions in `dead` count as failed even while they are drained.
-    pub(crate) fn update_failback_with(&mut self, pool: &Pool, dead: &BTreeSet<&RegionId>) {
-        if self.has(Feature::ActiveSites) {
-            return;
-        }
-        let config = Arc::clone(&self.config);
-        for failover in manual_failovers(&config, &pool.id) {
-            self.update_failback_by_order(pool, failover, dead);
-        }
     }
 
     /// Records the pool's endpoints that just failed while they were taken out, and removes those that have recovered.
@@ -161,12 +156,7 @@ impl State {
     }
 
     /// Updates a pool's failback state according to the failover order of one policy.
-    fn update_failback_by_order(
-        &mut self,
-        pool: &Pool,
-        failover: &Failover,
-        dead: &BTreeSet<&RegionId>,
-    ) {
+    fn update_failback_by_order(&mut self, pool: &Pool, failover: &Failover) {
         let (tiers, named) =
             (tiers_of(&pool.regions(), failover), BTreeSet::from_iter(failover.regions()));
 
@@ -179,10 +169,8 @@ impl State {
             changes.extend(up.map(|region| (*region, false)));
         }
         let before = tiers.iter().take(at + 1).flatten().filter(|id| named.contains(*id));
-        let lost = before.filter(|id| {
-            (dead.contains(*id) || self.is_region_lost(pool, id))
-                && !self.awaits_failback(&pool.id, id)
-        });
+        let lost = before
+            .filter(|id| self.is_region_lost(pool, id) && !self.awaits_failback(&pool.id, id));
         changes.extend(lost.map(|region| (*region, true)));
         for (region, is_waiting) in changes {
             let (key, waiting) =

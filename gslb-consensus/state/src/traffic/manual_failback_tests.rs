@@ -7,6 +7,7 @@ use crate::bench::{
 use crate::command::ReportProbes;
 use crate::history::{Revert, RevertTarget, Rollback};
 use crate::hosts::PutHosts;
+use crate::served::{Contact, Facts, Failure, OwnResult, Survivor};
 use crate::{Command, Generation, OverrideKind, Proposal, RefusalCode, Reply, Report, Resume};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
@@ -430,10 +431,12 @@ fn loss_of_the_ipv4_address_of_an_alias_awaits_failback() {
     bench.done(resume("fra", None));
 
     // Without a quorum, a node's own verdict on the address has the same effect.
-    let (id, mut served) = ("fa".parse().unwrap(), bench.state);
-    let own = [(Subject::at(&id, v4), false)].into();
-    served.excluded_addresses = Arc::new([(id, [(v4, Exclusion::Down)].into())].into());
-    assert_eq!(served.awaiting_with(&own).len(), 1);
+    let failed = OwnResult { failure: Some(Failure::Refusal), ..OwnResult::default() };
+    let results = [(Subject::at(&"fa".parse().unwrap(), v4), failed)].into();
+    let (mut survivor, contact) =
+        (Survivor::default(), Contact { is_lost: true, ..Contact::default() });
+    survivor.advance(&bench.state, Facts { node: 1, results, contact, ..Facts::default() });
+    assert_eq!(survivor.changes.awaiting_failback.len(), 1);
 }
 
 #[test]

@@ -43,7 +43,7 @@ mod zone;
 
 pub use decision::{client_hash, pool_choice, sticky};
 pub use dnssec::signing;
-pub use pool::{pool_view, subtract};
+pub use pool::pool_view;
 pub use zone::built_names;
 
 pub use bodies::BodyId;
@@ -61,7 +61,6 @@ pub use pool::changed_pools::changed_pools;
 pub use pool::steered_records::SteeredRecords;
 pub use published::{Published, Steered};
 pub use signing::{Sign, Signing, ZoneKey, ZoneKeys};
-pub use subtract::OwnVerdicts;
 pub use zone::build::{SteeredSource, ZoneError, ZoneSource};
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ impl Capacity {
         let cluster = &self.context.cluster;
         loop {
             let inputs = self.loss_inputs().await;
-            let (state, started) = (cluster.effective_state(), Instant::now());
+            let (state, started) = (cluster.served_state(), Instant::now());
             let (settings, health) = (SteeringSettings::new(&state), Arc::clone(&state.health));
             let interval = if capacities(&state).is_empty() { INTERVAL_MAX } else { INTERVAL };
             let work = move || Forecast::new(&state, inputs, started);
@@ -71,7 +71,7 @@ impl Capacity {
                 settings.are_those_of(&state)
                     && (started.elapsed() < health_pause || Arc::ptr_eq(&health, &state.health))
             };
-            while started.elapsed() < interval && is_unchanged(cluster.effective_state()) {
+            while started.elapsed() < interval && is_unchanged(cluster.served_state()) {
                 sleep(POLL_INTERVAL).await;
             }
         }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// `GET /v1/region-loss`: returns the predicted effect of losing each region, now and over the next 24 hours.
 pub(crate) async fn region_loss(capacity: Arc<Capacity>) -> Json<RegionLossReply> {
-    Json(Arc::unwrap_or_clone(capacity.loss_reply(&capacity.context.cluster.effective_state())))
+    Json(Arc::unwrap_or_clone(capacity.loss_reply(&capacity.context.cluster.served_state())))
 }
 
 /// Writes the latest forecast even while a newer one is pending, so that a change does not reset the alert.

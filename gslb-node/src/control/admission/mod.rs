@@ -29,7 +29,7 @@ use gslb_model::small_code::OrderBy;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
 use gslb_state::safety::Violation;
-use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, State};
+use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, ServedState, State};
 use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -92,13 +92,18 @@ pub(crate) async fn propose(
     proposal: impl Into<Proposal>,
     operator: Operator,
 ) -> Result<(Revision, Option<u64>)> {
-    Case::new(changes.context.cluster.effective_state(), proposal.into(), operator)
+    Case::new(changes.context.cluster.served_state(), proposal.into(), operator)
         .commit(changes)
         .await
 }
 
 impl Case {
-    pub(crate) fn new(before: Arc<State>, mut proposal: Proposal, operator: Operator) -> Self {
+    pub(crate) fn new(before: ServedState, proposal: Proposal, operator: Operator) -> Self {
+        Self::for_log(before.into(), proposal, operator)
+    }
+
+    /// Prepares a change of the configuration or the formats, which only a quorum makes and which starts from the log.
+    pub(crate) fn for_log(before: Arc<State>, mut proposal: Proposal, operator: Operator) -> Self {
         let command = proposal.command.clone();
         if let Some(accepted) = &operator.accepted {
             proposal.details.accepted.clone_from(&accepted.risks);

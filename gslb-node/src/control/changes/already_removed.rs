@@ -49,7 +49,7 @@ pub(crate) fn already_cleared(
     cluster: &Cluster,
     proposal: &Proposal,
 ) -> Option<(AlreadyRemoved, bool)> {
-    let state = cluster.effective_state();
+    let state = cluster.served_state();
     let unseen = "there is no quorum: unreachable nodes may have an override that this node has not seen, and this \
                   command does not clear it";
     let mut notes =

@@ -70,7 +70,7 @@ pub(crate) async fn emergency_change(
     proposal: Proposal,
 ) -> Result<Applied> {
     let cluster = &changes.context.cluster;
-    let mut case = Case::new(cluster.effective_state(), proposal, operator);
+    let mut case = Case::new(cluster.served_state(), proposal, operator);
     case.is_emergency = true;
     case.admit(changes).await?;
     if let Some((cleared, false)) = already_cleared(cluster, &case.proposal) {
@@ -124,16 +124,16 @@ async fn commit_change(
         // rest on a stale state.
         changes.context.read(Consistency::Linearizable).await?;
     }
-    let before = changes.context.cluster.effective_state();
+    let before = changes.context.cluster.served_state();
     let Steps { prerequisite, proposal } = steps(changes, request, operator.accepted.as_ref())?;
     if let Some(command) = prerequisite {
         before.dry_run(&command)?.dry_run(&proposal)?;
         propose(changes, command, operator.for_additional_change()).await?;
     }
-    let mut case = Case::new(Arc::clone(&before), proposal, operator);
+    let mut case = Case::new(before.clone(), proposal, operator);
     let (revision, id) = case.commit(changes).await?;
     case.report.notes.extend(split_note(&changes.context));
-    let summary = changes.summary(before, &case, revision).await;
+    let summary = changes.summary(before.into(), &case, revision).await;
     Ok(Json(Applied { id, ..reply(case, revision, summary) }))
 }
 

@@ -71,10 +71,11 @@ async fn preview(
     let turn = changes.context.queues.turn(operator.principal.key()).await;
     let make::Steps { prerequisite, proposal } =
         make::steps(changes, request, operator.accepted.as_ref())?;
-    let now = cluster.effective_state();
-    let prepared = prerequisite.map(|command| now.dry_run(command)).transpose()?;
-    let mut case =
-        Case::new(prepared.map_or_else(|| Arc::clone(&now), Arc::new), proposal, operator);
+    let now = cluster.served_state();
+    let mut case = Case::new(now.clone(), proposal, operator);
+    if let Some(command) = prerequisite {
+        case.before = Arc::new(now.dry_run(command)?);
+    }
     (case.params.plan, case.is_emergency) = (true, is_emergency);
     case.admit(changes).await?;
     // The notes and the settings include the effect of the prerequisite.

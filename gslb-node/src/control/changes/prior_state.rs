@@ -102,7 +102,7 @@ mod tests {
         let (revision, _) =
             node.control.features.context.commit(own.clone(), Origin::new("ann")).await.unwrap();
 
-        let own = Case::new(Arc::clone(&stale), own, Operator::leader());
+        let own = Case::for_log(Arc::clone(&stale), own, Operator::leader());
         let summary = node.control.changes.summary(stale, &own, revision).await;
         assert!(summary.effect.is_none() && summary.is_incomplete);
         let summary = node.control.changes.summary(current, &own, revision).await;

@@ -73,7 +73,7 @@ pub(crate) async fn finish_upgrade(
     reply.changes = describe_changes(Arc::clone(&state), command.clone(), &reply.degraded).await?;
     // This request has none of the older flags, so a refusal must advise `--accept`.
     operator.accepted.get_or_insert_default();
-    let mut case = Case::new(state, command.into(), operator);
+    let mut case = Case::for_log(state, command.into(), operator);
     case.params.plan = request.plan;
     if request.plan {
         case.admit(&changes).await?;

@@ -142,7 +142,7 @@ async fn open_case(
             (Command::Revert(Revert { to, expect, reason, overrules }), history::notes(&before, to))
         }
     };
-    let mut case = Case::new(Arc::clone(&before), command.into(), operator);
+    let mut case = Case::for_log(Arc::clone(&before), command.into(), operator);
     case.proposal.details.rollback = rollback::requested(&before, &case.proposal, params)?;
     let details = &mut case.proposal.details;
     // Without apps there is nothing to adopt, and older members could not read the flag.

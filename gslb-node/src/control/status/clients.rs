@@ -7,7 +7,7 @@
 //!
 //! ```text
 //! replicated state, minus endpoints that local probes exclude --------+
-//! health check results: committed, or local without a quorum ---------+--> shares of the queries, failing endpoints
+//! health check results: served, or local without a quorum ---------+--> shares of the queries, failing endpoints
 //! queries of the last minute, or else equal demand per country -------+
 //! ```
 
@@ -18,16 +18,14 @@ use crate::incidents::conditions::with_only;
 use crate::incidents::grouping::Incident;
 use crate::incidents::tracking::continued;
 use gslb_api::{ClientsNow, ClientsState};
-use gslb_data_path::compile::OwnVerdicts;
-use gslb_data_path::compile::subtract::{Subtracted, without};
 use gslb_data_path::demand::{
     Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
 };
 use gslb_model::{AppId, DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
-use gslb_state::{Checks, State};
+use gslb_state::{Checks, ServedState, State, Subject};
 use gslb_sync::IgnorePoison;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -35,7 +33,7 @@ use tokio::time::timeout;
 /// The current answers of this node, and their effect on clients.
 #[derive(Default)]
 pub(crate) struct CurrentAnswers {
-    /// The replicated state, without the endpoints that this node excludes based on its own probes.
+    /// The served state.
     pub(crate) state: Arc<State>,
     pub(crate) checks: Checks,
     /// Shares of the clients by the kind of answer that they get. `None` if there is no steered name.
@@ -58,10 +56,9 @@ pub(crate) struct CurrentAnswers {
 impl CurrentAnswers {
     /// Computes the answers from a state alone, assuming equal demand from every country.
     pub(crate) fn from_state(state: &State) -> Self {
-        let (subtracted, own, cells, servfail) = Default::default();
+        let (own, cells, servfail) = Default::default();
         let inputs = Inputs {
-            committed: Arc::new(state.clone()),
-            subtracted,
+            served: Arc::new(state.clone()),
             own_verdicts: own,
             cells,
             tally: None,
@@ -105,9 +102,8 @@ impl CurrentAnswers {
 }
 
 struct Inputs {
-    committed: Arc<State>,
-    subtracted: Arc<Subtracted>,
-    own_verdicts: OwnVerdicts,
+    served: Arc<State>,
+    own_verdicts: BTreeMap<Subject, bool>,
     cells: Option<Arc<Cells>>,
     /// The demand from which `cells` was computed.
     tally: Option<Arc<Tally>>,
@@ -122,8 +118,8 @@ impl Inputs {
     }
 
     fn has_same_answers(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.committed, &other.committed)
-            && (&self.subtracted, &self.own_verdicts) == (&other.subtracted, &other.own_verdicts)
+        Arc::ptr_eq(&self.served, &other.served)
+            && self.own_verdicts == other.own_verdicts
             && self.servfail == other.servfail
             && self.open == other.open
     }
@@ -134,7 +130,7 @@ impl Inputs {
         last: Option<&CurrentAnswers>,
         uniform_demand: impl FnOnce(&State) -> Arc<Cells>,
     ) -> CurrentAnswers {
-        let state = without(&self.committed, &self.subtracted);
+        let state = Arc::clone(&self.served);
         let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
         let current_cells =
             self.cells.clone().filter(|cells| cells.config == state.config_revision());
@@ -192,7 +188,7 @@ impl Clients {
 
     pub(crate) async fn current_answers(
         self: &Arc<Self>,
-        committed: Arc<State>,
+        served: ServedState,
     ) -> Arc<CurrentAnswers> {
         let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
         let demand = timeout(DEMAND_TIMEOUT, capacity.demand()).await.ok();
@@ -200,15 +196,14 @@ impl Clients {
         let raft = context.cluster.status();
         // Use this node's local probe results only while it has no quorum and therefore cannot commit them.
         let lacks_quorum = has_lost_quorum(&raft) && !context.cluster.is_observer();
-        let own = if lacks_quorum { probes.board.verdicts() } else { OwnVerdicts::new() };
-        let state = Arc::clone(&committed);
+        let own = if lacks_quorum { probes.board.verdicts() } else { BTreeMap::new() };
+        let state = Arc::clone(&served);
         let servfail = match serving.answers_servfail() {
-            true => committed.config.zones.keys().cloned().collect(),
+            true => served.config.zones.keys().cloned().collect(),
             false => dnssec.keys.zones_without_key().into_iter().collect(),
         };
         let inputs = Inputs {
-            committed,
-            subtracted: serving.subtracted(),
+            served: served.into(),
             own_verdicts: own,
             cells,
             tally,

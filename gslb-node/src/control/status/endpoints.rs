@@ -26,7 +26,7 @@ pub(crate) async fn health(
     clients: Arc<Clients>,
     Params(params): Params<HealthParams>,
 ) -> Result<Json<HealthReply>> {
-    let (effective, read) = context.read_effective(params.consistency).await?;
+    let (effective, read) = context.read_served(params.consistency).await?;
     let answers = clients.current_answers(effective).await;
     let state = &*answers.state;
     let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {

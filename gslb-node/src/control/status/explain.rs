@@ -15,7 +15,6 @@ use gslb_api::{AnswerKind, DecidedBy, ExplainParams, ExplainReply, Explanation};
 use gslb_data_path::compile::client_hash::sticky_network;
 use gslb_data_path::compile::explain::{Asker, client_in, explain as decide};
 use gslb_data_path::compile::pool_view::Kind;
-use gslb_data_path::compile::subtract::without;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::document::input::Address;
 use gslb_model::small_code::CollectMap;
@@ -82,14 +81,13 @@ pub(crate) async fn explain(
 }
 
 fn served_state(features: &Features) -> Arc<State> {
-    features.serving.fallback.filter(&features.context.cluster.effective_state())
+    features.serving.fallback.filter(&features.context.cluster.served_state())
 }
 
 /// Returns the state from which this node answers, with the region `assumed_down` forced down.
 fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> Arc<State> {
     let served = served_state(features);
-    let served = Arc::new(State { config: served.served_config(), ..(*served).clone() });
-    let state = without(&served, &features.serving.subtracted());
+    let state = Arc::new(State { config: served.served_config(), ..(*served).clone() });
     let Some(region) = assumed_down else { return state };
     // This replaces any override of the region, and takes precedence over its probes.
     let assumed = Override {

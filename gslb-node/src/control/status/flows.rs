@@ -5,7 +5,6 @@ use crate::context::{Params, Result};
 use crate::features::Features;
 use axum::Json;
 use gslb_api::{ReadParams, RegionPosition, TrafficReply};
-use gslb_data_path::compile::subtract::without;
 use gslb_data_path::demand::{Flows, flows};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -15,9 +14,7 @@ pub(crate) async fn traffic_flows(
     features: Arc<Features>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<TrafficReply>> {
-    let (state, read) = features.context.read_effective(params.consistency).await?;
-    // Without a quorum, the node may have removed endpoints from its answers because its own probes fail.
-    let state = without(&state, &features.serving.subtracted());
+    let (state, read) = features.context.read_served(params.consistency).await?;
     let Demand { tally, is_complete: complete, .. } = features.capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());

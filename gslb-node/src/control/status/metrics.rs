@@ -69,7 +69,7 @@ impl FeatureMetrics {
     }
 
     fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
-        let state = self.features.context.cluster.effective_state();
+        let state = self.features.context.cluster.served_state();
         let served = self.features.context.served();
         let help = "Log index of the replicated state on this node";
         out.gauge("revision_applied", help, state.index as f64)?;
@@ -86,7 +86,8 @@ impl FeatureMetrics {
         out.gauge(
             "endpoints_subtracted",
             help,
-            crate::serving::subjects(&self.features.serving.subtracted(), false).len() as f64,
+            crate::serving::removed_and_returned(&self.features.context.cluster.emergency_view())[0]
+                .len() as f64,
         )?;
         traffic_metrics::write(&state, out)?;
         traffic_metrics::write_drains(&state, out)?;

@@ -68,7 +68,7 @@ impl Listing {
         clients: &Arc<Clients>,
         params: &NamesParams,
     ) -> Result<Self> {
-        let (effective, read) = features.context.read_effective(params.consistency).await?;
+        let (effective, read) = features.context.read_served(params.consistency).await?;
         let filter = Filter {
             text: params.contains.trim().to_ascii_lowercase(),
             pools: selected_pools(&effective, &params.pool, params.app.as_ref())?,

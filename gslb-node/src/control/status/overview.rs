@@ -49,7 +49,7 @@ pub(crate) async fn status(
         covering_measurements(&features.probes),
         features.context.read(params.consistency)
     );
-    let (effective, (_, read)) = (features.context.cluster.effective_state(), read?);
+    let (effective, (_, read)) = (features.context.cluster.served_state(), read?);
     let raft = features.context.cluster.status();
     let (members, observers) = known_nodes(&reports, &effective, &raft).await;
     let nodes = [&*members, &*observers].concat();

@@ -6,7 +6,7 @@ use crate::context::reports::OBSERVER_REPORT_INTERVAL;
 use crate::dns::xdp;
 use crate::dnssec::cluster_key::decryption_error;
 use crate::features::Features;
-use crate::serving::subjects;
+use crate::serving::removed_and_returned;
 use gslb_api::{
     FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange, PlaceEdition, version,
 };
@@ -16,7 +16,8 @@ use gslb_state::Generation;
 pub(crate) fn own_report(features: &Features) -> NodeReport {
     let Features { context, audit, .. } = features;
     let raft = context.cluster.status();
-    let (state, local) = (context.cluster.state(), features.serving.subtracted());
+    let state = context.cluster.state();
+    let [subtracted, rescued] = removed_and_returned(&context.cluster.emergency_view());
     NodeReport {
         id: context.node_id(),
         name: context.identity.name.clone(),
@@ -34,8 +35,8 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         space: raft.space,
         disk: raft.disk,
         ways: context.direct_links(),
-        subtracted: subjects(&local, false),
-        rescued: subjects(&local, true),
+        subtracted,
+        rescued,
         uplink: features.probes.uplink.borrow().clone(),
         backup_failed: features.backups.failure(),
         probe_timing: features.probes.measures.timing().current(),

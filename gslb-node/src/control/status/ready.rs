@@ -92,7 +92,7 @@ impl ReadinessReport {
 pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> impl IntoResponse {
     // Refresh the cached client shares, which the scrape reads.
     if !features.context.identity.witness {
-        clients.current_answers(features.context.cluster.effective_state()).await;
+        clients.current_answers(features.context.cluster.served_state()).await;
     }
     ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode())
 }

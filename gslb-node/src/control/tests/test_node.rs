@@ -281,7 +281,7 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
         Trials::new(budget, &compiling, &files.tables, &signatures.store, &signatures.keys);
     let rollout = GeoipRollout::new(&files, cluster, &compiling, &fallback, data);
     let own = watch::Sender::default();
-    let sources = Sources::new(cluster, files.tables.subscribe(), own.subscribe(), fallback);
+    let sources = Sources::new(cluster, files.tables.subscribe(), fallback);
     let lanes = Lanes::new(sources, &compiling, signatures, own, &sampler, &metrics).unwrap();
     let context = Arc::new(Context {
         cluster: cluster.clone(),

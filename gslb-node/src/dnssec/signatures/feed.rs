@@ -9,6 +9,7 @@
 //! ```
 
 use bytes::Bytes;
+use geo::PlaceTable;
 use gslb_clock as clock;
 use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 use gslb_consensus::raft::Cluster;
@@ -27,7 +28,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::validity::REMAINING_VALIDITY_MIN_S;
-use crate::compiling::{LocalInputs, SharedCompiler, run_low_priority};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::dnssec::keyring;
 
 /// Interval at which an observer fetches the list of signed zones.
@@ -260,12 +261,13 @@ impl SignatureFeed {
         compiling: &SharedCompiler,
         state: &mut Arc<State>,
         newest: &(impl Fn() -> Arc<State> + Sync),
-        inputs: LocalInputs<'_>,
+        table: &Arc<PlaceTable>,
+        is_cut_off: bool,
         served: &ZoneKeys,
     ) -> ZoneKeys {
         let is_new = |zone: &DnsName| !matches!(served.get(zone), Some(None));
         // Do not retry while this node is cut off from the cluster.
-        let tries = if inputs.own.is_empty() { RETRY.1 } else { 1 };
+        let tries = if is_cut_off { 1 } else { RETRY.1 };
         let (mut missing, mut tries_left) = (BTreeMap::new(), tries);
         while tries_left > 0 {
             let newest = newest();
@@ -277,7 +279,7 @@ impl SignatureFeed {
                 return ZoneKeys::new();
             }
             let (revision, fetched) = (state.revision(), self.store.changes());
-            missing = self.fetch_missing(compiling, state, inputs).await;
+            missing = self.fetch_missing(compiling, state, table).await;
             if !missing.keys().any(is_new) {
                 break;
             }
@@ -303,7 +305,7 @@ impl SignatureFeed {
         &self,
         compiling: &SharedCompiler,
         state: &Arc<State>,
-        LocalInputs { own, table }: LocalInputs<'_>,
+        table: &Arc<PlaceTable>,
     ) -> BTreeMap<DnsName, String> {
         let mut known = received_zones(&self.store);
         if state.dnssec.keys().any(|zone| !known.contains_key(zone)) {
@@ -324,9 +326,9 @@ impl SignatureFeed {
         // the new signatures as they arrive.
         self.store.set_needed(keyring::signatures_needed(state, &keys));
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
-        let (own, table) = (own.clone(), Arc::clone(table));
+        let table = Arc::clone(table);
         let tried = run_low_priority(move || {
-            compiling.try_keys(Arc::new(keys), &state, LocalInputs { own: &own, table: &table });
+            compiling.try_keys(Arc::new(keys), &state, &table);
         });
         let tried = tried.await;
         let needed: BTreeMap<_, _> =

@@ -5,25 +5,26 @@ use super::plan::Event;
 use super::servers::{Client, Server, Truth};
 use super::world::World;
 use gslb_model::{DnsName, RegionId, SteeredName};
+use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The active regions of each name with manual failback.
 pub(super) type Sites = BTreeMap<DnsName, BTreeSet<RegionId>>;
 
 pub(super) fn sites(world: &World) -> Sites {
-    let state = world.committed();
+    let state = world.served();
     let manual = state.config.names.values().filter(|it| state.active_regions_of(it).is_some());
     manual.map(|it| (it.name.clone(), state.active_sites[&it.pool].regions.clone())).collect()
 }
 
 /// Returns the servers of a region, for each of the name's pools that has any.
 fn servers_in<'w>(
-    world: &'w World,
+    (world, settings): (&'w World, &'w State),
     name: &'w SteeredName,
     region: &RegionId,
 ) -> Vec<Vec<Server<'w>>> {
     let of = |client| {
-        let mut all = Truth { world, settings: world.committed(), client }.servers(name, false);
+        let mut all = Truth { world, settings, client }.servers(name, false);
         all.retain(|it| {
             (client != Client::Office || it.path.len() == 1)
                 && !it.is_fallback()
@@ -36,7 +37,7 @@ fn servers_in<'w>(
 
 /// Returns the rule that the sites have broken since `before`.
 pub(super) fn broken_rule(world: &World, before: &Sites, event: &Event) -> Option<String> {
-    let (state, names, now) = (world.committed(), &world.config.names, sites(world));
+    let (state, names, now) = (&*world.served(), &world.config.names, sites(world));
     for (name, active) in &now {
         let (steered, was) = (&*names[name], &before[name]);
         if steered.pool_ids().any(|id| {
@@ -53,12 +54,16 @@ pub(super) fn broken_rule(world: &World, before: &Sites, event: &Event) -> Optio
                 .filter(|it| it.pool_ids().any(|id| steered.uses_pool(id)))
         };
         let has_failure = |id| {
-            linked()
-                .flat_map(|it| servers_in(world, it, id).concat())
-                .any(|it| (it.is_dead() || it.is_deleted) && !it.is_drained)
+            linked().flat_map(|it| servers_in((world, state), it, id).concat()).any(|it| {
+                it.is_paused
+                    || ((it.is_dead() || it.is_deleted)
+                        && (!it.is_drained || world.nodes.has_lost_site(id.as_str())))
+            })
         };
         let works = |id| {
-            servers_in(world, steered, id).iter().all(|pool| pool.iter().any(|it| !it.is_dead()))
+            servers_in((world, state), steered, id)
+                .iter()
+                .all(|pool| pool.iter().any(|it| !it.is_dead() || it.is_paused))
         };
         // The regions that the order omits form one tier, which needs only one working region.
         let order = world.config.policies[steered.policy.as_ref()?].failover()?;
@@ -83,9 +88,9 @@ pub(super) fn is_followed(
     permitted: &[Server<'_>],
     counts: &Counts,
 ) -> bool {
-    let Some(active) =
-        sites(truth.world).remove(name).filter(|_| is_ipv4 && truth.world.emergency.is_none())
-    else {
+    let Some(active) = sites(truth.world).remove(name).filter(|_| {
+        is_ipv4 && truth.safeguard(permitted).is_none() && !permitted.iter().any(|it| it.is_paused)
+    }) else {
         return true;
     };
     let here = Vec::from_iter(

@@ -11,14 +11,15 @@ use gslb_state::State;
 
 impl Run {
     pub(super) fn check_causes(&mut self) -> Result<(), Violation> {
-        let state = &*self.world.served(self.world.committed().clone());
-        // Without a quorum, the committed health still has the failures that have ended.
-        if self.world.emergency.is_some() {
-            return Ok(());
-        }
+        let state = &*self.world.served();
         for entry in moved(state) {
             let servers =
                 Vec::from_iter(entry.names.iter().flat_map(|name| self.servers(state, name)));
+            // A pause or a safeguard keeps a failure that has ended.
+            let truth = Truth { world: &self.world, settings: state, client: Client::American };
+            if truth.safeguard(&servers).is_some() || servers.iter().any(|it| it.is_paused) {
+                continue;
+            }
             let is_true = |cause| servers.iter().any(|it| is_injected(state, cause, it));
             let is_explained = !entry.causes.is_empty() && entry.causes.iter().all(is_true);
             require(is_explained, Promise::TrueCause, || format!("{entry:?}"))?;
@@ -41,7 +42,7 @@ fn is_injected(state: &State, cause: &Cause<'_>, server: &Server<'_>) -> bool {
     let key = (cause.pool.clone(), cause.region.clone());
     server.any(|step| step.endpoint.id == *cause.endpoint)
         && match cause.reason {
-            Reason::TakenOut => server.is_drained,
+            Reason::TakenOut => server.is_drained || server.has_expired_drain,
             // A host name without addresses cannot pass its checks again.
             Reason::Failed => server.mode >= Mode::Missing || server.is_deleted,
             Reason::Uplink => server.is_offline,

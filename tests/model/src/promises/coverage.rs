@@ -25,9 +25,9 @@ const TYPES: [(&str, &str); 11] = [
 ];
 
 /// The fields, variants and commands that no plan draws, with the reason.
-const EXEMPT: [(&str, &str); 13] = [
+const EXEMPT: [(&str, &str); 12] = [
     ("ttl ttl_min records", "They change no address."),
-    ("probe PauseProbes", "They only change the verdicts, which the plans draw."),
+    ("probe", "It only changes the verdicts, which the plans draw."),
     (
         "clients_per_answer limits",
         "They only change the shares of `SetLoadShedding`, which the plans draw.",
@@ -36,16 +36,12 @@ const EXEMPT: [(&str, &str); 13] = [
         "Asn SubnetOrder PutMeasured UseMeasured HoldLatency RollOutPlaces UsePlaces",
         "They only rank regions.",
     ),
-    ("PutServerShares PutHosts", "The model of one pool draws them."),
+    ("PutServerShares", "The model of one pool draws it."),
     (
         "OverrideAddresses OverrideApp RestoreOverrides",
         "They store the same overrides as `SetOverride`. The model of teams draws the last two.",
     ),
     ("ReportHealth ReportFailures", "They are older forms of `ReportProbes`."),
-    (
-        "ExpireProbingNode MarkSilent",
-        "They matter only if nodes disagree, which the simulation of sites covers.",
-    ),
     ("StageChunk PutStaged ConfirmConfig", "They have the effect of `PutConfig`, or none."),
     ("SetSchedule AbortDrill NoteDrill", "They start, stop or describe ordinary drills."),
     (
@@ -67,12 +63,24 @@ pub struct Coverage {
     /// Up to two values of each field or variant.
     values: BTreeMap<String, Vec<Value>>,
     commands: HashMap<Discriminant<Command>, String>,
-    exceptions: BTreeSet<Exception>,
+    /// The number of plans that needed each exception.
+    exceptions: BTreeMap<Exception, usize>,
+    compared_names: usize,
     reasons: BTreeSet<Reason>,
 }
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(tree::root().join(path)).unwrap()
+}
+
+impl std::fmt::Display for Coverage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { compared_names, exceptions, .. } = self;
+        write!(
+            f,
+            "{compared_names} compared with and without a quorum; plans with each exception: {exceptions:?}"
+        )
+    }
 }
 
 impl Coverage {
@@ -84,10 +92,11 @@ impl Coverage {
             config.policies,
             config.names
         ]));
-        for command in &run.world.commands {
+        for command in &run.world.nodes.commands {
             self.commands.entry(discriminant(command)).or_insert_with(|| format!("{command:?}"));
         }
-        self.exceptions.extend(&run.exceptions);
+        run.exceptions.iter().for_each(|it| *self.exceptions.entry(*it).or_default() += 1);
+        self.compared_names += run.compared_names;
         self.reasons.extend(&run.reasons);
     }
 
@@ -163,7 +172,7 @@ impl Coverage {
             Vec::from_iter(rows.map(|row| row.split('|').nth(1).unwrap().replace(' ', "")));
         assert_eq!(
             listed,
-            Vec::from_iter(self.exceptions.iter().map(|it| format!("{it:?}").to_lowercase()))
+            Vec::from_iter(self.exceptions.keys().map(|it| format!("{it:?}").to_lowercase()))
         );
     }
 }

@@ -45,7 +45,7 @@ fn play(plan: &Plan) -> Result<(), String> {
         _ => plan.events.iter().try_for_each(|event| {
             match event {
                 Event::Expect(expected) => run.expect(expected)?,
-                Event::Briefly(event) => run.world.start(event),
+                Event::Briefly(event) => _ = run.world.start(event),
                 _ => run.world.play(event),
             }
             Ok(())

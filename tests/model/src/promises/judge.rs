@@ -23,6 +23,8 @@ pub enum Promise {
     TrueCause,
     /// A suggested command changes no name outside its message.
     SafeAdvice,
+    /// A node without a quorum answers as a cluster with one would.
+    AsWithQuorum,
     /// The answers are those that an example expects.
     Example,
 }
@@ -31,12 +33,15 @@ pub enum Promise {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exception {
     Brake,
-    NoQuorum,
     ManualFailback,
     Overload,
     Trial,
     HostName,
     Alias,
+    ProbePause,
+    OwnNetwork,
+    UnprovenFailure,
+    LikelyMajority,
 }
 
 /// How many of the responses contain each address. `None` counts the responses without an address.
@@ -60,14 +65,12 @@ impl<'c> Case<'c> {
         for (address, count) in self.counts {
             let served = self.family().find(|it| Some(it.address) == *address);
             if address.is_some() && served.is_none() {
-                found.push((Promise::Boundaries, None));
+                let is_gone = address.is_some_and(|it| self.truth.world.is_unlisted(it));
+                found.push((if is_gone { Promise::Working } else { Promise::Boundaries }, None));
             }
             for other in self.family().filter(|it| it.works() && !self.is_unavailable(it)) {
                 if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
-                    found.push((
-                        Promise::Answered,
-                        self.is_stale(other).or(self.alias(other)).or(self.inner_brake(other)),
-                    ));
+                    found.push((Promise::Answered, self.alias(other).or(self.inner_brake(other))));
                 }
                 found.extend(served.and_then(|served| self.compare(served, other, *count)));
                 if is_all_well && served.is_some_and(|it| is_standby_of(it, other)) {
@@ -75,6 +78,10 @@ impl<'c> Case<'c> {
                 }
             }
         }
+        let open = found
+            .iter_mut()
+            .filter(|(promise, it)| it.is_none() && *promise != Promise::Boundaries);
+        open.for_each(|(_, exception)| *exception = self.outdated());
         found
     }
 
@@ -116,7 +123,7 @@ impl<'c> Case<'c> {
 
     /// Returns the promise that is broken if a client gets `served` in `count` responses, although `other` works.
     fn compare(&self, served: &Server<'c>, other: &Server<'c>, count: usize) -> Option<Finding> {
-        let general = self.is_stale(other).or(self.alias(other));
+        let general = self.alias(other);
         if served.is_dead() {
             // A declared `all_down` applies as soon as no region meets its minimum.
             let is_declared = other.is_short
@@ -124,7 +131,6 @@ impl<'c> Case<'c> {
             let is_outside = self.behind_same_alias(other).all(|it| it.address != served.address);
             let exception = self
                 .brake(served, other)
-                .or(self.no_quorum(served, other))
                 .or(general)
                 .or(self.inner_brake(other).filter(|_| served.is_fallback() || is_outside));
             return (!is_declared).then_some((Promise::Working, exception));
@@ -145,11 +151,7 @@ impl<'c> Case<'c> {
             .then_some(Exception::ManualFailback);
         let is_standby = |step: &Step<'_>| step.pool.weights.get(&step.endpoint.region) == Some(&0);
         if served.is_drained || served.is_drilled || served.is_deleted {
-            let is_outranked = self.behind_same_alias(other).any(Server::is_dead);
-            Some((
-                Promise::Moved,
-                general.or(self.no_quorum(served, other).filter(|_| is_outranked)),
-            ))
+            Some((Promise::Moved, general))
         } else if served.is_turned_off {
             (!other.any(is_standby)).then_some((Promise::Moved, general.or(manual)))
         } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
@@ -170,8 +172,8 @@ impl<'c> Case<'c> {
             let is_impaired = self.inner_keeps_degraded(other)
                 || (other.check().is_none() && self.family().any(Server::is_degraded));
             let general = general.or(is_impaired.then_some(Exception::Overload));
-            let keeps_most = served.kept <= 10 && count * 4 > self.draws * 3;
-            (keeps_most
+            let keeps_many = served.kept <= 10 && count * 4 > self.draws;
+            (keeps_many
                 && !other.any(is_standby)
                 && !served.any(is_standby)
                 && self.splits(served, other))
@@ -246,7 +248,11 @@ impl<'c> Case<'c> {
     }
 
     fn brake(&self, served: &Server<'c>, other: &Server<'c>) -> Option<Exception> {
-        if !self.permitted.iter().any(|it| self.is_frozen(it)) {
+        // The brake extends to pools with one region and the same check.
+        let has_one_region = served.path.last().is_some_and(|it| it.pool.regions().len() == 1);
+        let shares_check = |it: &Server<'c>| it.check() == served.check() && self.is_frozen(it);
+        if !(self.is_frozen(served) || (has_one_region && self.permitted.iter().any(shares_check)))
+        {
             return None;
         }
         let region_passes = self.family().any(|it| it.is_beside(served) && it.mode < Mode::Missing);
@@ -263,38 +269,23 @@ impl<'c> Case<'c> {
             .or(is_shared.then_some(Exception::Alias))
     }
 
-    /// Covers a server that has recovered after the quorum was lost, and that therefore may still count as failed.
-    fn is_stale(&self, server: &Server<'c>) -> Option<Exception> {
-        let state = self.truth.world.committed();
-        let was_down = |step: &Step<'_>| {
-            !state.health.is_up(&step.endpoint.id)
-                || state.excluded_addresses.contains_key(&step.endpoint.id)
-        };
-        let mut region = self.permitted.iter().filter(|it| it.is_beside(server));
-        let is_stale = region.any(|it| !it.is_dead() && (it.any(was_down) || self.is_frozen(it)));
-        (self.truth.world.emergency.is_some() && is_stale).then_some(Exception::NoQuorum)
+    /// Covers health that is outdated on purpose.
+    fn outdated(&self) -> Option<Exception> {
+        let is_paused = self.permitted.iter().any(|it| it.is_paused);
+        self.truth.safeguard(self.permitted).or(is_paused.then_some(Exception::ProbePause))
     }
 
-    fn no_quorum(&self, served: &Server<'c>, other: &Server<'c>) -> Option<Exception> {
-        self.truth.world.emergency.as_ref()?;
-        let region = self.permitted.iter().filter(|it| it.is_beside(other) && !it.is_drained);
-        let is_mostly_dead =
-            region.clone().filter(|it| it.mode >= Mode::Missing).count() * 2 > region.count();
-        let is_idle = other.is_turned_off
-            || other.any(|it| it.pool.weights.get(&it.endpoint.region) == Some(&0));
-        let is_manual = [served, other].iter().any(|it| it.any(|step| step.is_manual()));
-        let is_unsound = !other.is_regular()
-            || is_mostly_dead
-            || is_idle
-            || other.mode >= Mode::Missing
-            || self.behind_same_alias(other).any(|it| it.is_forced_up);
-        let can_brake = served.path.last().is_some_and(|it| it.pool.regions().len() > 1);
-        let is_unproven =
-            self.is_unmonitored(other) || (can_brake && other.check() != served.check());
-        let is_shared = self.is_behind_other_cname(served, other)
-            && self.behind_same_alias(served).any(|it| it.works() || it.check() != served.check());
-        (is_shared || is_unproven || is_unsound || is_manual || self.is_frozen(served))
-            .then_some(Exception::NoQuorum)
+    /// Returns whether shifts leave a pool less than half the share of another one, but more than nothing.
+    fn has_small_share(&self, step: &Step<'_>) -> bool {
+        step.name.groups().iter().any(|group| {
+            let shares = self.truth.settings.pool_millionths(step.name, group);
+            let own = group
+                .entries
+                .iter()
+                .position(|it| it.pool == step.pool.id)
+                .map_or(0, |at| shares[at]);
+            own > 0 && shares.iter().any(|other| own * 2 < *other)
+        })
     }
 
     fn degradation(
@@ -309,15 +300,13 @@ impl<'c> Case<'c> {
         let healthy =
             working.clone().filter(|it| it.is_regular() && !it.is_degraded() && !it.is_turned_off);
         let is_canary = |step: &Step<'_>| {
-            let is_small = step.pool_weight() == 10
-                || self.truth.settings.shifts.contains_key(&step.name.name);
+            let is_small = step.pool_weight() == 10 || self.has_small_share(step);
             is_small && !served.any(|it| it.pool.id == step.pool.id)
         };
         let is_host = |it: &Server<'_>| {
             it.path.last().is_some_and(|it| matches!(it.endpoint.target, Target::Alias(_)))
         };
         let causes = [
-            (Exception::NoQuorum, self.truth.world.emergency.is_some()),
             (
                 Exception::Brake,
                 self.is_beside_held(other)
@@ -331,7 +320,7 @@ impl<'c> Case<'c> {
                     || other.any(is_canary),
             ),
             (Exception::Alias, other.any(|step| step.is_cname) && self.inner_keeps_degraded(other)),
-            (Exception::Trial, served.mode == Mode::Errors && count * 2 < self.draws),
+            (Exception::Trial, served.mode == Mode::Errors && count * 4 <= self.draws),
             (
                 Exception::HostName,
                 is_host(served)

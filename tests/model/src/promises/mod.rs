@@ -1,10 +1,11 @@
 //! Checks the promises of `docs/behaviour.md` for whole services: several pools, nested names and fallbacks.
 //!
 //! ```text
-//! seed --> plan --> world: verdicts of three nodes, commands --> State --> compiler --> responses --> judge
+//! seed --> plan --> world --> nodes: their results, commands --> State --> compiler --> responses --> judge
 //!            `----> servers: which ones work, and which ones the file and the operators permit ---------^
 //! ```
 //!
+//! `survival` compares a node without a quorum with a cluster that has one.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
 //!
 //! A failing plan is shrunk and printed as an example (`notation`).
@@ -16,10 +17,12 @@ pub mod coverage;
 #[cfg(test)]
 mod examples;
 pub mod judge;
+pub mod nodes;
 pub mod notation;
 pub mod plan;
 pub mod run;
 pub mod servers;
+mod survival;
 #[cfg(test)]
 mod teams;
 pub mod world;
@@ -63,7 +66,7 @@ pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> C
         names += run.names().count();
         coverage.add(&run);
     }
-    eprintln!("{names} names");
+    eprintln!("{names} names; {coverage}");
     assert!(broken.is_empty(), "seeds that break each promise: {broken:?}");
     coverage
 }

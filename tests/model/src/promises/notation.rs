@@ -1,6 +1,6 @@
 //! Reads and writes plans as examples. `examples/README.md` describes the notation.
 
-use super::plan::{Event, Expected, Mode, Plan, Scope};
+use super::plan::{Event, Expected, Layout, Mode, Plan, Scope};
 use super::servers::Client;
 use super::world::World;
 use gslb_state::{Generation, OverrideKind};
@@ -20,6 +20,7 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("errors", set(Mode::Errors)),
         ("flaky", set(Mode::Flaky)),
         ("missing", set(Mode::Missing)),
+        ("silent", set(Mode::Silent)),
         ("refusing", set(Mode::Refusing)),
         ("drain", force(Some(OverrideKind::Drain))),
         ("force-down", force(Some(OverrideKind::ForceDown))),
@@ -39,6 +40,14 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("failback", Event::Failback),
         ("undo", Event::Undo),
         ("lose-quorum", Event::LoseQuorum),
+        ("regain-quorum", Event::RegainQuorum),
+        ("take-over", Event::TakeOver),
+        ("restart", Event::Restart),
+        ("kill-node", Event::KillNode),
+        ("pause", Event::Pause(scope.clone())),
+        ("renumber", Event::Renumber(scope.clone())),
+        ("blind", Event::Blind(scope.clone())),
+        ("wait-hours", Event::WaitHours),
         ("wait", Event::Wait),
     ]
 }
@@ -50,6 +59,9 @@ impl Event {
             | Self::Override(scope, _)
             | Self::Drill(scope, _)
             | Self::Uplink(scope, _)
+            | Self::Pause(scope)
+            | Self::Renumber(scope)
+            | Self::Blind(scope)
             | Self::DeleteAddresses(scope) => (scope, None),
             Self::Weight(scope, number) => (scope, number),
             Self::Shed(scope, number) | Self::Shift(scope, number) => (scope, Some(number)),
@@ -154,7 +166,12 @@ impl Display for Plan {
             }
             writeln!(f, "]")?;
         }
-        let options = [(self.is_signed, " signed"), (self.is_ranked, " ranked")];
+        let options = [
+            (self.is_signed, " signed"),
+            (self.is_ranked, " ranked"),
+            (self.layout == Layout::ThreeSites, " three-sites"),
+            (self.layout == Layout::Witness, " witness"),
+        ];
         writeln!(f, "--{}", String::from_iter(options.iter().filter(|it| it.0).map(|it| it.1)))?;
         self.events.iter().try_for_each(|event| writeln!(f, "{event}"))
     }
@@ -196,11 +213,14 @@ fn with_options(service: Value, options: &str) -> Result<Plan, String> {
         is_signed: false,
         is_ranked: false,
         generation: Generation::NEWEST,
+        layout: Layout::TwoSites,
     };
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "")) {
             ("signed", "") => plan.is_signed = true,
             ("ranked", "") => plan.is_ranked = true,
+            ("three-sites", "") => plan.layout = Layout::ThreeSites,
+            ("witness", "") => plan.layout = Layout::Witness,
             ("generation", number) => plan.generation = parse(number)?,
             _ => return Err(format!("there is no option `{option}`")),
         }

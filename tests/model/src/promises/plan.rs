@@ -21,6 +21,8 @@ pub enum Mode {
     Flaky,
     /// The probes fail in a way that does not confirm an outage, such as HTTP 404.
     Missing,
+    /// The probes time out.
+    Silent,
     Refusing,
 }
 
@@ -48,8 +50,22 @@ pub enum Event {
     Unfreeze,
     Failback,
     Undo,
-    /// Leaves the checked node alone until the end. It then follows its own probes and emergency changes.
+    /// Pauses the probes of a site for a minute.
+    Pause(Scope),
+    /// Replaces the server behind each external host name with one at another address.
+    Renumber(Scope),
+    /// Lets the probes of one other site fail, although the servers work.
+    Blind(Scope),
+    /// Stops one other node, which leaves a quorum.
+    KillNode,
+    /// Stops all other nodes. The checked node then follows its own probes and emergency changes.
     LoseQuorum,
+    RegainQuorum,
+    TakeOver,
+    /// Restarts the checked node.
+    Restart,
+    /// Lets so much time pass that all settings expire.
+    WaitHours,
     /// Only lets time pass.
     Wait,
     /// An event after which no time passes.
@@ -75,6 +91,16 @@ pub struct Plan {
     /// Whether regions are ranked at query time, because other names take all class tables.
     pub is_ranked: bool,
     pub generation: Generation,
+    pub layout: Layout,
+}
+
+/// The sites of the three voters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layout {
+    ThreeSites,
+    TwoSites,
+    /// The third voter is a witness.
+    Witness,
 }
 
 struct Draft<'r> {
@@ -93,10 +119,15 @@ impl Plan {
         let (servers, pools, policies, names) = Default::default();
         let mut draft = Draft { random, is_dual_stack, servers, pools, policies, names };
         draft.service();
-        let events = (0..events).map(|_| draft.event()).collect();
+        let mut events = Vec::from_iter((0..events).map(|_| draft.event()));
+        let layout = pick(
+            draft.random,
+            &[Layout::ThreeSites, Layout::TwoSites, Layout::TwoSites, Layout::Witness],
+        );
+        draft.add_cluster_events(&mut events);
         let service =
             json!({ "pools": draft.pools, "policies": draft.policies, "names": draft.names });
-        Self { service, events, is_signed, is_ranked, generation: Generation::NEWEST }
+        Self { service, events, is_signed, is_ranked, generation: Generation::NEWEST, layout }
     }
 
     /// Returns the traffic file. The service may replace the usual zone, monitors, locations and regions.
@@ -188,6 +219,7 @@ impl Draft<'_> {
     fn pool(&mut self, sites: &[&str]) -> String {
         let (id, has_hosts) = (format!("p{}", self.pools.len()), self.one_in(10));
         let sizes = pick(self.random, &[[1, 1, 1], [1, 1, 1], [2, 2, 2], [2, 1, 1], [3, 2, 2]]);
+        let domain = if sites.contains(&"iad") { "cloud.example" } else { "z.example" };
         let mut endpoints = Vec::new();
         for (site, size) in sites.iter().zip(sizes) {
             let mut common = json!({ "region": site });
@@ -201,7 +233,7 @@ impl Draft<'_> {
                     (self.servers.len() + 1, at < size, common.clone());
                 endpoint["id"] = json!(format!("e{number}"));
                 match (has_hosts, is_ipv4) {
-                    (true, _) => endpoint["alias"] = json!(format!("h{number}.z.example")),
+                    (true, _) => endpoint["alias"] = json!(format!("h{number}.{domain}")),
                     (false, true) => endpoint["address"] = json!(format!("198.51.100.{number}")),
                     (false, false) => endpoint["address"] = json!(format!("2001:db8::{number}")),
                 }
@@ -279,6 +311,10 @@ impl Draft<'_> {
                 let mut tiers =
                     json!({ "kind": "failover", "tiers": [active, { "regions": [last] }] });
                 self.sometimes(3, &mut tiers, &json!({ "spill": "proportion", "trickle": 100 }));
+                if last == "ams" && tiers.as_object().unwrap().len() == 2 {
+                    tiers["tiers"][0] = json!({ "regions": regions[..regions.len() - 1] });
+                    tiers["resume"] = json!("manual");
+                }
                 tiers
             }
             10 | 11 => json!({ "kind": "failover", "order": regions, "resume": "manual" }),
@@ -288,6 +324,33 @@ impl Draft<'_> {
             filters.insert(0, json!({ "kind": "fence", "rules": [{ "continent": "EU", "regions": ["fra", "ams", "europe"] }] }));
         }
         filters
+    }
+
+    /// Inserts the events of the nodes. Two of three plans lose the quorum.
+    fn add_cluster_events(&mut self, events: &mut Vec<Event>) {
+        let site = self.servers[self.random.below(self.servers.len())].site.clone();
+        let site = Scope { site, ..Scope::default() };
+        if self.one_in(2) {
+            events.insert(self.random.below(events.len() / 2 + 1), Event::LoseQuorum);
+        }
+        for (odds, event) in [
+            (3, Event::Set(site.clone(), Mode::Silent)),
+            (8, Event::Pause(site.clone())),
+            (8, Event::Blind(site)),
+            (8, Event::KillNode),
+            (8, Event::WaitHours),
+            (6, Event::Renumber(Scope::default())),
+        ] {
+            if self.one_in(odds) {
+                events.insert(self.random.below(events.len() + 1), event);
+            }
+        }
+        if events.contains(&Event::LoseQuorum) {
+            let transition =
+                pick(self.random, &[&Event::Restart, &Event::TakeOver, &Event::RegainQuorum])
+                    .clone();
+            events.insert(events.len() - self.random.below(2), transition);
+        }
     }
 
     fn event(&mut self) -> Event {

@@ -35,6 +35,9 @@ pub type Answers = BTreeMap<Question, Counts>;
 
 pub struct Run {
     pub world: World,
+    /// While the node is alone, a cluster with a quorum that sees the same events.
+    pub(super) twin: Option<World>,
+    pub(super) compared_names: usize,
     pub exceptions: BTreeSet<Exception>,
     pub reasons: BTreeSet<Reason>,
     compiler: Compiler,
@@ -68,6 +71,8 @@ impl Run {
         compiler.set_keys(Arc::new(ZoneKeys::from_iter(key)));
         Ok(Self {
             world,
+            twin: None,
+            compared_names: 0,
             exceptions: BTreeSet::new(),
             reasons: BTreeSet::new(),
             compiler,
@@ -89,21 +94,25 @@ impl Run {
                     continue;
                 }
                 Event::Briefly(event) => {
-                    self.world.start(event);
+                    self.start(event)?;
                     continue;
                 }
                 _ => {}
             }
-            for step in [World::start, |world: &mut World, _: &Event| world.settle()] {
+            for has_started in [false, true] {
                 let before = active_site::sites(&self.world);
-                step(&mut self.world, event);
+                if has_started {
+                    self.twin.iter_mut().chain([&mut self.world]).for_each(World::settle);
+                } else {
+                    self.start(event)?;
+                }
                 let broken = active_site::broken_rule(&self.world, &before, event);
                 require(broken.is_none(), Promise::Standby, || broken.unwrap_or_default())?;
             }
-            self.check(false)?;
+            let answers = self.check(false)?;
+            self.compare_with_quorum(&answers)?;
         }
-        let published = self.publish();
-        let last = self.answers(&published);
+        let last = self.current_answers();
         self.check_causes()?;
         further(self, &last)?;
         // An observer and a restarted member compile from scratch.
@@ -112,17 +121,14 @@ impl Run {
         require(restarted == *committed, Promise::Stable, || {
             "a restart changes the state".to_owned()
         })?;
-        let other = match self.world.emergency {
-            Some(_) => restarted,
-            None => Serving::from_state(committed).state().clone(),
-        };
-        same(&last, &self.answers_in(&self.world.served(other)), "on another node")?;
+        let observed = self.world.nodes.on_observer(Serving::from_state(committed).state().clone());
+        same(&last, &self.answers_in(&observed), "on an observer")?;
         self.world.repair();
         same(&first, &self.check(true)?, "after the repair")
     }
 
     pub fn check(&mut self, is_all_well: bool) -> Result<Answers, Violation> {
-        let state = self.world.served(self.world.committed().clone());
+        let state = self.world.served();
         let published = self.compiler.compile(&state, &self.geoip).unwrap();
         let (answers, places) =
             (self.answers(&published), self.compiler.patched_geoip(&state, &self.geoip).unwrap());
@@ -147,8 +153,13 @@ impl Run {
         Ok(answers)
     }
 
+    pub(super) fn current_answers(&mut self) -> Answers {
+        let published = self.publish();
+        self.answers(&published)
+    }
+
     fn publish(&mut self) -> Published {
-        let state = self.world.served(self.world.committed().clone());
+        let state = self.world.served();
         self.compiler.compile(&state, &self.geoip).unwrap()
     }
 

@@ -41,6 +41,9 @@ pub struct Server<'w> {
     pub is_forced_up: bool,
     pub fails_outer_check: bool,
     pub is_drained: bool,
+    /// Whether a drain stays beyond its end, because there is no quorum. The server is then a last resort.
+    pub has_expired_drain: bool,
+    pub is_paused: bool,
     pub is_drilled: bool,
     pub is_deleted: bool,
     /// Whether a region on the path has the runtime weight 0.
@@ -63,6 +66,8 @@ impl<'w> Server<'w> {
             is_forced_up: false,
             fails_outer_check: false,
             is_drained: false,
+            has_expired_drain: false,
+            is_paused: false,
             is_drilled: false,
             is_deleted: false,
             is_turned_off: false,
@@ -188,8 +193,12 @@ impl<'w> Truth<'w> {
             [OverrideTarget::Region(it.clone()), OverrideTarget::Pool(pool.id.clone(), it.clone())]
         });
         let targets = targets.chain([OverrideTarget::Endpoint(endpoint.id.clone())]);
-        let kinds = Vec::from_iter(targets.filter_map(|it| Some(state.overrides.get(&it)?.kind)));
-        let is_drained = kinds.iter().any(|it| *it != OverrideKind::ForceUp);
+        let overrides = Vec::from_iter(targets.filter_map(|it| state.overrides.get(&it)));
+        let (drains, now_ms) = (
+            overrides.iter().filter(|it| it.kind != OverrideKind::ForceUp),
+            world.nodes.fixture.now_ms,
+        );
+        let lasts = drains.map(|it| it.expires_ms.is_none_or(|at_ms| at_ms > now_ms)).max();
         let weight = |id| {
             Some(
                 state.weights.pools.get(&in_pool(id)).or(state.weights.regions.get(id))?.weight
@@ -217,15 +226,22 @@ impl<'w> Truth<'w> {
             path: vec![step],
             mode: world.mode(address),
             is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
-            is_forced_up: !kinds.is_empty() && !is_drained,
-            is_drained,
+            is_forced_up: !overrides.is_empty() && lasts.is_none(),
+            is_drained: lasts == Some(true),
+            has_expired_drain: lasts == Some(false),
+            is_paused: world
+                .committed()
+                .probe_pauses
+                .get(region)
+                .is_some_and(|it| it.ends_ms > now_ms),
             is_drilled: endpoint.regions().any(|it| drill(it) == Some(0)),
             is_deleted: world.deleted.contains(&endpoint.id),
-            is_turned_off: endpoint.regions().any(|it| weight(it) == Some(0)),
+            is_turned_off: lasts == Some(false)
+                || endpoint.regions().any(|it| weight(it) == Some(0)),
             kept: shares.into_iter().flatten().min().unwrap_or(1_000),
             ..Server::new(address)
         };
-        servers(endpoint).into_iter().map(server).collect()
+        world.listed_servers(endpoint).into_iter().map(server).collect()
     }
 }
 

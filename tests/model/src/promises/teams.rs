@@ -95,10 +95,10 @@ impl Teams {
         for app in ["shop", "pay"] {
             let mut adoption = apply(&run.world.config, app);
             adoption.details.adopts = true;
-            run.world.fixture.apply_ok(adoption);
+            run.world.nodes.fixture.apply_ok(adoption);
         }
         let grant = Grant { apps: ["shop".parse().unwrap()].into(), ..Grant::new(Role::Operator) };
-        run.world.fixture.apply_ok(Command::PutUser(PutUser {
+        run.world.nodes.fixture.apply_ok(Command::PutUser(PutUser {
             name: TEAM.to_owned(),
             grant,
             expect: None,
@@ -111,7 +111,7 @@ impl Teams {
 
     /// Previews and makes a change, and checks its effect. Returns its undo if it was made.
     fn send(&mut self, actor: &str, proposal: Proposal) -> Option<Proposal> {
-        let fixture = &mut self.run.world.fixture;
+        let fixture = &mut self.run.world.nodes.fixture;
         fixture.now_ms += 1;
         let (before, stamp_ms) = (fixture.state.clone(), fixture.now_ms);
         let caller = Caller {

@@ -1,22 +1,18 @@
-//! The servers of a plan and a cluster that probes them. Turns each event into verdicts and commands.
+//! The servers and the operators of a plan. Turns each event into probe results and commands for the nodes.
 
-use super::plan::{Event, Mode, Plan, SITES, Scope};
-use crate::states::{Fixture, fillers};
-use gslb_data_path::compile::subtract::{OwnVerdicts, subtracted, without};
+use super::nodes::{Nodes, Probes};
+use super::plan::{Event, Mode, Plan, Scope};
+use crate::states::fillers;
 use gslb_model::{Config, DnsName, Endpoint, EndpointId, Pool, Target, document};
-use gslb_state::addresses::AddressReport;
 use gslb_state::command::{
-    AcceptBrake, ClearOverride, PassTime, PutConfig, ReportProbes, Resume, SetLoadShedding,
-    SetOverride, SetSite, SetWeight, ShiftPool, ShiftTo,
+    AcceptBrake, ClearOverride, PutConfig, Resume, SetLoadShedding, SetOverride, SetWeight,
+    ShiftPool, ShiftTo,
 };
 use gslb_state::drill::{StartDrill, StopDrill};
-use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Submission};
+use gslb_state::health::PauseProbes;
 use gslb_state::history::RevertTarget;
 use gslb_state::records::{Edit, UpdateRecords};
-use gslb_state::sites::ReportUplink;
-use gslb_state::{
-    Command, Degradation, Envelope, OverrideTarget, Proposal, Reply, Report, Revert, State, Subject,
-};
+use gslb_state::{Command, OverrideTarget, Revert, State, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,17 +21,18 @@ const HOUR_MS: u64 = 3_600_000;
 /// The time between an event and its check, which is enough for a brake to end.
 const SETTLING_MS: u64 = 45_000;
 
+#[derive(Clone)]
 pub struct World {
     pub config: Arc<Config>,
     modes: BTreeMap<IpAddr, Mode>,
     pub offline: BTreeSet<String>,
     /// The endpoints whose dynamic records were deleted.
     pub deleted: BTreeSet<EndpointId>,
-    /// The emergency changes of a node without a quorum. `None` while there is a quorum.
-    pub emergency: Option<Vec<Arc<EmergencyChange>>>,
-    /// The commands that succeeded.
-    pub commands: Vec<Command>,
-    pub fixture: Fixture,
+    /// The addresses that their external host name does not have now. Nothing listens there.
+    unlisted: BTreeSet<IpAddr>,
+    /// The servers that node 2 cannot reach.
+    blind: Option<Scope>,
+    pub nodes: Nodes,
 }
 
 /// Returns the addresses of the servers behind an endpoint. The host name `hN.z.example` has two, and the list is empty
@@ -52,6 +49,12 @@ pub fn servers(endpoint: &Endpoint) -> Vec<IpAddr> {
             .flat_map(|at| [1, 2].map(|last| [198, 18, at, last].into()))
             .collect(),
     }
+}
+
+fn external_host(endpoint: &Endpoint) -> Option<&DnsName> {
+    let Target::Alias(host) = &endpoint.target else { return None };
+    (host.wire().ends_with(b"\x05cloud\x07example\0") && !servers(endpoint).is_empty())
+        .then_some(host)
 }
 
 impl Scope {
@@ -88,18 +91,13 @@ impl World {
             return Err(error.to_string());
         }
         let config = Arc::new(read.config);
-        let (modes, offline, deleted, emergency, commands) = Default::default();
+        let (modes, offline, deleted, unlisted, blind) = Default::default();
         let mut world =
-            Self { config, modes, offline, deleted, emergency, commands, fixture: Fixture::new(3) };
-        world.fixture.state.generation = plan.generation;
-        for (node, site) in (1..=3).zip(SITES) {
-            world.send(Command::SetSite(SetSite { node, site: site.to_owned() }));
-        }
+            Self { config, modes, offline, deleted, unlisted, blind, nodes: Nodes::new(plan) };
         world.send(Command::PutConfig(PutConfig::new(Arc::clone(&world.config))));
         world.repair();
         // A node refuses to flatten a fence that is several aliases away, and an alias must have a target.
-        let (state, flattened) =
-            (&world.fixture.state, world.config.pools_answered_with_addresses());
+        let (state, flattened) = (world.committed(), world.config.pools_answered_with_addresses());
         let is_valid = |(pool, it): (&Arc<Pool>, &Endpoint)| match &it.target {
             Target::Alias(host) if servers(it).is_empty() => {
                 state.config.names.contains_key(host)
@@ -114,17 +112,26 @@ impl World {
     }
 
     pub fn committed(&self) -> &State {
-        &self.fixture.state
+        &self.nodes.fixture.state
     }
 
-    /// Returns the state that the node serves, if `committed` is its copy of the committed state.
-    pub fn served(&self, committed: State) -> Arc<State> {
-        let Some(changes) = &self.emergency else { return Arc::new(committed) };
-        let state = EmergencyView::new(&Arc::new(committed), changes, self.fixture.now_ms).state;
-        without(&state, &subtracted(&state, &self.own_verdicts(), self.fixture.now_ms))
+    pub fn served(&self) -> Arc<State> {
+        self.nodes.view().served.into()
+    }
+
+    /// Returns the servers that an endpoint leads to now.
+    pub fn listed_servers(&self, endpoint: &Endpoint) -> Vec<IpAddr> {
+        servers(endpoint).into_iter().filter(|it| !self.unlisted.contains(it)).collect()
+    }
+
+    pub fn is_unlisted(&self, address: IpAddr) -> bool {
+        self.unlisted.contains(&address)
     }
 
     pub fn mode(&self, address: IpAddr) -> Mode {
+        if self.is_unlisted(address) {
+            return Mode::Refusing;
+        }
         self.modes.get(&address).copied().unwrap_or(Mode::Healthy)
     }
 
@@ -133,15 +140,18 @@ impl World {
         self.settle();
     }
 
-    pub fn start(&mut self, event: &Event) {
-        if let Some(command) = self.command_for(event) {
-            self.send(command);
-        }
+    /// Returns `false` if the event is a command that was refused.
+    pub fn start(&mut self, event: &Event) -> bool {
+        let is_done = self.command_for(event).is_none_or(|command| self.send(command));
         self.report();
+        is_done
     }
 
     pub fn settle(&mut self) {
-        self.pass(SETTLING_MS);
+        if self.nodes.finish_starting() {
+            self.report();
+        }
+        self.nodes.pass(SETTLING_MS);
     }
 
     /// Changes the servers, or returns the command that makes the change.
@@ -155,7 +165,9 @@ impl World {
                 let all = covered.flat_map(|(_, it)| servers(it));
                 let all = all.filter(|it| scope.is_ipv4.is_none_or(|v4| v4 == it.is_ipv4()));
                 let count = if scope.endpoint.is_some() { 1 } else { usize::MAX };
-                self.modes.extend(all.take(count).map(|it| (it, *mode)));
+                self.modes.extend(
+                    all.filter(|it| !self.unlisted.contains(it)).take(count).map(|it| (it, *mode)),
+                );
             }
             Event::Override(scope, kind) => {
                 let (target, for_ms) = (scope.target()?, Some(HOUR_MS));
@@ -167,19 +179,27 @@ impl World {
                 });
             }
             Event::Wait | Event::Briefly(_) | Event::Expect(_) => {}
-            _ if self.emergency.is_some() => {}
-            Event::LoseQuorum => self.emergency = Some(Vec::new()),
+            Event::WaitHours => self.nodes.pass(2 * HOUR_MS),
+            Event::Renumber(scope) => {
+                let covered = config
+                    .endpoints()
+                    .filter(|(pool, it)| scope.covers(pool, it) && external_host(it).is_some());
+                self.unlisted = &self.unlisted ^ &covered.flat_map(|(_, it)| servers(it)).collect();
+            }
+            Event::Restart => self.nodes.restart(),
+            Event::RegainQuorum => self.nodes.regain_quorum(),
+            Event::TakeOver => self.nodes.take_over(),
+            _ if self.nodes.is_alone() => {}
+            Event::Blind(scope) => self.blind = Some(scope.clone()),
+            Event::LoseQuorum | Event::KillNode => {
+                self.blind = None;
+                self.report();
+                self.nodes.stop_others(*event == Event::LoseQuorum);
+            }
             Event::DeleteAddresses(scope) => self.publish(scope, false),
             Event::Uplink(scope, is_up) => {
-                // One site at a time loses its uplink. The last site has no node that could notice.
-                self.offline =
-                    scope.site.iter().filter(|it| !is_up && *it != SITES[3]).cloned().collect();
-                for (node, site) in (1..=3).zip(SITES) {
-                    self.send(Command::ReportUplink(ReportUplink {
-                        node,
-                        is_up: Some(!self.offline.contains(site)),
-                    }));
-                }
+                let site = scope.site.as_deref().filter(|_| !is_up);
+                self.offline = self.nodes.cut_uplink(site);
             }
             Event::StopDrills => {
                 for id in self.committed().drills.running.clone().into_keys() {
@@ -212,14 +232,10 @@ impl World {
         Some(match *event {
             Event::Weight(Scope { ref site, ref pool, .. }, weight) => {
                 Command::SetWeight(SetWeight {
-                    region: id(site)?,
                     pool: id(pool),
-                    weight,
                     reason,
                     dial: true,
-                    limit: None,
-                    app: None,
-                    earlier: Vec::new(),
+                    ..SetWeight::new(id(site)?, weight)
                 })
             }
             Event::Drill(Scope { ref site, ref pool, .. }, is_slow) => {
@@ -250,6 +266,12 @@ impl World {
                 let name = self.config.names.values().find(|it| it.uses_pool(&pool))?.name.clone();
                 Command::ShiftPool(ShiftPool { name, pool, to, reason })
             }
+            Event::Pause(ref scope) => Command::PauseProbes(PauseProbes {
+                region: id(&scope.site)?,
+                for_ms: Some(60_000),
+                reason,
+                app: None,
+            }),
             Event::Unfreeze => {
                 let pool = self
                     .config
@@ -271,16 +293,15 @@ impl World {
 
     /// Restores the quorum, repairs all servers, ends all settings and fails back.
     pub fn repair(&mut self) {
-        for change in self.emergency.take().unwrap_or_default() {
-            self.send(Command::CommitEmergency(CommitEmergency {
-                change: Box::new(EmergencyChange::clone(&change)),
-            }));
-        }
+        self.nodes.regain_quorum();
+        self.nodes.finish_starting();
+        let external = self.config.endpoints().filter(|(_, it)| external_host(it).is_some());
+        (self.unlisted, self.blind) = (external.map(|(_, it)| servers(it)[1]).collect(), None);
         self.modes.clear();
         self.publish(&Scope::default(), true);
         self.command_for(&Event::Uplink(Scope::default(), true));
         self.play(&Event::Shed(Scope::default(), 0));
-        self.pass(2 * HOUR_MS);
+        self.nodes.pass(2 * HOUR_MS);
         for ((pool, region), _) in Arc::clone(&self.committed().weights).iter() {
             self.send(Command::SetWeight(SetWeight {
                 region,
@@ -294,13 +315,17 @@ impl World {
             }));
         }
         self.command_for(&Event::Failback);
-        self.pass(HOUR_MS);
+        self.nodes.pass(HOUR_MS);
     }
 
     /// Adds or deletes the dynamic records behind the host names in a scope.
     fn publish(&mut self, scope: &Scope, exists: bool) {
         let mut edits = Vec::new();
-        for (_, endpoint) in self.config.endpoints().filter(|(pool, it)| scope.covers(pool, it)) {
+        for (_, endpoint) in self
+            .config
+            .endpoints()
+            .filter(|(pool, it)| scope.covers(pool, it) && external_host(it).is_none())
+        {
             let Target::Alias(host) = &endpoint.target else { continue };
             for address in servers(endpoint) {
                 let (IpAddr::V4(v4), name) = (address, DnsName::clone(host)) else { continue };
@@ -323,8 +348,8 @@ impl World {
     }
 
     /// Returns the result of probing each endpoint, and each address behind a flattened host name.
-    fn probes(&self) -> Vec<(Subject, Mode)> {
-        let state = self.committed();
+    fn probes(&self) -> Probes {
+        let state = &*self.served();
         let monitored = self.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
         let whole = monitored.map(|(_, it)| {
             let best =
@@ -344,69 +369,21 @@ impl World {
             .collect()
     }
 
-    fn own_verdicts(&self) -> OwnVerdicts {
-        self.probes().into_iter().map(|(subject, mode)| (subject, mode < Mode::Missing)).collect()
-    }
-
+    /// Lets each node look up the host names and probe the servers.
     pub fn report(&mut self) {
-        for node in 1..=if self.emergency.is_some() { 0 } else { 3 } {
-            let (mut changes, mut addresses) = (Vec::new(), Vec::new());
-            let (mut confirmed, mut degraded) = (BTreeSet::new(), BTreeMap::new());
-            for (Subject { endpoint, address }, mode) in self.probes() {
-                let up = mode < Mode::Missing;
-                if let Some(address) = address {
-                    addresses.push(AddressReport { endpoint, address, up, reason: reason() });
-                    continue;
-                }
-                changes.push((endpoint.clone(), up, reason()));
-                match mode {
-                    Mode::Errors => _ = degraded.insert(endpoint, Degradation::RequestErrors),
-                    Mode::Flaky => _ = degraded.insert(endpoint, Degradation::FailedProbes),
-                    Mode::Refusing => _ = confirmed.insert(endpoint),
-                    Mode::Healthy | Mode::Missing => {}
-                }
-            }
-            let report = Report { node, incarnation: 1, seq: self.committed().index, changes };
-            let report = ReportProbes {
-                degraded,
-                ..ReportProbes::new(self.committed(), report, confirmed, addresses)
-            };
-            assert!(self.send(Command::ReportProbes(report)));
-        }
+        let lookup =
+            |(_, it): (_, &Endpoint)| Some((external_host(it)?.clone(), self.listed_servers(it)));
+        let hosts = self.config.endpoints().filter_map(lookup).collect();
+        self.nodes.look_up(hosts);
+        let hidden = self
+            .config
+            .endpoints()
+            .filter(|(pool, it)| self.blind.iter().any(|scope| scope.covers(pool, it)));
+        let hidden = hidden.map(|(_, it)| it.id.clone()).collect();
+        self.nodes.report(&self.probes(), &hidden);
     }
 
-    fn pass(&mut self, ms: u64) {
-        self.fixture.now_ms += ms;
-        self.send(Command::PassTime(PassTime {}));
-    }
-
-    /// Applies a command as an admin who accepts every finding. Returns whether it succeeded.
     fn send(&mut self, command: Command) -> bool {
-        let has_own_flag = matches!(command, Command::PutConfig(_) | Command::Revert(_));
-        let override_safety = (command.moves_traffic() && !has_own_flag).then(reason);
-        let proposal = Proposal { override_safety, ..command.into() };
-        let Some(changes) = &self.emergency else {
-            let is_done = matches!(self.fixture.apply(&proposal), Reply::Done { .. });
-            self.commands.extend(is_done.then_some(proposal.command));
-            return is_done;
-        };
-        let (stamp_ms, own_verdicts) = (self.fixture.now_ms, &self.own_verdicts());
-        let envelope = &Envelope {
-            client: 0,
-            seq: stamp_ms,
-            actor: "ann".to_owned(),
-            caller: None,
-            stamp_ms,
-            proposal,
-        };
-        let view = EmergencyView::new(&Arc::new(self.committed().clone()), changes, stamp_ms);
-        let accepted = view.accept(Submission {
-            envelope,
-            node: 1,
-            node_name: "n1",
-            own_verdicts,
-            recent_requests: &[],
-        });
-        accepted.map(|change| self.emergency.get_or_insert_default().push(Arc::new(change))).is_ok()
+        self.nodes.send(command)
     }
 }

@@ -21,7 +21,8 @@ pub(super) enum Role {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     Uplink,
-    OwnProbes,
+    /// A failure that only an isolated node has seen, and that must not select `all_down`.
+    Unproven,
     Brake(HeldFailure),
 }
 
@@ -47,8 +48,6 @@ pub(super) struct Candidate<'s> {
     pub(super) hides_failure: bool,
     /// The time of a failure in a pool with one region, which the brake cannot judge.
     pub(super) unbraked_failure_ms: Option<u64>,
-    pub(super) can_brake: bool,
-    pub(super) own_result: Option<bool>,
     pub(super) doubt: Option<Doubt>,
     /// A reason to move clients away from a working endpoint, with the share that it leaves in per mille.
     pub(super) withdrawal: Option<(StateSource, u16)>,
@@ -84,6 +83,7 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
     pool.endpoints.iter().any(|it| {
         state.steered_target(it).is_some()
             || state.health.agreed.get(&it.id).is_some_and(|health| health.degraded.is_some())
+            || state.unproven.contains_key(&it.id)
             || doubt(state, it).is_some()
             || state.is_held_back(&pool.id, &it.region)
             || withdrawal(state, pool, it).is_some()
@@ -91,21 +91,15 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
 }
 
 fn doubt(state: &State, endpoint: &Endpoint) -> Option<Doubt> {
-    match state.own_results.get(&endpoint.id) {
-        _ if state.is_offline(endpoint) => Some(Doubt::Uplink),
-        Some(false) => Some(Doubt::OwnProbes),
-        _ => state.held.get(&endpoint.id).copied().map(Doubt::Brake),
-    }
+    let held = || state.held.get(&endpoint.id).copied().map(Doubt::Brake);
+    state.is_offline(endpoint).then_some(Doubt::Uplink).or_else(held)
 }
 
 fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(StateSource, u16)> {
     if !state.steers_with(Feature::WholeNames) {
         return None;
     }
-    let rescued_ms = state.rescued.get(&endpoint.id);
-    let mut drills =
-        state.drills.running.values().filter(|it| !rescued_ms.is_some_and(|ms| it.has_ended(*ms)));
-    let skipped = drills.find(|drill| {
+    let skipped = state.drills.running.values().find(|drill| {
         endpoint
             .regions()
             .any(|id| drill.applies_to(&pool.id, id) && state.drill_on(&pool.id, id).is_none())
@@ -166,8 +160,6 @@ pub(super) fn endpoints<'s>(
             passes: health.is_some_and(|it| it.up) && !state.held.contains_key(&entry.id),
             hides_failure: is_forced_up && health.is_some_and(|it| !it.up),
             unbraked_failure_ms: health.filter(|it| has_no_brake && !it.up).map(|it| it.since_ms),
-            can_brake: regions.len() > 1 && pool.brake.percent() < 100,
-            own_result: state.own_results.get(&entry.id).copied(),
             doubt: doubt(state, entry).filter(|_| !is_forced_up),
             withdrawal,
             degraded,

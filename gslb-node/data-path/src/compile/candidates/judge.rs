@@ -1,4 +1,4 @@
-//! Decides which doubtful candidates a name can do without. This is the only place that keeps one as a last resort.
+//! Decides which doubtful candidates a name can do without.
 
 use super::facts::{Candidate, Doubt, Role};
 use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
@@ -18,20 +18,27 @@ fn permits(audience: Audience<'_>, candidate: &Candidate<'_>) -> bool {
 }
 
 /// Sets the grade of every candidate of a name. Each address family is judged on its own.
-pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>) {
+pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, state: &State) {
     let rules = policy.iter().flat_map(|it| &it.filters).flat_map(|filter| match filter {
         Filter::Fence(fence) => fence.rules.as_slice(),
         _ => &[],
     });
     let audiences = BTreeSet::from_iter(rules.map(|rule| Some(&*rule.regions)).chain([None]));
+    let declares_all_down =
+        policy.is_some_and(|it| !matches!(it.all_down, AllDown::All | AllDown::LastGood));
     extend_brake(candidates);
     for is_ipv6 in [false, true] {
         // A name does not use its fallback while a drilled region keeps the IPv4 clients.
         let stays =
             |it: &Candidate<'_>| !it.is_ipv6() && it.can_take_over() && it.withdrawal.is_some();
         let may_fall_back = !(is_ipv6 && candidates.iter().any(stays));
+        let has_ipv4 = candidates.iter().any(|it| !it.is_ipv6() && it.can_take_over());
         let mut family = Vec::from_iter(candidates.iter_mut().filter(|it| it.is_ipv6() == is_ipv6));
         remove_failures(&mut family, policy);
+        // While IPv4 works, AAAA queries get NODATA instead of `all_down`.
+        if !state.unproven.is_empty() && declares_all_down && !(is_ipv6 && has_ipv4) {
+            audiences.iter().for_each(|audience| keep_unproven(&mut family, *audience, state));
+        }
         exclude_frozen_refuges(&mut family);
         withdraw(&mut family, &audiences, may_fall_back);
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
@@ -71,13 +78,7 @@ fn extend_brake(candidates: &mut [Candidate<'_>]) {
         if let Some(held) =
             held.get(&it.check).filter(|held| it.unbraked_failure_ms >= Some(held.window_start_ms))
         {
-            it.grade = Grade {
-                state: EndpointState::Up,
-                cause: Some(StateSource::Probes),
-                is_reserve: false,
-                ..it.grade
-            };
-            (it.doubt, it.role) = (Some(Doubt::Brake(*held)), Role::Regular);
+            it.keep_despite(Doubt::Brake(*held));
         }
     }
 }
@@ -89,8 +90,6 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
     let has_addresses = matches!(all_down, AllDown::Fallback(_)) && all_down.pool().is_none();
     let has_other =
         working().any(|it| it.is_offered && (it.role != Role::Short || *all_down == AllDown::All));
-    let reachable = family.iter().filter(|it| it.can_take_over() && it.own_result == Some(true));
-    let own_checks = BTreeSet::from_iter(reachable.filter_map(|it| it.check));
     let passing = || working().filter(|it| it.passes);
     let checks = BTreeSet::from_iter(passing().map(|it| it.check));
     let homes = BTreeSet::from_iter(passing().map(|it| it.home));
@@ -100,12 +99,7 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
         let (is_removed, cause) = match it.doubt {
             None => continue,
             Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
-            Some(Doubt::OwnProbes) => {
-                // One node cannot confirm a failure, so only the same check overrules the brake that a quorum would apply.
-                let is_real =
-                    own_checks.iter().any(|check| !it.can_brake || it.check == Some(check));
-                (is_real && !is_manual, StateSource::Probes)
-            }
+            Some(Doubt::Unproven) => (has_other, StateSource::Probes),
             Some(Doubt::Brake(held)) => {
                 let is_real = held.is_confirmed || checks.contains(&it.check);
                 (
@@ -116,6 +110,30 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
         };
         if is_removed {
             it.grade = Grade { state: EndpointState::Sick, cause: Some(cause), ..it.grade };
+        }
+    }
+}
+
+/// Keeps the candidates that failed last in the answers, if their unproven failure would select a declared `all_down`.
+fn keep_unproven(family: &mut [&mut Candidate<'_>], audience: Audience<'_>, state: &State) {
+    let counts =
+        |it: &Candidate<'_>| it.role != Role::Fallback && it.is_offered && permits(audience, it);
+    let own = || family.iter().filter(|it| counts(it));
+    if own().any(|it| it.grade.state == EndpointState::Up && it.role == Role::Regular) {
+        return;
+    }
+    let health = own().filter_map(|it| state.health.agreed.get(&it.origin.id));
+    let last_ms = health.filter(|it| !it.up).map(|it| it.since_ms).max().unwrap_or(0);
+    for it in family.iter_mut().filter(|it| counts(it) && it.grade.state == EndpointState::Sick) {
+        let is_taken_out = || {
+            state.config.pools.get(it.home.0).is_none_or(|pool| {
+                state.state_without_nesting(pool, it.origin).0 > EndpointState::Sick
+            })
+        };
+        if state.unproven.get(&it.origin.id).is_some_and(|until_ms| *until_ms >= last_ms)
+            && !is_taken_out()
+        {
+            it.keep_despite(Doubt::Unproven);
         }
     }
 }
@@ -230,12 +248,23 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
 }
 
 impl Candidate<'_> {
+    /// Returns a failed candidate to the answers.
+    fn keep_despite(&mut self, doubt: Doubt) {
+        self.grade = Grade {
+            state: EndpointState::Up,
+            cause: Some(StateSource::Probes),
+            is_reserve: false,
+            ..self.grade
+        };
+        (self.doubt, self.role) = (Some(doubt), Role::Regular);
+    }
+
     fn final_grade(&self) -> Grade {
         let is_reserve = self.grade.is_reserve && self.grade.state == EndpointState::Up;
         let is_healthy = self.works() && self.check.is_some() && self.degraded == Avoidance::None;
         let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
         let service = match self.doubt {
-            Some(Doubt::Brake(_) | Doubt::OwnProbes) => Service::Failing,
+            Some(Doubt::Brake(_) | Doubt::Unproven) => Service::Failing,
             _ if self.hides_failure && matches!(self.entry.target, Target::Alias(_)) => {
                 Service::Failing
             }

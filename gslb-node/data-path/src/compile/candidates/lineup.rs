@@ -55,9 +55,8 @@ pub(super) fn members<'s>(
 
 impl Lineup {
     /// Takes the answer source of each pool, with its share and whether it is a canary.
-    pub(super) fn new(pools: Vec<(AnswerSource, f64, bool)>, may_fall_back: bool) -> Self {
-        let ipv4_fallback =
-            ipv4_fallback(pools.iter().map(|(source, ..)| source)).filter(|_| may_fall_back);
+    pub(super) fn new(pools: Vec<(AnswerSource, f64, bool)>) -> Self {
+        let ipv4_fallback = ipv4_fallback(pools.iter().map(|(source, ..)| source));
 
         let contender = |(source, share, is_canary): (AnswerSource, _, bool)| {
             let (view, regions) = (&source.view, source.view.regions.len());

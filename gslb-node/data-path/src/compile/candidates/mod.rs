@@ -111,9 +111,7 @@ impl<'s, 'v> Decision<'s, 'v> {
             };
             (source, share, is_canary)
         });
-        // The probes of one node never switch a name to its fallback.
-        let may_fall_back = candidates.iter().all(|it| it.own_result != Some(false));
-        Some((Lineup::new(pools.collect(), may_fall_back), candidates))
+        Some((Lineup::new(pools.collect()), candidates))
     }
 
     /// Collects and judges the candidates of some pools, each with its role and whether it is a canary. Returns none if
@@ -138,7 +136,7 @@ impl<'s, 'v> Decision<'s, 'v> {
                     candidates.extend(self.addresses(own, flattens));
                 }
             }
-            judge::judge(&mut candidates, policy);
+            judge::judge(&mut candidates, policy, self.state);
             if is_manual {
                 judge::hold_back_standbys(&mut candidates, self.state);
             }

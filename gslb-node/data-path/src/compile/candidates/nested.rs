@@ -160,7 +160,6 @@ impl<'s> Candidate<'s> {
             role: self.role.max(alias.role),
             check: self.check.or(alias.check),
             unbraked_failure_ms: self.unbraked_failure_ms.filter(|_| own == EndpointState::Up),
-            own_result: self.own_result.or(alias.own_result),
             doubt: self.doubt.or(alias.doubt.filter(|_| !is_unprobed)),
             withdrawal: self.withdrawal.or(alias.withdrawal),
             degraded: self.degraded.max(alias.degraded),

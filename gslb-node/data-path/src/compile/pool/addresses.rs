@@ -80,7 +80,6 @@ mod tests {
     use crate::compile::changed_pools;
     use crate::compile::pending_change::with_zones_of;
     use crate::compile::pool_view::{Kind, PoolView};
-    use crate::compile::subtract::{OwnVerdicts, subtracted, without};
     use crate::steer::Basis;
     use crate::tests::{self, explained, with_override};
     use geo::PlaceTable;
@@ -237,19 +236,6 @@ mod tests {
         let latest = with_host(&active, &["192.0.2.1", "192.0.2.3"], &[]);
         let combined = with_zones_of(&latest, &active).state;
         assert_eq!(served(&combined, Basis::Up), "192.0.2.1*1 192.0.2.3*1 198.51.100.1*2");
-    }
-
-    #[test]
-    fn own_probes_remove_an_address_only_beside_a_live_one_of_its_family() {
-        let state = Arc::new(with_down(&[]));
-        let own = |verdicts: [bool; 4]| -> OwnVerdicts {
-            let subject = |text: &str| Subject::at(&"f1".parse().unwrap(), text.parse().unwrap());
-            ALL.map(subject).into_iter().zip(verdicts).collect()
-        };
-        let removed = subtracted(&state, &own([true, false, false, false]), 0);
-        assert_eq!(removed.health.len(), 2);
-        assert_eq!(served(&without(&state, &removed), Basis::Up), "192.0.2.1*1 198.51.100.1*1");
-        assert!(subtracted(&state, &own([false, false, false, true]), 0).health.is_empty());
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         rescued,
         settling,
         held,
-        own_results,
+        unproven,
         active_sites,
     } = new.traffic();
     if !has_same_structure(old, new) || old.drills.running != drills.running {
@@ -43,7 +43,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(differing(&old.rescued, rescued));
     endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(differing(&old.held, held));
-    endpoints.extend(differing(&old.own_results, own_results));
+    endpoints.extend(differing(&old.unproven, unproven));
     endpoints.extend(old.disputed.symmetric_difference(disputed));
 
     let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
@@ -161,7 +161,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         rescued: _,
         settling: _,
         held: _,
-        own_results: _,
+        unproven: _,
         active_sites: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);

@@ -1,7 +1,6 @@
 //! The runtime state of pools, and the names that depend on it.
 //!
-//! `pool_view` combines a pool with its health, weights, overrides and the `rulings` of a name. `subtract` adds the
-//! probe results of a node that is cut off.
+//! `pool_view` combines a pool with its health, weights, overrides and the `rulings` of a name.
 //! `changed_pools` and `name_index` find the names that a change affects, and `declared_names`
 //! rebuilds their tables. `addresses` resolves endpoints that have a host name, and `degraded` removes the
 //! degraded endpoints that a region can do without.
@@ -20,4 +19,3 @@ mod partial_weight;
 pub mod pool_view;
 pub(super) mod rulings;
 pub(super) mod steered_records;
-pub mod subtract;

@@ -112,7 +112,7 @@ impl Run {
 
     /// Compares the preview of a change with its commit, and accepts one more finding after each refusal.
     async fn check(&mut self, change: &Change) {
-        let (before, mut accepted) = (self.node.cluster.effective_state(), String::new());
+        let (before, mut accepted) = (self.node.cluster.served_state(), String::new());
         loop {
             let context = format!("{}, {change:?} with {accepted:?}", self.position);
             let (status, preview) = self.send(change, &accepted, true).await;
@@ -122,7 +122,7 @@ impl Run {
             assert_eq!(is_allowed, real_status == 200, "{context}: {preview} {real}");
             let plan = preview.get("plan").unwrap_or(&preview);
             if is_allowed && plan.get("settings").is_none() {
-                let after = self.node.cluster.effective_state();
+                let after = self.node.cluster.served_state();
                 served::assert_forecast(&plan["forecast"], &after, &context);
             }
             if is_allowed && matches!(change, Change::Single(body) if body.get("record").is_some())

@@ -1,0 +1,186 @@
+//! The differences between a node's copy of the state and the state that it started from.
+
+use crate::addresses::{Exclusions, HostHealth};
+use crate::health::{HeldFailure, Votes};
+use crate::hosts::KeptAddresses;
+use crate::sites::LocalFailover;
+use crate::{
+    ActiveSite, Brake, Drill, Health, ProbePause, ProbingNode, SharedMap, SlowStart, State,
+};
+use gslb_model::differing::differing;
+use gslb_model::small_code::CollectMap;
+use gslb_model::{AppId, DnsName, EndpointId, PoolId, RegionId};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The changed entries of a table. `None` removes an entry.
+type Delta<K, V> = BTreeMap<K, Option<V>>;
+
+trait Table<K, V> {
+    fn delta_to(&self, new: &Self) -> Delta<K, V>;
+    fn put(&mut self, key: &K, value: Option<V>);
+}
+
+impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for BTreeMap<K, V> {
+    fn delta_to(&self, new: &Self) -> Delta<K, V> {
+        differing(self, new)
+            .into_iter()
+            .map(|key| (key.clone(), new.get(key).cloned()))
+            .collect_map()
+    }
+
+    fn put(&mut self, key: &K, value: Option<V>) {
+        match value {
+            Some(value) => self.insert(key.clone(), value),
+            None => self.remove(key),
+        };
+    }
+}
+
+impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for SharedMap<K, V> {
+    fn delta_to(&self, new: &Self) -> Delta<K, V> {
+        self.differing(new).map(|it| (it.key.clone(), it.new.cloned())).collect_map()
+    }
+
+    fn put(&mut self, key: &K, value: Option<V>) {
+        match value {
+            Some(value) => self.insert(key.clone(), value),
+            None => self.remove(key),
+        };
+    }
+}
+
+/// A present element has the value `true`.
+impl<K: Ord + Clone> Table<K, bool> for BTreeSet<K> {
+    fn delta_to(&self, new: &Self) -> Delta<K, bool> {
+        let entry = |key: &K| (key.clone(), new.contains(key).then_some(true));
+        self.symmetric_difference(new).map(entry).collect_map()
+    }
+
+    fn put(&mut self, key: &K, value: Option<bool>) {
+        _ = if value.is_some() { self.insert(key.clone()) } else { self.remove(key) };
+    }
+}
+
+macro_rules! tables {
+    ($($name:ident: $key:ty, $value:ty = $field:ident $(.$inner:ident)?;)+) => {
+        /// The effect of a node's own probe results, lookups and clock. It is empty while the node commits its votes.
+        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        pub struct LocalChanges {
+            pub(super) lone_voter: Option<u64>,
+            $(pub(crate) $name: Delta<$key, $value>,)+
+        }
+
+        impl LocalChanges {
+            pub(super) fn between(base: &State, copy: &State) -> Self {
+                Self {
+                    lone_voter: copy.lone_voter,
+                    $($name: base.$field$(.$inner)?.delta_to(&copy.$field$(.$inner)?),)+
+                }
+            }
+
+            pub fn is_empty(&self) -> bool {
+                *self == Self::default()
+            }
+
+            fn write_tables(&self, state: &mut State) {
+                $(for (key, value) in &self.$name {
+                    Arc::make_mut(&mut state.$field)$(.$inner)?.put(key, value.clone());
+                })+
+            }
+        }
+    };
+}
+
+// The parts of the state that a node may change alone. This list is part of feed 9 and of version 2 of `failovers`.
+tables! {
+    health: EndpointId, Health = health.agreed;
+    votes: EndpointId, Votes = health.votes;
+    probing_nodes: u64, ProbingNode = health.probing_nodes;
+    awaiting_verdict: EndpointId, bool = awaiting_verdict;
+    disputed: EndpointId, bool = disputed;
+    settling: EndpointId, u64 = settling;
+    brakes: PoolId, Brake = brakes.pools;
+    recent_failures: EndpointId, u64 = brakes.recent_failures;
+    held: EndpointId, HeldFailure = held;
+    unproven: EndpointId, u64 = unproven;
+    rescued: EndpointId, u64 = rescued;
+    hosts: DnsName, Vec<IpAddr> = hosts;
+    kept_addresses: EndpointId, KeptAddresses = kept_addresses;
+    address_health: EndpointId, HostHealth = address_health;
+    excluded_addresses: EndpointId, Exclusions = excluded_addresses;
+    active_sites: PoolId, ActiveSite = active_sites;
+    awaiting_failback: (PoolId, RegionId), u64 = awaiting_failback;
+    failed_while_out: EndpointId, bool = failed_while_out;
+    slow_starts: (PoolId, RegionId), SlowStart = slow_starts;
+    drills: u64, Drill = drills.running;
+    probe_pauses: RegionId, ProbePause = probe_pauses;
+    app_probe_pauses: (RegionId, AppId), ProbePause = app_probe_pauses;
+    uplinks: u64, bool = uplinks;
+    offline_regions: RegionId, bool = offline_regions;
+}
+
+impl LocalChanges {
+    /// Lays the changes over a state, which may be newer than the one that they were derived from.
+    pub(crate) fn applied_to(&self, base: &State) -> State {
+        let mut state = State { lone_voter: self.lone_voter, ..base.clone() };
+        self.write_tables(&mut state);
+        if !self.drills.is_empty() {
+            // An operator may have ended a drill since its last local step.
+            Arc::make_mut(&mut state.drills)
+                .running
+                .retain(|id, _| base.drills.running.contains_key(id));
+        }
+        state
+    }
+
+    /// Returns whether the node's own results have replaced the committed ones for an endpoint.
+    pub(super) fn covers(&self, id: &EndpointId) -> bool {
+        self.votes.contains_key(id)
+            || self.health.contains_key(id)
+            || self.address_health.contains_key(id)
+            || self.excluded_addresses.contains_key(id)
+    }
+
+    /// Returns whether the node's own results remove an endpoint, or one of its addresses.
+    pub fn removes(&self, id: &EndpointId) -> bool {
+        matches!(self.health.get(id), Some(Some(own)) if !own.up)
+            || matches!(self.excluded_addresses.get(id), Some(Some(_)))
+    }
+
+    /// Updates the manual failovers that a node remembers as its `own`.
+    pub fn update_failovers(&self, own: &mut Vec<LocalFailover>) {
+        own.retain(|it| self.awaiting_failback.get(&it.key) != Some(&None));
+        // A later time for the same failover would let a quorum that has only just formed overrule it.
+        let known = BTreeSet::from_iter(own.iter().map(|it| it.key.clone()));
+        let new = self.awaiting_failback.iter().filter(|(key, _)| !known.contains(key));
+        own.extend(
+            new.filter_map(|(key, at_ms)| {
+                Some(LocalFailover { key: key.clone(), at_ms: (*at_ms)? })
+            }),
+        );
+    }
+
+    /// Returns an endpoint to its committed health.
+    pub(super) fn forget(&mut self, id: &EndpointId) {
+        self.health.remove(id);
+        self.votes.remove(id);
+        self.held.remove(id);
+        self.unproven.remove(id);
+        self.address_health.remove(id);
+        self.excluded_addresses.remove(id);
+    }
+
+    /// Returns a copy without the votes, authors and reasons, which observers do not receive.
+    #[must_use]
+    pub fn for_observers(&self) -> Self {
+        let mut copy = Self { votes: Delta::new(), address_health: Delta::new(), ..self.clone() };
+        for drill in copy.drills.values_mut().flatten() {
+            let Drill { id, region, pool, keep, app, .. } = drill.clone();
+            *drill = Drill { app, ..Drill::minimal(id, region, pool, keep) };
+        }
+        copy
+    }
+}
