@@ -18,6 +18,7 @@ use std::io::{self, BufReader};
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 use std::time::Duration;
 use tempfile::TempDir;
 
@@ -233,13 +234,22 @@ fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
     state
 }
 
+/// The stored clusters use the same addresses, so only one can run at a time.
+static ADDRESSES: Mutex<()> = Mutex::new(());
+
 #[test]
-fn released_clusters_reopen_with_all_data() {
-    // Test the releases sequentially, because they use the same addresses.
-    let directories = RELEASES.each_ref().map(check_release);
+fn older_clusters_reopen_with_all_data() {
+    let _addresses = ADDRESSES.lock();
+    let directories = Vec::from_iter(RELEASES[..5].iter().map(check_release));
     generation_15::check_outage(&directories[3].path().join("outage"), &generation_15::OUTAGE);
     generation_15::check_outage(&directories[4].path().join("outage"), &generation_16::OUTAGE);
-    generation_15::check_outage(&directories[5].path().join("outage"), &generation_17::OUTAGE);
+}
+
+#[test]
+fn last_released_cluster_reopens_with_all_data() {
+    let _addresses = ADDRESSES.lock();
+    let [_, _, _, _, _, last] = &RELEASES;
+    generation_15::check_outage(&check_release(last).path().join("outage"), &generation_17::OUTAGE);
 }
 
 /// Unpacks, starts, checks and stops the stored cluster of a release. Returns the unpacked files.

@@ -90,9 +90,9 @@ const MAIN_SCENARIOS: Step = step(
      steering::drills::drill_empties_region_and_survives_leader_change",
 );
 
-/// The lists of steps that a run without flags executes in parallel. The stored data takes longest, so it starts first.
+/// The lists of steps that a run without flags executes in parallel.
 pub(crate) const SCENARIOS: [&[Step]; 3] = [
-    &[step("stored data", "test --locked --workspace --test e2e -- released::released_clusters")],
+    &[step("stored data", "test --locked --workspace --test e2e -- released::last_released")],
     &[MAIN_SCENARIOS],
     &[step(
         "simulation",
