@@ -12,12 +12,12 @@ use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::background::in_background;
+use gslb_state::State;
 use gslb_state::feed::{
     ADDRESS_PROBES, Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, LOCAL_CHANGES,
     Mark, PROBES, Sum, VERSIONS,
 };
 use gslb_state::served::LocalChanges;
-use gslb_state::{State, Subject};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -28,7 +28,7 @@ use crate::raft::disk::log::{DataDir, OpenError};
 use crate::raft::disk::space_keeper;
 use crate::raft::leader::wall_clock::ms;
 use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo, Serving};
-use gslb_state::{Feature, Revision, State, Subject};
+use gslb_state::{Feature, Revision, State};
 
 /// Maximum number of nodes that the feed may pass through before it reaches an observer. The count includes the member
 /// at which the feed starts.

@@ -92,6 +92,9 @@ impl EmergencyView {
                 self.is_overlaid = true;
             }
         }
+        if !failovers.is_empty() {
+            Arc::make_mut(&mut self.state).follow_failovers(failovers);
+        }
         if !self.local.is_empty() {
             self.served = ServedState(Arc::new(local.applied_to(&self.state)));
         }

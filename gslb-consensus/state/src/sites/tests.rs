@@ -1,7 +1,7 @@
 use super::*;
-use crate::bench::{Bench, drain, drill, read, region, set_override};
+use crate::bench::{Bench, drain, drill, read, region};
 use crate::command::{FinishUpgrade, SetGeneration};
-use crate::{Command, EndpointState, Generation, OverrideKind, StateSource, Subject};
+use crate::{Command, EndpointState, Generation, StateSource};
 use std::sync::Arc;
 
 pub(crate) const TRAFFIC: &str = r#"

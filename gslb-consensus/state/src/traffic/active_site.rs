@@ -9,6 +9,7 @@
 //! A node reports a failure of the active site only after it has probed the standbys again.
 
 use super::linked_pools::{LinkedPools, Regions, Waiting, has_region};
+use crate::sites::LocalFailover;
 use crate::{Feature, State};
 use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName};
 use serde::{Deserialize, Serialize};
@@ -110,6 +111,28 @@ impl State {
         }
         Arc::make_mut(&mut self.failed_while_out).extend(down);
         self.update_active_sites(config.pools.keys(), SwitchCause::Upgrade);
+    }
+
+    /// Records the sites that uncommitted failovers have made active. Health is ignored, because it may be outdated.
+    pub(crate) fn follow_failovers(&mut self, failovers: &[LocalFailover]) {
+        let (mut done, mut sites) = (BTreeSet::new(), Arc::clone(&self.active_sites));
+        for LocalFailover { key: (pool, _), at_ms } in failovers {
+            let Some(known) = sites.get(pool).filter(|_| !done.contains(pool)) else { continue };
+            let linked = self.linked_pools(pool);
+            let regions = linked.all_active(&linked.waiting());
+            done.extend(linked.pools.iter().map(|it| &it.id));
+            if known.regions != regions {
+                let site = ActiveSite {
+                    regions,
+                    since_ms: *at_ms,
+                    cause: SwitchCause::Failure,
+                    outage: None,
+                };
+                Arc::make_mut(&mut sites)
+                    .extend(linked.pools.iter().map(|it| (it.id.clone(), site.clone())));
+            }
+        }
+        self.active_sites = sites;
     }
 
     pub(crate) fn finish_recoveries(&mut self) {

@@ -1,12 +1,10 @@
 //! Tests for the active site of a name with several pools, and of a nested name.
 
 use super::manual_failback_tests::{resume, traffic_file};
-use crate::addresses::Subject;
 use crate::bench::{Bench, clear, drain, endpoint, region};
 use crate::command::SetGeneration;
 use crate::served::{Facts, Survivor};
 use crate::{Command, Generation, Proposal, RefusalCode, Resume, SwitchCause};
-use gslb_model::EndpointId;
 
 const ALL: &str = "f1 i1 s1 f2 i2 s2";
 

@@ -1,6 +1,6 @@
 //! Tests for which regions await a manual failback after each kind of change.
 
-use crate::addresses::{AddressReport, Exclusion, Subject};
+use crate::addresses::{AddressReport, Subject};
 use crate::bench::{
     Bench, clear, drain, endpoint, golden, put, record, region, set_override, weigh,
 };
@@ -10,7 +10,6 @@ use crate::hosts::PutHosts;
 use crate::served::{Contact, Facts, Failure, OwnResult, Survivor};
 use crate::{Command, Generation, OverrideKind, Proposal, RefusalCode, Reply, Report, Resume};
 use gslb_test_traffic::TrafficFile;
-use std::sync::Arc;
 
 pub(super) fn traffic_file() -> String {
     let mut file = TrafficFile::default();

@@ -71,7 +71,7 @@ impl Capacity {
                 settings.are_those_of(&state)
                     && (started.elapsed() < health_pause || Arc::ptr_eq(&health, &state.health))
             };
-            while started.elapsed() < interval && is_unchanged(cluster.served_state()) {
+            while started.elapsed() < interval && is_unchanged(cluster.served_state().into()) {
                 sleep(POLL_INTERVAL).await;
             }
         }

@@ -35,9 +35,6 @@ use run::{FurtherCheck, Run, Violation};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The number of failures per promise that are shrunk and printed.
-const SHOWN_MAX: usize = 3;
-
 /// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
 #[test]
 fn promises_are_kept() {
@@ -53,9 +50,10 @@ pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> C
         let mut plans = std::iter::repeat_with(|| Plan::generate(&mut random, 6));
         let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap();
         if let Err(violation) = run.play(&plan.events, further) {
-            let failed = broken.entry(violation.promise).or_default();
-            failed.push(seed);
-            if failed.len() <= SHOWN_MAX {
+            let is_first = broken.is_empty();
+            broken.entry(violation.promise).or_default().push(seed);
+            // Shrinking takes seconds.
+            if is_first {
                 let (plan, Violation { promise, detail }) = shrink(plan, violation, further);
                 eprintln!(
                     "== GSLB_TEST_SEEDS={seed}..{}: {promise:?}\n# {detail}\n{plan}",
@@ -73,18 +71,21 @@ pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> C
 
 /// Removes events, objects and fields for as long as the same promise stays broken.
 fn shrink(mut plan: Plan, mut violation: Violation, further: FurtherCheck) -> (Plan, Violation) {
+    // Continue behind the last removal, because the earlier attempts would mostly fail again.
+    let mut start = 0;
     loop {
         let events =
             (0..plan.events.len()).map(|at| [&plan.events[..at], &plan.events[at + 1..]].concat());
         let events = events.map(|events| Plan { events, ..plan.clone() });
         let services =
             smaller(&plan.service).into_iter().map(|service| Plan { service, ..plan.clone() });
-        let found = events.chain(services).find_map(|plan| {
+        let all = events.chain(services).enumerate();
+        let found = all.clone().skip(start).chain(all.take(start)).find_map(|(at, plan)| {
             let found = Run::new(&plan).ok()?.play(&plan.events, further).err()?;
-            (found.promise == violation.promise).then_some((plan, found))
+            (found.promise == violation.promise).then_some((at, plan, found))
         });
         let Some(found) = found else { return (plan, violation) };
-        (plan, violation) = found;
+        (start, plan, violation) = found;
     }
 }
 

@@ -86,7 +86,7 @@ impl Run {
 
     /// Plays and checks the events, and then repairs everything.
     pub fn play(&mut self, events: &[Event], further: FurtherCheck) -> Result<(), Violation> {
-        let first = self.check(true)?;
+        let (mut first, initial) = (self.check(true)?, self.world.served());
         for event in events {
             match event {
                 Event::Expect(expected) => {
@@ -124,6 +124,11 @@ impl Run {
         let observed = self.world.nodes.on_observer(Serving::from_state(committed).state().clone());
         same(&last, &self.answers_in(&observed), "on an observer")?;
         self.world.repair();
+        // A takeover changes the random draws.
+        let history = self.world.committed().draw_history();
+        if history != initial.draw_history() {
+            first = self.answers_in(&State { history, ..State::clone(&initial) });
+        }
         same(&first, &self.check(true)?, "after the repair")
     }
 

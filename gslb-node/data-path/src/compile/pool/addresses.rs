@@ -85,7 +85,7 @@ mod tests {
     use geo::PlaceTable;
     use gslb_state::addresses::Exclusion;
     use gslb_state::command::SetGeneration;
-    use gslb_state::{Command, Generation, OverrideKind, Subject};
+    use gslb_state::{Command, Generation, OverrideKind};
     use gslb_test_traffic::TrafficFile;
 
     fn traffic_file() -> String {
