@@ -245,10 +245,6 @@ impl Board {
         })
     }
 
-    pub(crate) fn get(&self, id: &EndpointId) -> Option<OwnVerdict> {
-        self.with(|all| all.get(id)?.verdict.clone())
-    }
-
     pub(crate) fn results(&self) -> OwnResults {
         let result = |(subject, OwnVerdict { up, reason, evidence, degraded })| {
             let failure = match evidence {

@@ -3,7 +3,7 @@
 use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
-use crate::{ProbingNode, State, Subject, Vote};
+use crate::{ActiveSite, ProbingNode, State, Subject, Vote};
 use gslb_model::EndpointId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,8 @@ impl LocalChanges {
         if facts.only_removes {
             facts.keep_only_removals(base);
         }
-        let (guarded, mut kept) = (facts.contact.guarded_pools(base), self.clone());
+        let (guarded, mut kept) =
+            (facts.contact.guarded_pools(base, &self.applied_to(base)), self.clone());
         let mut copy = kept.copy_with(base, &facts);
         let switching = copy.switching_endpoints(base, &guarded);
         if !switching.is_empty() {
@@ -22,8 +23,14 @@ impl LocalChanges {
             facts.results.retain(|it, _| !switching.contains(&it.endpoint));
             copy = kept.copy_with(base, &facts);
         }
+        // The time that a guarded site has for its recovery still passes.
+        for (pool, site) in base.active_sites.iter().filter(|(id, _)| guarded.contains(id)) {
+            let sites = Arc::make_mut(&mut copy.active_sites);
+            sites
+                .entry(pool.clone())
+                .and_modify(|own| *own = ActiveSite { outage: own.outage, ..site.clone() });
+        }
         let mut changes = Self::between(base, &copy);
-        changes.active_sites.retain(|pool, _| !guarded.contains(pool));
         changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
         let expiries = copy.overrides.values().map(|it| it.expires_ms);
         let steps =

@@ -28,11 +28,20 @@ impl Facts {
 impl Contact {
     /// Returns the pools that only committed health may switch to another site. If the quorum survives the loss of any
     /// site, the node is probably cut off from a majority that still serves the active one.
-    pub(super) fn guarded_pools<'s>(&self, base: &'s State) -> BTreeSet<&'s PoolId> {
+    pub(super) fn guarded_pools<'s>(
+        &self,
+        base: &'s State,
+        served: &State,
+    ) -> BTreeSet<&'s PoolId> {
         let has_majority = !self.voters.is_empty() && base.survives_site_loss(&self.voters);
         let is_guarded = |pool: &&Arc<Pool>| {
-            let has_failed_over =
-                || pool.endpoints.iter().any(|it| base.awaits_failback(&pool.id, &it.region));
+            let has_failed_over = || {
+                let is_lost = |id: &&RegionId| {
+                    base.can_be_active(pool, id) && !served.can_be_active(pool, id)
+                };
+                pool.endpoints.iter().any(|it| base.awaits_failback(&pool.id, &it.region))
+                    || base.active_regions_in(pool).iter().any(is_lost)
+            };
             base.has(Feature::RememberedFailovers)
                 && base.has_manual_failback(&pool.id)
                 && (has_majority || (self.hears_leader && !has_failed_over()))

@@ -38,7 +38,8 @@ impl Run {
         let is_transition =
             was_alone && matches!(event, Event::Restart | Event::TakeOver | Event::RegainQuorum);
         let before = is_transition.then(|| self.current_answers());
-        if *event == Event::LoseQuorum && !was_alone {
+        if *event == Event::LoseQuorum && !was_alone && self.world.committed().takeovers.is_empty()
+        {
             let mut twin = self.world.clone();
             twin.nodes.replace_others();
             self.twin = Some(twin);

@@ -179,7 +179,7 @@ impl World {
                 });
             }
             Event::Wait | Event::Briefly(_) | Event::Expect(_) => {}
-            Event::WaitHours => self.nodes.pass(2 * HOUR_MS),
+            Event::WaitHours => (0..2).for_each(|_| self.nodes.pass(HOUR_MS)),
             Event::Renumber(scope) => {
                 let covered = config
                     .endpoints()
@@ -301,6 +301,8 @@ impl World {
         self.publish(&Scope::default(), true);
         self.command_for(&Event::Uplink(Scope::default(), true));
         self.play(&Event::Shed(Scope::default(), 0));
+        // The probes follow the addresses of the committed state again.
+        self.report();
         self.nodes.pass(2 * HOUR_MS);
         for ((pool, region), _) in Arc::clone(&self.committed().weights).iter() {
             self.send(Command::SetWeight(SetWeight {
