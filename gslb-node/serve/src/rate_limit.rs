@@ -75,21 +75,6 @@ struct Slot {
     count: u32,
 }
 
-impl Slot {
-    /// Adds the steps that were completed since the count was `before` to the node's count, and adopts the sum.
-    #[cold]
-    fn share(&mut self, shared: &[AtomicU64], before: u32, step: u32) {
-        let Some(shared) = shared.get(self.key as usize % SLOTS) else { return };
-        let (key, known) = (u64::from(self.key), before & !(step - 1));
-        let added = (self.count & !(step - 1)) - known;
-        // If another network has overwritten the node's count, continue from this worker's.
-        let count_in = |word: u64| if word >> 32 == key { known.max(word as u32) } else { known };
-        let previous =
-            shared.update(Relaxed, Relaxed, |word| key << 32 | u64::from(count_in(word) + added));
-        self.count += count_in(previous) - known;
-    }
-}
-
 impl RateLimiter {
     /// Creates a limiter, which is to be cloned for each of the `workers`.
     pub(super) fn new(
@@ -150,18 +135,40 @@ impl RateLimiter {
         };
         let hash = fold(network ^ self.seed, u64::from(answer) ^ 0x9e37_79b9_7f4a_7c15);
         let key = ((hash >> 32) ^ now_s) as u32;
-        let Some(slot) = self.slots.get_mut(hash as usize % SLOTS) else { return RateAction::Send };
+        let index = hash as usize % SLOTS;
+        let Some(slot) = self.slots.get_mut(index) else { return RateAction::Send };
         let before = if slot.key == key { slot.count } else { 0 };
         let cost = bytes.div_ceil(COUNTED_BYTES).max(1) as u32;
         *slot = Slot { key, count: before + if self.is_enforced { cost } else { cost * SAMPLE } };
-        if before ^ slot.count >= self.step && before / SHARED_LIMITS_MAX < self.max_answers {
-            slot.share(&self.shared, before, self.step);
-        }
         (self.last_count, self.last_cost) = (slot.count, cost);
+        if before ^ slot.count >= self.step { self.share(index, before) } else { self.action() }
+    }
+
+    /// Adds the steps that a slot has completed since its count was `before` to the node's count, and adopts the sum.
+    #[cold]
+    #[inline(never)]
+    fn share(&mut self, index: usize, before: u32) -> RateAction {
+        if before / SHARED_LIMITS_MAX < self.max_answers
+            && let Some((slot, shared)) = self.slots.get_mut(index).zip(self.shared.get(index))
+        {
+            let (key, known) = (u64::from(slot.key), before & !(self.step - 1));
+            let added = (slot.count & !(self.step - 1)) - known;
+            // If another network has overwritten the node's count, continue from this worker's.
+            let count_in =
+                |word: u64| if word >> 32 == key { known.max(word as u32) } else { known };
+            let previous = shared
+                .update(Relaxed, Relaxed, |word| key << 32 | u64::from(count_in(word) + added));
+            slot.count += count_in(previous) - known;
+            self.last_count = slot.count;
+        }
+        self.action()
+    }
+
+    fn action(&self) -> RateAction {
         match self.last_count {
             count if count <= self.max_answers => RateAction::Send,
             _ if !self.is_enforced => RateAction::CountOnly,
-            count if (count / cost).is_multiple_of(2) => RateAction::Truncate,
+            count if (count / self.last_cost).is_multiple_of(2) => RateAction::Truncate,
             _ => RateAction::Discard,
         }
     }
