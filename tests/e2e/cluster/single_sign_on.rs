@@ -34,6 +34,10 @@ fn start_provider(
     provider
 }
 
+/// The flags for a CLI without a secret, and a console with one.
+const PUBLIC_CLIENT: [&str; 2] =
+    ["--client-id gslbctl --console-client-id console", "--console-secret-file"];
+
 /// Registers the provider, with a rule for the groups `ann` and `bo`.
 fn add_provider(cluster: &Cluster, address: IpAddr, [clients, secret_flag]: [&str; 2]) {
     let generated = rcgen::generate_simple_self_signed(vec![address.to_string()]).unwrap();
@@ -98,11 +102,7 @@ fn people_sign_in_and_keep_working_without_the_provider() {
     };
     let (mut cluster, address) = (traffic::cluster(2), loopback::fresh());
     let ((_console, site), admin) = (team_console(&cluster), cluster.operator.clone());
-    add_provider(
-        &cluster,
-        address,
-        ["--client-id gslbctl --console-client-id console", "--console-secret-file"],
-    );
+    add_provider(&cluster, address, PUBLIC_CLIENT);
     let mut provider = start_provider(&cluster, address, &site, false);
     let browser = Browser::start(cluster.directory());
 
@@ -253,7 +253,7 @@ fn a_member_reaches_providers_and_webhooks_through_a_proxy() {
         (traffic::cluster(1), [(); 2].map(|()| loopback::fresh()));
     let (admin, issuer, receiver) =
         (cluster.operator.clone(), format!("https://{address}:9443"), Receiver::start());
-    add_provider(&cluster, address);
+    add_provider(&cluster, address, PUBLIC_CLIENT);
     let _provider = start_provider(&cluster, address, "https://console.example", true);
     admin.run(&format!("sso add corp --issuer {issuer} --audience gslb"), &[]);
     admin.run("notify add ops --url", &[&receiver.url("/ops")]);

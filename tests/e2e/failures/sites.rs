@@ -253,3 +253,33 @@ fn recovered_standby_serves_without_a_quorum_and_keeps_its_clients() {
     survivor.retry("failback fra --reason INC-45 --wait", &[]);
     lab.clients_get(FRA);
 }
+
+#[test]
+fn survivor_keeps_clients_from_the_dead_site_through_a_restart_and_a_takeover() {
+    let Some(()) = Hosts::enter(&["unbound"]) else { return };
+    let mut lab = Lab::start(&["fra-1", "fra-2", "iad-1"]);
+    lab.cluster.apply(&lab.traffic("").replace("manual", "auto"));
+    lab.power_off_fra();
+    lab.clients_get(IAD);
+    let node = &mut lab.cluster.nodes[lab.iad];
+    let (file, dns) = (node.directory.join("data/failovers"), node.dns());
+    let stored = || std::fs::read_to_string(&file).unwrap_or_default();
+    wait::until_matches("the stored failure", stored, |text| text.contains("V2"));
+    node.kill();
+    node.start();
+    std::thread::scope(|scope| {
+        let takeover = scope.spawn(|| {
+            super::takeover::take_over_with_last_node(&mut lab.cluster);
+            wait::until_matches("the committed failure", stored, |text| text.contains("Empty"));
+        });
+        wait::until_matches(
+            "the end of the takeover",
+            || {
+                assert_eq!(db().until(dns, |_| true).data(), [IAD]);
+                takeover.is_finished()
+            },
+            |is_finished| *is_finished,
+        );
+    });
+    lab.clients_get(IAD);
+}

@@ -124,7 +124,7 @@ fn check_equal_states(lab: &SiteLab, expected: &State) -> Result<(), String> {
         let state = cluster.served_state();
         let (own, leaders) = if cluster.is_observer() {
             (served_settings(&state), served_settings(expected))
-        } else if expected.nodes.contains_key(&id) && *state != *expected {
+        } else if expected.nodes.contains_key(&id) && **state != *expected {
             (format!("{state:#?}"), format!("{expected:#?}"))
         } else {
             continue;

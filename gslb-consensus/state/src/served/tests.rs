@@ -2,9 +2,11 @@
 
 use super::*;
 use crate::bench::{Bench, drain, region};
+use crate::hosts::PutHosts;
 use crate::sites::tests::{TRAFFIC, two_and_one, with_monitor};
-use crate::{Generation, decode_message, encode_message};
-use gslb_model::EndpointId;
+use crate::{Command, Generation, Subject, decode_message, encode_message};
+use gslb_model::{DnsName, EndpointId};
+use std::net::IpAddr;
 
 /// Node 3, which is alone in iad.
 struct Node {
@@ -138,5 +140,28 @@ fn failure_survives_a_restart_in_both_formats() {
         assert!(!restarted.hand_over(base, &Contact::default(), node.facts.now_ms));
         restarted.advance(base, Facts { results: OwnResults::new(), ..node.facts.clone() });
         assert!(restarted.changes.removes(&"f".parse().unwrap()));
+    }
+}
+
+#[test]
+fn lookup_replaces_the_last_passing_address_only_with_a_passing_one() {
+    let file = TRAFFIC.replace("manual", "auto").replace("endpoints", "flatten = true\nendpoints");
+    let Node { mut bench, mut survivor, mut facts } =
+        Node::new(&file.replace(r#"address = "192.0.2.81""#, r#"alias = "lb.cloud.example""#));
+    let (host, id): (DnsName, _) = ("lb.cloud.example".parse().unwrap(), "i".parse().unwrap());
+    let [old, new] = [1, 2].map(|last| IpAddr::from([198, 18, 0, last]));
+    bench.done(Command::PutHosts(PutHosts {
+        hosts: [(host.clone(), Some(vec![old]))].into_iter().collect(),
+    }));
+    facts.results.insert(Subject::at(&id, old), OwnResult::default());
+    survivor.advance(&bench.state, facts.clone());
+    facts.hosts.insert(host.clone(), vec![new]);
+    for (failure, expected) in [(Some(Failure::Refusal), vec![old, new]), (None, vec![new])] {
+        facts.results.insert(Subject::at(&id, new), OwnResult { failure, ..OwnResult::default() });
+        for _ in 0..3 {
+            facts.now_ms += 600_000;
+            survivor.advance(&bench.state, facts.clone());
+        }
+        assert_eq!(survivor.changes.applied_to(&bench.state).hosts[&host], expected);
     }
 }
