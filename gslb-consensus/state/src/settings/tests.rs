@@ -193,7 +193,7 @@ fn a_team_ends_only_its_own_settings_and_those_of_version_0_5() {
         as_team(&mut own, &set);
         as_team(&mut own, &end);
         old.state.generation = set.generation().max(Generation::SIXTEENTH);
-        if old.state.generation < Generation::NEWEST {
+        if old.state.generation < Generation::SEVENTEENTH {
             old.done(set);
             old.state.generation = Generation::NEWEST;
             as_team(&mut old, end);
