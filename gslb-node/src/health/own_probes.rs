@@ -148,6 +148,7 @@ impl OwnProbes {
             settled_term: term.filter(|_| self.leader.1.elapsed() >= REPORT_TIME),
             hears_leader,
             voters: status.members.iter().filter(|it| it.voter).map(|it| it.id).collect(),
+            unresolved: if had_changes { self.lookups.unresolved() } else { BTreeSet::new() },
         };
         let is_done = survivor.hand_over(
             &self.cluster.emergency_view().state,
@@ -203,6 +204,8 @@ impl OwnProbes {
 /// On an observer, serves the local changes of the upstream node.
 pub(crate) async fn relay_upstream_changes(cluster: Cluster) {
     let (Some(mut upstream), mut states) = (cluster.fed_probes(), cluster.watch()) else { return };
+    // The stored changes apply until then.
+    cluster.wait_until_fed().await;
     upstream.mark_changed();
     while upstream.changed().await.is_ok() {
         let (revision, changes) = upstream.borrow_and_update().clone();

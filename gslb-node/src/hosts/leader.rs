@@ -3,6 +3,7 @@
 use super::decision::Decisions;
 use super::lookup::NamesInUse;
 use super::peers::collect_lookups;
+use super::report::Outcome;
 use super::{HostNames, Reports};
 use crate::context::Context;
 use gslb_model::DnsName;
@@ -73,6 +74,14 @@ pub(crate) struct OwnLookups(Arc<HostNames>, Decisions);
 impl OwnLookups {
     pub(crate) fn new(found: Arc<HostNames>) -> Self {
         Self(found, Decisions::default())
+    }
+
+    pub(crate) fn unresolved(&self) -> BTreeSet<DnsName> {
+        let has_no_answer = |it: &Outcome| matches!(it, Outcome::Pending | Outcome::Failed { .. });
+        let all = self.0.report().0.into_iter();
+        all.filter(|(_, (_, outcomes))| outcomes.iter().all(has_no_answer))
+            .map(|(name, _)| name)
+            .collect()
     }
 
     /// Returns the host names whose addresses differ from those in `state`.

@@ -381,6 +381,8 @@ impl RunningNode {
         if self.identity().observer {
             if when == WhenStale::Failover {
                 self.tasks.spawn(relay_upstream_changes(cluster));
+            } else {
+                cluster.set_local_changes(Arc::default(), true);
             }
             return Ok(());
         }

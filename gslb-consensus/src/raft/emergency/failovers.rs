@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
 use axum::Json;
+use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use gslb_identity::write_atomic;
 use gslb_state::served::LocalChanges;
@@ -29,6 +30,7 @@ use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 
 pub(in crate::raft) const PATH: &str = "/cluster/v1/failovers";
+pub(in crate::raft) const CHANGES_PATH: &str = "/cluster/v1/local-changes";
 const FILE: &str = "failovers";
 
 /// The content of the file, as JSON.
@@ -47,11 +49,22 @@ enum Stored {
     },
 }
 
+impl Stored {
+    fn changes(&self, state: &State) -> LocalChanges {
+        match self {
+            Self::Empty => LocalChanges::default(),
+            Self::V1 { verdicts, .. } => LocalChanges::from_verdicts(state, verdicts.clone()),
+            Self::V2 { changes, .. } => decode_message(changes).unwrap_or_default(),
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Memory {
     own: Vec<LocalFailover>,
-    /// `None` until the daemon has read the stored changes, which stay in the file meanwhile.
-    local: Option<Arc<LocalChanges>>,
+    pub(super) local: Arc<LocalChanges>,
+    /// Whether `local` still comes from the file, which must stay until the daemon has read it with the state.
+    is_loaded: bool,
     saved: Stored,
     /// The failovers in `own` that the majority has outlasted. Each ends together with the verdicts that caused it.
     overruled: Vec<LocalFailover>,
@@ -68,9 +81,6 @@ pub(in crate::raft) struct Report {
     serving_since_ms: Option<u64>,
     own: Vec<LocalFailover>,
     committed: Vec<LocalFailover>,
-    /// The endpoints and addresses that the node has removed by itself.
-    #[serde(default)]
-    removed: Vec<Subject>,
 }
 
 impl Memory {
@@ -78,7 +88,13 @@ impl Memory {
         let path = data_dir.join(FILE);
         match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
             Ok(ref saved @ (Stored::V1 { ref own, .. } | Stored::V2 { ref own, .. })) => {
-                return Self { own: own.clone(), saved: saved.clone(), ..Self::default() };
+                return Self {
+                    own: own.clone(),
+                    local: Arc::new(saved.changes(&State::default())),
+                    is_loaded: true,
+                    saved: saved.clone(),
+                    ..Self::default()
+                };
             }
             Ok(Stored::Empty) => {}
             Err(error) if error.kind() == ErrorKind::NotFound => {}
@@ -89,19 +105,20 @@ impl Memory {
         Self::default()
     }
 
-    fn local(&self, state: &State) -> Arc<LocalChanges> {
-        let stored = || match &self.saved {
-            Stored::Empty => LocalChanges::default(),
-            Stored::V1 { verdicts, .. } => LocalChanges::from_verdicts(state, verdicts.clone()),
-            Stored::V2 { changes, .. } => decode_message(changes).unwrap_or_default(),
-        };
-        self.local.clone().unwrap_or_else(|| Arc::new(stored()))
+    /// Returns the stored changes together with the failovers, for observers that connect before the first build.
+    pub(super) fn for_feed(&self) -> Arc<LocalChanges> {
+        let mut changes = LocalChanges::clone(&self.local);
+        self.own.iter().for_each(|failover| changes.add_failover(failover));
+        Arc::new(changes)
     }
 
     fn stored(&self, state: &State) -> Stored {
-        let (own, local) = (self.own.clone(), self.local(state));
+        if self.is_loaded {
+            return self.saved.clone();
+        }
+        let (own, local) = (self.own.clone(), &self.local);
         if state.has(Feature::LocalChanges) && !local.is_empty() {
-            return Stored::V2 { own, changes: encode_message(&local) };
+            return Stored::V2 { own, changes: encode_message(local) };
         }
         let verdicts = Vec::from_iter(local.verdicts_with_alternatives(state));
         if own.is_empty() && (verdicts.is_empty() || !state.has(Feature::RememberedFailovers)) {
@@ -112,7 +129,7 @@ impl Memory {
 
     /// Returns whether the node's own verdicts still keep the region out. The majority may be about to agree.
     fn still_fails(&self, state: &State, LocalFailover { key, .. }: &LocalFailover) -> bool {
-        let (local, linked) = (self.local(state), state.linked_pools(&key.0).pools);
+        let (local, linked) = (&self.local, state.linked_pools(&key.0).pools);
         let mut behind = linked.iter().flat_map(|pool| state.endpoints_behind(pool, &key.1));
         behind.any(|(_, endpoint)| local.removes(&endpoint.id))
     }
@@ -135,30 +152,24 @@ impl Cluster {
             if remembers {
                 changes.update_failovers(&mut memory.own);
             }
-            memory.local = Some(changes);
+            (memory.local, memory.is_loaded) = (changes, false);
         });
     }
 
     /// Returns the local changes with which a node starts, so that it does not return clients to a dead site. These are
-    /// its stored changes, or else the failures that another member has found without a quorum.
+    /// its stored changes, or else those of another member.
     pub async fn initial_local_changes(&self) -> Arc<LocalChanges> {
         let (core, state) = (&self.core, self.state());
-        let stored = core.failovers().local(&state);
+        let stored = Arc::new(core.failovers().saved.changes(&state));
         self.set_local_changes(Arc::clone(&stored), true);
         if !stored.verdicts(&state).is_empty() {
             return stored;
         }
-        let mut responses = core.poll_members(&state);
+        let mut responses = core.poll_members(&state, CHANGES_PATH);
         while let Some(response) = responses.next().await {
-            if let Some((_, report)) = response.filter(|(_, it)| !it.removed.is_empty()) {
-                // Manual failovers are adopted by their own rules, under which a majority can overrule them.
-                let manual = state.manual_sites();
-                let removed =
-                    report.removed.into_iter().filter(|it| !manual.contains_key(&it.endpoint));
-                return Arc::new(LocalChanges::from_verdicts(
-                    &state,
-                    removed.map(|it| (it, false)),
-                ));
+            let changes = response.and_then(|(_, body)| decode_message::<LocalChanges>(&body).ok());
+            if let Some(changes) = changes.and_then(|it| it.adoptable(&state)) {
+                return Arc::new(changes);
             }
         }
         stored
@@ -187,24 +198,25 @@ impl Core {
         served.retain(|failover| {
             !memory.overruled.contains(failover) || memory.still_fails(&state, failover)
         });
-        self.emergency.store.set_local(served, &memory.local.clone().unwrap_or_default());
+        self.emergency.store.set_local(served, &memory.local);
     }
 
     fn poll_members(
         &self,
         state: &State,
-    ) -> FuturesUnordered<impl Future<Output = Option<(u64, Report)>>> {
+        path: &'static str,
+    ) -> FuturesUnordered<impl Future<Output = Option<(u64, Bytes)>>> {
         self.learn_addresses(state);
         let poll = |id: u64| async move {
             let call = self.messenger.call(
                 Lane::Request,
                 Method::GET,
-                PATH,
+                path,
                 id,
                 "",
                 self.timers.ping_timeout(),
             );
-            Some((id, serde_json::from_slice(&call.await.ok()?.1).ok()?))
+            call.await.ok().filter(|(status, _)| *status == 200).map(|(_, body)| (id, body))
         };
         state.nodes.keys().copied().filter(|id| *id != self.identity.node_id).map(poll).collect()
     }
@@ -231,14 +243,16 @@ pub(in crate::raft) async fn report(core: axum::extract::State<Arc<Core>>) -> Js
         .awaiting_failback
         .iter()
         .map(|(key, at_ms)| LocalFailover { key: key.clone(), at_ms: *at_ms });
-    let verdicts = core.emergency.store.held().local.verdicts(&state);
     Json(Report {
-        removed: verdicts.into_iter().filter_map(|(it, up)| (!up).then_some(it)).collect(),
         revision: state.revision(),
         serving_since_ms,
         own,
         committed: committed.collect(),
     })
+}
+
+pub(in crate::raft) async fn changes(core: axum::extract::State<Arc<Core>>) -> Vec<u8> {
+    encode_message(&core.emergency.store.held().local)
 }
 
 /// Stores, exchanges and commits failovers until the node shuts down. It sends nothing while the quorum is stable.
@@ -321,9 +335,11 @@ impl Exchange<'_> {
     async fn poll(&mut self, state: &State) {
         let core = self.core;
         self.reports.retain(|_, (at, _)| at.elapsed() < core.timers.quorum_timeout());
-        let mut responses = core.poll_members(state);
+        let mut responses = core.poll_members(state, PATH);
         while let Some(response) = responses.next().await {
-            self.reports.extend(response.map(|(id, report)| (id, (Instant::now(), report))));
+            self.reports.extend(response.and_then(|(id, body)| {
+                Some((id, (Instant::now(), serde_json::from_slice(&body).ok()?)))
+            }));
             let adopted = self.adopted(&core.view.state());
             core.change_failovers(|memory| memory.adopted = adopted);
         }

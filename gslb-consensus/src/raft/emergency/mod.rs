@@ -66,7 +66,8 @@ impl EmergencyPart {
         let now_ms = config.clock.voters_ms();
         let store = EmergencyStore::open(&config.data_dir, &identity.cluster_uuid, now_ms);
         let failovers = failovers::Memory::load(&config.data_dir);
-        store.set_local(failovers.all(), &Arc::default());
+        store.set_local(failovers.all(), &failovers.local);
+        config.feed.probes.send_replace(failovers.for_feed());
         Ok(Self {
             store,
             failovers: Mutex::new(failovers),

@@ -96,6 +96,7 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
             get(async |State(core): State<Arc<Core>>| core.messenger.links.encode()),
         )
         .route(failovers::PATH, get(failovers::report))
+        .route(failovers::CHANGES_PATH, get(failovers::changes))
         .route("/cluster/v1/clock", get(clock))
         .route("/cluster/v1/generation", get(generation))
         .route("/cluster/v1/observers", get(observers))

@@ -87,8 +87,7 @@ impl EmergencyView {
             if self.state.is_unsettled(failover) {
                 let awaiting = Arc::make_mut(&mut Arc::make_mut(&mut self.state).awaiting_failback);
                 awaiting.insert(failover.key.clone(), failover.at_ms);
-                let local = &mut Arc::make_mut(&mut self.local).awaiting_failback;
-                local.entry(failover.key.clone()).or_insert(Some(failover.at_ms));
+                Arc::make_mut(&mut self.local).add_failover(failover);
                 self.is_overlaid = true;
             }
         }

@@ -163,6 +163,26 @@ impl LocalChanges {
         );
     }
 
+    pub fn add_failover(&mut self, LocalFailover { key, at_ms }: &LocalFailover) {
+        self.awaiting_failback.entry(key.clone()).or_insert(Some(*at_ms));
+    }
+
+    /// Returns the part of another member's changes that a starting node adopts. Manual failovers are adopted by their
+    /// own rules, under which a majority can overrule them.
+    pub fn adoptable(mut self, state: &State) -> Option<Self> {
+        for id in state.manual_sites().keys() {
+            if self.removes(id) {
+                self.forget(id);
+            }
+        }
+        (self.active_sites, self.awaiting_failback) = Default::default();
+        let is_empty = self.health.is_empty()
+            && self.held.is_empty()
+            && self.address_health.is_empty()
+            && self.hosts.is_empty();
+        (!is_empty).then_some(self)
+    }
+
     /// Returns an endpoint to its committed health.
     pub(super) fn forget(&mut self, id: &EndpointId) {
         self.health.remove(id);

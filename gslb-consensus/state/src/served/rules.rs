@@ -14,8 +14,8 @@ impl LocalChanges {
         if facts.only_removes {
             facts.keep_only_removals(base);
         }
-        let (guarded, mut kept) =
-            (facts.contact.guarded_pools(base, &self.applied_to(base)), self.clone());
+        let (served, mut kept) = (self.applied_to(base), self.clone());
+        let mut guarded = facts.contact.guarded_pools(base, &served);
         let mut copy = kept.copy_with(base, &facts);
         let switching = copy.switching_endpoints(base, &guarded);
         if !switching.is_empty() {
@@ -23,6 +23,7 @@ impl LocalChanges {
             facts.results.retain(|it, _| !switching.contains(&it.endpoint));
             copy = kept.copy_with(base, &facts);
         }
+        guarded.extend(self.pools_with_old_failures(base, &facts.results));
         // The time that a guarded site has for its recovery still passes.
         for (pool, site) in base.active_sites.iter().filter(|(id, _)| guarded.contains(id)) {
             let sites = Arc::make_mut(&mut copy.active_sites);
@@ -50,6 +51,7 @@ impl LocalChanges {
             copy.advance_drills();
             copy.follow_own_lookups(&facts.hosts);
         }
+        copy.reconcile_addresses();
         copy.advance_health();
         if facts.connectivity == Connectivity::ReachesReference
             && copy.uplinks.get(&facts.node) == Some(&false)

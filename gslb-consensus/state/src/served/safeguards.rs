@@ -3,10 +3,11 @@
 //! 1. A node whose own network may be broken changes nothing further (`Survivor::advance`).
 //! 2. Only refusals and 5xx select a declared `all_down` (`mark_unproven`).
 //! 3. One site's lookup never removes the last passing address (`follow_own_lookups`).
-//! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`).
+//! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`), or because
+//!    of a committed failure that it has not checked (`pools_with_old_failures`).
 //! 5. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
-use super::{Contact, Facts, Failure, OwnResults};
+use super::{Contact, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
 use crate::{EndpointState, Feature, Hosts, State, Subject};
 use gslb_model::{EndpointId, Pool, PoolId, RegionId, Target};
@@ -47,6 +48,32 @@ impl Contact {
                 && (has_majority || (self.hears_leader && !has_failed_over()))
         };
         base.config.pools.values().filter(is_guarded).map(|pool| &pool.id).collect()
+    }
+}
+
+impl LocalChanges {
+    /// Returns the pools that have failed over to a site whose committed failure this node has yet to check. Another
+    /// member has probably seen that site recover.
+    pub(super) fn pools_with_old_failures<'s>(
+        &self,
+        base: &'s State,
+        results: &OwnResults,
+    ) -> BTreeSet<&'s PoolId> {
+        let is_old =
+            |id| !(base.health.is_up(id) || self.covers(id) || results.contains_key(&id.into()));
+        let mut found = BTreeSet::new();
+        for pool in base.awaiting_failback.keys().filter_map(|(id, _)| base.config.pools.get(id)) {
+            let is_unchecked = |id| {
+                base.has_failed_in(pool, id)
+                    && base.endpoints_behind(pool, id).into_iter().any(|(_, it)| is_old(&it.id))
+            };
+            if !found.contains(&pool.id)
+                && base.active_regions_in(pool).into_iter().all(is_unchecked)
+            {
+                found.extend(base.linked_pools(&pool.id).pools.iter().map(|it| &it.id));
+            }
+        }
+        found
     }
 }
 
@@ -129,7 +156,6 @@ impl State {
             let all = BTreeSet::from_iter(kept.chain(found).copied());
             Arc::make_mut(&mut self.hosts).insert(name.clone(), Vec::from_iter(all));
         }
-        self.reconcile_addresses();
     }
 
     /// Ignores the expired overrides of passing endpoints, if a name has nothing else left.

@@ -7,8 +7,9 @@
 //! ```
 
 use super::LocalChanges;
+use crate::addresses::{AddressVerdict, HostHealth};
 use crate::{Degradation, Hosts, State, Subject};
-use gslb_model::{EndpointId, PoolId};
+use gslb_model::{DnsName, EndpointId, PoolId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -56,6 +57,8 @@ pub struct Contact {
     /// Whether committed health reaches the node, although its own reports may not reach the leader.
     pub hears_leader: bool,
     pub voters: Vec<u64>,
+    /// The host names that the node cannot look up, which the leader probably cannot either.
+    pub unresolved: BTreeSet<DnsName>,
 }
 
 /// Everything that a node knows by itself.
@@ -94,7 +97,7 @@ impl Survivor {
         if self.changes.is_empty() || self.term != contact.settled_term {
             self.term = contact.settled_term.filter(|_| self.changes.is_empty());
         }
-        if contact.is_lost || !contact.overdue.is_empty() {
+        if contact.is_lost || !contact.overdue.is_empty() || self.knows_more(base, contact) {
             self.handover_ends_ms = None;
             return false;
         }
@@ -105,6 +108,16 @@ impl Survivor {
             *self = Self::default();
         }
         is_done
+    }
+
+    /// Returns whether paused probes or failing lookups keep the cluster from learning what this node has found.
+    fn knows_more(&self, base: &State, contact: &Contact) -> bool {
+        let has_unknown_address = |host: &HostHealth| {
+            matches!(&host.target.host, Target::Alias(name) if self.changes.hosts.contains_key(name) && contact.unresolved.contains(name))
+                && host.addresses.values().any(|it| it.verdict == AddressVerdict::Up)
+        };
+        self.changes.verdicts(base).keys().any(|it| base.is_probe_paused(&it.endpoint))
+            || self.changes.address_health.values().flatten().any(has_unknown_address)
     }
 
     /// Returns whether the cluster has the same health as this node, or has had the time to outvote it.
@@ -119,7 +132,6 @@ impl Survivor {
             let lacks_votes = |id| {
                 base.live_votes(id).map(|(_, vote)| vote.up).max() == Some(false)
                     && !base.held.contains_key(id)
-                    && !base.is_probe_paused(id)
             };
             return !verdicts.iter().any(|(it, up)| !up && lacks_votes(&it.endpoint));
         }
@@ -143,8 +155,17 @@ impl Survivor {
     pub fn advance(&mut self, base: &State, mut facts: Facts) -> Option<u64> {
         let Contact { is_lost, overdue, .. } = &facts.contact;
         let is_blackout = facts.results.values().all(|it| it.failure.is_some());
+        // The cluster may be removing the alternatives of an overdue failure because it cannot reach this site.
+        let pools = overdue.iter().filter_map(|id| Some(base.config.endpoint(id)?.0.id.clone()));
+        let alternatives =
+            base.with_alternatives(pools.collect()).into_iter().flat_map(|pool| &pool.endpoints);
+        let down =
+            BTreeSet::from_iter(alternatives.map(|it| &it.id).filter(|id| !base.health.is_up(id)));
         facts.results.retain(|Subject { endpoint, .. }, _| {
-            *is_lost || overdue.contains(endpoint) || self.changes.covers(endpoint)
+            *is_lost
+                || overdue.contains(endpoint)
+                || down.contains(endpoint)
+                || self.changes.covers(endpoint)
         });
         if facts.connectivity == Connectivity::Broken {
             if facts.contact.hears_leader && !overdue.is_empty() {

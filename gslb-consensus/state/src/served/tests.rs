@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::bench::{Bench, drain, region};
+use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
 use crate::sites::tests::{TRAFFIC, two_and_one, with_monitor};
 use crate::{Command, Generation, Subject, decode_message, encode_message};
@@ -164,4 +165,46 @@ fn lookup_replaces_the_last_passing_address_only_with_a_passing_one() {
         }
         assert_eq!(survivor.changes.applied_to(&bench.state).hosts[&host], expected);
     }
+    // The address outlasts the return of the quorum while nobody can look it up.
+    for (unresolved, is_done) in [([host].into(), false), ([].into(), true)] {
+        let contact = Contact { hears_leader: true, unresolved, ..Contact::default() };
+        assert_eq!(
+            [0, 600_000].map(|ms| survivor.hand_over(&bench.state, &contact, facts.now_ms + ms)),
+            [false, is_done]
+        );
+    }
+}
+
+#[test]
+fn failure_stays_while_a_pause_keeps_the_cluster_from_finding_it() {
+    let mut node = Node::automatic();
+    node.after(0, "f");
+    node.hear_leader(2, &[]);
+    let (region, reason) = ("fra".parse().unwrap(), "repair".to_owned());
+    node.bench.done(Command::PauseProbes(PauseProbes {
+        region,
+        for_ms: Some(600_000),
+        reason,
+        app: None,
+    }));
+    assert_eq!([node.after(0, "f"), node.after(300_000, "f")], ["i", "i"]);
+}
+
+#[test]
+fn starting_member_adopts_everything_but_a_manual_failover() {
+    for (mut node, adopts) in [(Node::automatic(), true), (Node::new(TRAFFIC), false)] {
+        node.after(0, "f");
+        let changes = LocalChanges::clone(&node.survivor.changes);
+        assert_eq!(changes.clone().adoptable(&node.bench.state), adopts.then_some(changes));
+    }
+}
+
+#[test]
+fn adopted_failover_outlasts_an_old_failure_until_the_node_has_probed() {
+    let mut node = Node::new(TRAFFIC);
+    (1..=3).for_each(|voter| node.bench.vote(voter, false, &["i"]));
+    let key = ("db".parse().unwrap(), "fra".parse().unwrap());
+    Arc::make_mut(&mut node.bench.state.awaiting_failback).insert(key, node.bench.now_ms);
+    node.survivor.advance(&node.bench.state, node.facts.clone());
+    assert_eq!([node.after(60_000, ""), node.after(60_000, "i")], ["i", "f"]);
 }
