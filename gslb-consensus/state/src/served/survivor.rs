@@ -97,7 +97,7 @@ impl Survivor {
         if self.changes.is_empty() || self.term != contact.settled_term {
             self.term = contact.settled_term.filter(|_| self.changes.is_empty());
         }
-        if contact.is_lost || !contact.overdue.is_empty() || self.knows_more(base, contact) {
+        if contact.is_lost || !contact.overdue.is_empty() || self.cannot_be_checked(base, contact) {
             self.handover_ends_ms = None;
             return false;
         }
@@ -110,8 +110,8 @@ impl Survivor {
         is_done
     }
 
-    /// Returns whether paused probes or failing lookups keep the cluster from learning what this node has found.
-    fn knows_more(&self, base: &State, contact: &Contact) -> bool {
+    /// Returns whether paused probes or failing lookups keep the cluster from checking this node's results.
+    fn cannot_be_checked(&self, base: &State, contact: &Contact) -> bool {
         let has_unknown_address = |host: &HostHealth| {
             matches!(&host.target.host, Target::Alias(name) if self.changes.hosts.contains_key(name) && contact.unresolved.contains(name))
                 && host.addresses.values().any(|it| it.verdict == AddressVerdict::Up)
@@ -159,12 +159,14 @@ impl Survivor {
         let pools = overdue.iter().filter_map(|id| Some(base.config.endpoint(id)?.0.id.clone()));
         let alternatives =
             base.with_alternatives(pools.collect()).into_iter().flat_map(|pool| &pool.endpoints);
-        let down =
-            BTreeSet::from_iter(alternatives.map(|it| &it.id).filter(|id| !base.health.is_up(id)));
+        let passes = |id: &&EndpointId| {
+            facts.results.get(&(*id).into()).is_some_and(|it| it.failure.is_none())
+        };
+        let passing = BTreeSet::from_iter(alternatives.map(|it| &it.id).filter(passes));
         facts.results.retain(|Subject { endpoint, .. }, _| {
             *is_lost
                 || overdue.contains(endpoint)
-                || down.contains(endpoint)
+                || passing.contains(endpoint)
                 || self.changes.covers(endpoint)
         });
         if facts.connectivity == Connectivity::Broken {
@@ -182,7 +184,11 @@ impl Survivor {
             let earlier = Facts { results, connectivity: Connectivity::Working, ..facts.clone() };
             self.changes = Arc::new(self.changes.advanced(base, earlier).0);
         }
-        let (changes, next_ms) = self.changes.advanced(base, facts);
+        let (mut changes, next_ms) = self.changes.advanced(base, facts);
+        // Record even the unchanged health of alternatives, because a commit is served before the next update.
+        for id in passing.into_iter().filter(|id| base.health.is_up(id)) {
+            changes.health.entry(id.clone()).or_insert_with(|| base.health.agreed.get(id).cloned());
+        }
         self.changes = Arc::new(changes);
         next_ms
     }

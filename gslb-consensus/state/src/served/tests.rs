@@ -165,7 +165,7 @@ fn lookup_replaces_the_last_passing_address_only_with_a_passing_one() {
         }
         assert_eq!(survivor.changes.applied_to(&bench.state).hosts[&host], expected);
     }
-    // The address outlasts the return of the quorum while nobody can look it up.
+    // The address outlasts the return of the quorum while lookups fail.
     for (unresolved, is_done) in [([host].into(), false), ([].into(), true)] {
         let contact = Contact { hears_leader: true, unresolved, ..Contact::default() };
         assert_eq!(
