@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Disk space that all steps need together when nothing is built yet, in GiB.
-const BUILD_GIB: f64 = 5.0;
+const BUILD_GIB: f64 = 15.0;
 
 /// Free space required in `/dev/shm`, in GiB. It is several times the tests' peak usage.
 const TESTS_GIB: f64 = 8.0;
