@@ -91,7 +91,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
         };
         alarms.push(format!(
             "node {name} removed {} from its answers without a quorum, because {source} fail (when_stale in \
-             node.toml). This ends once the nodes agree on it again",
+             node.toml). They remain a last resort. This ends once the nodes agree on it again",
             report.subtracted.join(", ")
         ));
     }

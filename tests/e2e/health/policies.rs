@@ -381,17 +381,14 @@ fn isolated_node_subtracts_failed_endpoints() {
     cluster.wait_for_answer(&[2], &www, gives(0));
     servers[0].answer_with(500);
     cluster.wait_for_answer(&[2], &www, gives(1));
-    // The failed endpoint stays in answers if its pool would otherwise be empty.
-    let lone = query_for("lone").ask(cluster.nodes[2].dns());
-    assert_eq!(
-        (lone.data(), extended_error_of(&lone)),
-        (vec!["192.0.2.9".to_owned()], (Some(3), ""))
-    );
     let alone = registers::only(&cluster, 2);
     let warnings = || alone.json("status")["warnings"].to_string();
-    let left_out = "removed web-fra-4, web-fra-6 from its answers without a quorum";
-    wait::until_matches("both endpoints to be subtracted", warnings, |text| {
-        text.contains(left_out)
+    let left_out = "removed lone, web-fra-4, web-fra-6 from its answers without a quorum";
+    wait::until_matches("the endpoints to be subtracted", warnings, |text| text.contains(left_out));
+    // The failed endpoint stays in answers if its pool would otherwise be empty.
+    let last_resort = (Some(0), "all endpoints down: serving all");
+    cluster.wait_for_answer(&[2], &query_for("lone"), |r| {
+        r.data() == ["192.0.2.9"] && extended_error_of(r) == last_resort
     });
     let explanation = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
     assert!(explanation.contains("this client is sent to iad"), "{explanation}");

@@ -170,7 +170,9 @@ impl Core {
     /// Advances cluster time in the state if an override or another timed object has expired.
     async fn expire_due_objects(self: &Arc<Self>) {
         let state = self.view.state();
-        if state.next_expiry().is_some_and(|expiry_ms| expiry_ms <= self.now_ms()) {
+        // A leader that is cut off would log each of its rapid attempts.
+        let is_cut_off = self.quorum_age().is_some_and(|age| age > self.timers.quorum_timeout());
+        if !is_cut_off && state.next_expiry().is_some_and(|expiry_ms| expiry_ms <= self.now_ms()) {
             self.propose_internal(Command::PassTime(PassTime {}), "leader").await;
         }
     }

@@ -46,6 +46,8 @@ impl Contact {
             base.has(Feature::RememberedFailovers)
                 && base.has_manual_failback(&pool.id)
                 && (has_majority || (self.hears_leader && !has_failed_over()))
+// The clients have already left a site that an operator has drained.
+&& (self.hears_leader || !base.active_regions_in(pool).iter().all(|id| base.is_only_taken_out(pool, id)))
         };
         base.config.pools.values().filter(is_guarded).map(|pool| &pool.id).collect()
     }
