@@ -117,10 +117,11 @@ impl State {
                 && !(base.is_committed_down(subject) || base.held.contains_key(endpoint))
                 && let Some((pool, _)) = self.config.endpoint(endpoint)
             {
-                let since_ms = self
-                    .lone_voter
-                    .and_then(|node| self.vote_on(subject, node))
-                    .map(|it| it.since_ms);
+                // An adopted failure is older than this node's vote.
+                let known =
+                    self.health.agreed.get(endpoint).filter(|it| !it.up).map(|it| it.since_ms);
+                let vote = self.lone_voter.and_then(|node| self.vote_on(subject, node));
+                let since_ms = known.into_iter().chain(vote.map(|it| it.since_ms)).min();
                 unproven
                     .entry(endpoint.clone())
                     .or_insert(since_ms.unwrap_or(0) + self.window_ms(pool));
