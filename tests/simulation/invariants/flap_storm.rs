@@ -7,8 +7,9 @@ use crate::lab::Lab;
 use gslb_model::EndpointId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum number of committed health changes of one endpoint within `WINDOW_MS`.
-const TRANSITIONS_MAX: usize = 16;
+/// Maximum number of committed health changes of one endpoint within `WINDOW_MS`. The hold-down keeps a flapping
+/// endpoint from becoming healthy, but it can change between down and degraded twice in each probe interval of 2 s.
+const TRANSITIONS_MAX: usize = 20;
 /// The hold-down stops growing at 8 s, so it limits the rate of changes, but not their number in a long run.
 const WINDOW_MS: u64 = 20_000;
 /// A node repeats its votes when it is marked as silent, so each mark can change the health twice.
