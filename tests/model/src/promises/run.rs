@@ -38,6 +38,7 @@ pub struct Run {
     /// While the node is alone, a cluster with a quorum that sees the same events.
     pub(super) twin: Option<World>,
     pub(super) compared_names: usize,
+    expectations: usize,
     pub exceptions: BTreeSet<Exception>,
     pub reasons: BTreeSet<Reason>,
     compiler: Compiler,
@@ -73,6 +74,7 @@ impl Run {
             world,
             twin: None,
             compared_names: 0,
+            expectations: 0,
             exceptions: BTreeSet::new(),
             reasons: BTreeSet::new(),
             compiler,
@@ -181,9 +183,11 @@ impl Run {
                 .values()
                 .zip(expected.percents.values())
                 .all(|(got, wanted)| got.abs_diff(*wanted) <= 3);
+        self.expectations += 1;
         require(is_met, Promise::Example, || {
             format!(
-                "expected `{expected}`, but got `{}`",
+                "`expect` number {} below this line expected `{expected}`, but got `{}`",
+                self.expectations,
                 Expected { percents, ..expected.clone() }
             )
         })
