@@ -105,7 +105,7 @@ impl Identity {
     /// Checks that the nodes would accept a certificate signed now with the given issuing key.
     pub fn check_issuing(&self, key: &IssuingKey, now: SystemTime) -> Result<(), IdentityError> {
         let node = NodeName { id: self.node_id, name: self.name.clone(), hosts: Vec::new() };
-        let signed = key.sign(&node, &NodeKey::create()?.request()?, now, ISSUING_KEY_LIFETIME)?;
+        let signed = key.sign(&node, &NodeKey::create()?.request()?, now, Duration::MAX)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(signed.as_bytes()).collect();
         let chain = chain.map_err(crypto)?;
         // Verify the chain at the issuing key's expiry time instead of now, because the machine that created the key

@@ -199,7 +199,10 @@ fn check_issuing_rejects_unusable_keys() {
     let (dir, ours) = temp_authority();
     let one = issued(&ours, &dir.path().join("n1"), 1);
     let (now, issuing_key) = (SystemTime::now(), ours.make_issuing_key().unwrap());
-    assert!(one.check_issuing(&issuing_key, now).is_ok());
+    // The machine that created the key may have a clock that is ahead.
+    for now in [now, now - DAY] {
+        one.check_issuing(&issuing_key, now).unwrap();
+    }
     let error = one.check_issuing(&issuing_key, now + 800 * DAY).unwrap_err().to_string();
     assert!(error.contains("expired"), "{error}");
     let other = authority(&dir.path().join("other")).make_issuing_key().unwrap();
