@@ -138,6 +138,8 @@ generations! {
         EmergencyApps: "Emergency changes of weights and addresses take `--app`.",
         LocalChanges: "A node without a quorum also keeps degradations and new addresses across a restart.",
         DeclaredShifts: "A team can declare the shares that a shift from outside its app gives. The shift stays.",
+        ContestedSwitches: "A name with manual failback waits up to one detection time before it switches, if the \
+            nodes that reach the standby do not find the active site down.",
     ]
 }
 

@@ -44,6 +44,7 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
         let region = site.regions.iter().find(|it| state.has_failed_in(pool, it) && !state.awaits_failback(id, it))?;
         let consequence = match site.outage {
             Some(Outage::Total) => return None,
+            Some(Outage::Contested { .. }) => "the switch waits for the nodes that reach the standby".to_owned(),
             Some(Outage::Recovering { until_ms }) => format!(
                 "all regions had failed, so it has {} s to recover; to switch now, force an endpoint of the standby up",
                 until_ms.saturating_sub(now_ms).div_ceil(1_000)

@@ -237,7 +237,9 @@ impl State {
         proposal.check_precondition(self)?;
         let expect = proposal.expect.filter(|_| proposal.command.clears_overrides());
         let proposal = &Proposal { expect, ..proposal.clone() };
-        let (mut seen, failing) = (self.clone(), self.clone().with_failures(own_verdicts));
+        let mut unbraked = own_verdicts.clone();
+        unbraked.retain(|it, _| !self.held.contains_key(&it.endpoint));
+        let (mut seen, failing) = (self.clone(), self.clone().with_failures(&unbraked));
         // A leader would have aborted these drills.
         for (id, drill) in &failing.drills.running {
             if let Some(reason) = failing.drill_abort_reason(drill) {

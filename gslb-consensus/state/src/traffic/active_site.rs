@@ -23,7 +23,7 @@ pub struct ActiveSite {
     /// The time of the last change of `regions`, in ms of cluster time.
     pub since_ms: u64,
     pub cause: SwitchCause,
-    /// Set after all regions of this pool have failed.
+    /// Set while a switch is impossible or has to wait.
     pub outage: Option<Outage>,
 }
 
@@ -42,11 +42,18 @@ pub enum Outage {
     Recovering {
         until_ms: u64,
     },
+    /// Like `Recovering`, but ends as soon as the nodes that reach the standby find the active site down.
+    Contested {
+        until_ms: u64,
+    },
 }
 
 impl ActiveSite {
     pub fn recovery_ends_ms(&self) -> Option<u64> {
-        if let Some(Outage::Recovering { until_ms }) = self.outage { Some(until_ms) } else { None }
+        match self.outage? {
+            Outage::Total => None,
+            Outage::Recovering { until_ms } | Outage::Contested { until_ms } => Some(until_ms),
+        }
     }
 }
 
@@ -164,9 +171,17 @@ impl State {
         let linked = self.linked_pools(pool);
         let mut waiting = linked.waiting();
         let before = linked.all_active(&waiting);
-        let outages = Vec::from_iter(linked.pools.iter().map(|pool| self.outage_of(pool, &before)));
+        let mut outages =
+            Vec::from_iter(linked.pools.iter().map(|pool| self.outage_of(pool, &before)));
         if outages.iter().all(Option::is_none) {
-            linked.orders().into_iter().for_each(|order| linked.fail_over(order, &mut waiting));
+            let mut next = waiting.clone();
+            linked.orders().into_iter().for_each(|order| linked.fail_over(order, &mut next));
+            match linked.contested_until_ms(&before, &linked.all_active(&next)) {
+                Some(until_ms) if next != waiting => {
+                    outages.fill(Some(Outage::Contested { until_ms }))
+                }
+                _ => waiting = next,
+            }
         }
         let regions = linked.all_active(&waiting);
         let same = linked
@@ -212,6 +227,7 @@ impl State {
             return Some(Outage::Total);
         }
         let until_ms = match self.active_sites.get(&pool.id)?.outage? {
+            Outage::Contested { .. } => return None,
             Outage::Recovering { until_ms } => until_ms,
             Outage::Total => {
                 let behind = active.iter().flat_map(|id| self.endpoints_behind(pool, id));
@@ -243,6 +259,45 @@ impl<'s> LinkedPools<'s> {
 
     fn all_active(&self, waiting: &Waiting<'_>) -> BTreeSet<RegionId> {
         self.orders().into_iter().flat_map(|order| self.active(order, waiting).1).cloned().collect()
+    }
+
+    /// Returns the time until which a switch waits, because it depends on the votes of nodes that find the standby down
+    /// too. Their check may be broken everywhere, or they have yet to see both sites recover.
+    fn contested_until_ms(
+        &self,
+        from: &BTreeSet<RegionId>,
+        to: &BTreeSet<RegionId>,
+    ) -> Option<u64> {
+        let state = self.state;
+        let behind = |id| self.pools.iter().flat_map(move |pool| state.endpoints_behind(pool, id));
+        let standbys = to
+            .difference(from)
+            .flat_map(behind)
+            .filter(|(_, it)| state.health.is_up(&it.id) && !state.held.contains_key(&it.id));
+        let votes = standbys.flat_map(|(_, it)| state.live_votes(&it.id));
+        let doubters =
+            BTreeSet::from_iter(votes.filter(|(_, vote)| !vote.up).map(|(node, _)| node));
+        if doubters.is_empty() || !state.has(Feature::ContestedSwitches) {
+            return None;
+        }
+        let mut window_ms = None;
+        for (pool, it) in
+            from.difference(to).flat_map(behind).filter(|(_, it)| !state.health.is_up(&it.id))
+        {
+            let others = || {
+                state
+                    .live_votes(&it.id)
+                    .filter(|(node, vote)| !doubters.contains(node) && !vote.is_old)
+            };
+            if others().any(|(_, vote)| vote.up)
+                && state.decide(&it.id, state.monitor_of(&it.id)?, others()) != Some(false)
+            {
+                window_ms = window_ms.max(Some(state.window_ms(pool)));
+            }
+        }
+        let known =
+            self.pools.iter().find_map(|it| state.active_sites.get(&it.id)?.recovery_ends_ms());
+        Some(known.unwrap_or(state.time_ms + window_ms?)).filter(|at_ms| *at_ms > state.time_ms)
     }
 
     /// Lets the failed regions wait, if another region can take their clients.

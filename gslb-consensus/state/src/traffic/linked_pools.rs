@@ -193,7 +193,7 @@ impl<'s> LinkedPools<'s> {
     }
 
     /// Returns the position and the regions of the first tier that does not wait. A region that the order omits cannot
-    /// wait, so it is passed over after a failure, if another one is left.
+    /// wait, so it is passed over once it has failed in all pools, if another one is left.
     pub(super) fn active(&self, order: &Failover, waiting: &Waiting<'_>) -> (usize, Regions<'s>) {
         let tiers = self.tiers(order);
         let first = |counts: &dyn Fn(&RegionId) -> bool| {
@@ -204,7 +204,13 @@ impl<'s> LinkedPools<'s> {
             };
             tiers.iter().map(left).enumerate().find(|(_, tier)| !tier.is_empty())
         };
-        first(&|id| order.regions().any(|it| it == id) || !self.has_failed(id))
+        let serves = |id: &RegionId| match self.state.has(Feature::ContestedSwitches) {
+            true => {
+                self.pools.iter().any(|it| has_region(it, id) && !self.state.has_failed_in(it, id))
+            }
+            false => !self.has_failed(id),
+        };
+        first(&|id| order.regions().any(|it| it == id) || serves(id))
             .or_else(|| first(&|_| true))
             .unwrap_or_default()
     }

@@ -6,6 +6,7 @@ use super::run::{Answers, Run, Violation, require};
 use super::servers::{Client, Server, Truth};
 use super::world::World;
 use gslb_model::DnsName;
+use gslb_state::State;
 
 impl Truth<'_> {
     /// Returns the safeguard of an isolated node that may change the answers from these `servers`.
@@ -37,7 +38,7 @@ impl Run {
         let was_alone = self.world.nodes.is_alone();
         let is_transition =
             was_alone && matches!(event, Event::Restart | Event::TakeOver | Event::RegainQuorum);
-        let before = is_transition.then(|| self.current_answers());
+        let before = is_transition.then(|| self.world.served());
         if *event == Event::LoseQuorum && !was_alone && self.world.committed().takeovers.is_empty()
         {
             let mut twin = self.world.clone();
@@ -71,7 +72,10 @@ impl Run {
         before.map_or(Ok(()), |before| self.check_transition(&before))
     }
 
-    fn check_transition(&mut self, before: &Answers) -> Result<(), Violation> {
+    fn check_transition(&mut self, before: &State) -> Result<(), Violation> {
+        // A takeover changes the random draws.
+        let history = self.world.committed().draw_history();
+        let before = self.answers_in(&State { history, ..before.clone() });
         let after = self.current_answers();
         for ((question, before), after) in before.iter().zip(after.values()) {
             let [failed, fails] = [before, after].map(|all| {
