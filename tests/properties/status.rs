@@ -16,8 +16,8 @@ use std::sync::Arc;
 /// The default seeds, which take a few minutes in an unoptimised build.
 const SEEDS: Range<u64> = 0..600;
 /// Seeds with combinations that occur only once in many thousands.
-const RARE_SEEDS: [u64; 12] =
-    [1_015, 1_615, 2_716, 5_899, 9_207, 10_894, 14_008, 17_977, 20_455, 27_312, 38_096, 42_214];
+const RARE_SEEDS: [u64; 11] =
+    [1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081, 38_328];
 
 #[test]
 fn every_client_gets_the_best_permitted_endpoint() {

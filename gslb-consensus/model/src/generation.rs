@@ -140,6 +140,10 @@ generations! {
         DeclaredShifts: "A team can declare the shares that a shift from outside its app gives. The shift stays.",
         ContestedSwitches: "A name with manual failback waits up to one detection time before it switches, if the \
             nodes that reach the standby do not find the active site down.",
+        JudgedChecks: "The mass-failure brake also covers names with one pool per region. The last live site can \
+            confirm a failure, and confirmed failures in a frozen pool switch names with manual failback.",
+        Abstentions: "An endpoint that no node can probe is degraded, if its check passes elsewhere.",
+        DegradedAddresses: "Single addresses behind a host name can be degraded.",
     ]
 }
 

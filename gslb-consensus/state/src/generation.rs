@@ -86,7 +86,7 @@ impl State {
         if !self.has(Feature::NewMeanings) && to.has(Feature::NewMeanings) {
             self.keep_old_meanings();
         }
-        let recounts_votes = [Feature::SiteVotes, Feature::ActiveSites]
+        let recounts_votes = [Feature::SiteVotes, Feature::ActiveSites, Feature::JudgedChecks]
             .iter()
             .any(|it| !self.has(*it) && to.has(*it));
         self.generation = to;

@@ -1,6 +1,6 @@
 //! The replicated state, as one table of all its fields.
 
-use crate::addresses::{Exclusions, HostHealth};
+use crate::addresses::{DegradedAddresses, Exclusions, HostHealth};
 use crate::anycast::{Anycast, SiteDrills};
 use crate::apps::Apps;
 use crate::audit_retention::AuditRetention;
@@ -84,6 +84,7 @@ state! {
         20 disputed: Arc<BTreeSet<EndpointId>>, reset;
         /// The addresses that answers omit. They follow from `address_health`, which observers do not receive.
         21 excluded_addresses: Arc<BTreeMap<EndpointId, Exclusions>>, keep;
+        94 degraded_addresses: Arc<BTreeMap<EndpointId, DegradedAddresses>>, derived;
         /// Percentage of backend servers that are up behind each load balancer endpoint. Endpoints that are not listed
         /// have 100 %.
         22 server_shares: Arc<BTreeMap<EndpointId, u8>>, keep;

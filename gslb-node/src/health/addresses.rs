@@ -16,6 +16,8 @@ pub(crate) fn lines(state: &State, pool: &Pool, endpoint: &Endpoint) -> Vec<Addr
     let excluded = state.excluded_addresses.get(&endpoint.id);
     let mut addresses: BTreeSet<&IpAddr> = excluded.into_iter().flat_map(|it| it.keys()).collect();
     addresses.extend(host.into_iter().flat_map(|host| host.addresses.keys()));
+    let degraded = state.degraded_addresses.get(&endpoint.id);
+    addresses.extend(degraded.into_iter().flat_map(|it| it.keys()));
     let line = |address: &IpAddr| {
         let health = state.health_of_address(&endpoint.id, *address);
         let exclusion = excluded.and_then(|all| all.get(address));
@@ -28,26 +30,36 @@ pub(crate) fn lines(state: &State, pool: &Pool, endpoint: &Endpoint) -> Vec<Addr
             address: address.to_string(),
             state: address_state,
             excluded: exclusion.is_some() && !state.is_forced_up(pool, endpoint),
+            degraded: degraded.and_then(|all| all.get(address)).map(|it| (*it).into()),
             since_ms: health.map(|health| health.since_ms),
             reason: health.and_then(failure_reason).unwrap_or_default().to_owned(),
-            votes: health.into_iter().flat_map(|health| &health.votes).map(vote_line).collect(),
+            votes: health
+                .into_iter()
+                .flat_map(|health| &health.votes)
+                .filter_map(vote_line)
+                .collect(),
         }
     };
     addresses.into_iter().map(line).collect()
 }
 
-pub(crate) fn vote_line((node, vote): (&u64, &Vote)) -> VoteLine {
-    VoteLine {
+pub(crate) fn vote_line((node, vote): (&u64, &Vote)) -> Option<VoteLine> {
+    (!vote.abstains()).then(|| VoteLine {
         node: *node,
         up: vote.up,
         degraded: vote.degraded.map(Into::into),
         since_ms: vote.since_ms,
         reason: vote.reason.clone(),
-    }
+    })
 }
 
 fn failure_reason(health: &AddressHealth) -> Option<&str> {
-    health.votes.values().find(|vote| !vote.up).map(|vote| vote.reason.as_str())
+    health
+        .votes
+        .values()
+        .filter(|it| !it.is_healthy())
+        .min_by_key(|it| (it.up, it.abstains()))
+        .map(|vote| vote.reason.as_str())
 }
 
 /// Returns a warning for each endpoint that is up but has addresses that fail their health checks.
@@ -61,6 +73,21 @@ pub(crate) fn warnings(state: &State) -> Vec<String> {
             .push(format!("further endpoints with failed addresses: {more} (see gslbctl health)"));
     }
     warnings
+}
+
+/// Returns a note for each healthy endpoint with degraded addresses.
+pub(crate) fn degraded_notes(state: &State) -> Vec<String> {
+    let all = state.degraded_addresses.keys().filter_map(|id| state.config.endpoint(id));
+    let healthy = all.filter(|(pool, it)| state.degraded(pool, it).is_none());
+    let notes = healthy.take(WARNED_ENDPOINTS_MAX).map(|(pool, endpoint)| {
+        let degraded = lines(state, pool, endpoint).into_iter().filter(|it| it.degraded.is_some());
+        format!(
+            "endpoint {} is degraded at {}",
+            endpoint.id,
+            Vec::from_iter(degraded.map(|it| it.with_reason())).join(", ")
+        )
+    });
+    notes.collect()
 }
 
 fn warning(state: &State, id: &EndpointId) -> Option<String> {

@@ -67,8 +67,12 @@ pub(crate) fn line(
 
 /// Returns the finding of a node, or only the cause on an observer, which has no votes.
 pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> String {
-    let vote = state.live_votes(id).find(|(_, vote)| vote.degraded == Some(cause));
-    vote.map_or_else(|| cause.to_string(), |(_, vote)| vote.reason.clone())
+    let own = state.votes_and_abstentions(id).map(|(_, vote)| vote);
+    let addresses = state.address_health.get(id).into_iter().flat_map(|it| it.addresses.values());
+    let vote = own
+        .chain(addresses.flat_map(|it| it.votes.values()))
+        .find(|vote| vote.degraded == Some(cause));
+    vote.map_or_else(|| cause.to_string(), |vote| vote.reason.clone())
 }
 
 /// Returns the pools with an endpoint that is degraded for another reason than its cooldown.
@@ -133,6 +137,7 @@ impl<'s> UsualAnswers<'s> {
     fn new(actual: &'s State) -> Self {
         let (mut state, mut groups) = (actual.clone(), BTreeMap::<_, Vec<_>>::new());
         Arc::make_mut(&mut state.health).agreed.values_mut().for_each(|it| it.degraded = None);
+        state.degraded_addresses = Arc::default();
         for group in names_by_group(&actual.config).into_keys() {
             group.pools(actual).for_each(|pool| groups.entry(pool).or_default().push(group));
         }

@@ -56,7 +56,15 @@ impl Probes {
 
     /// Returns the measurements of each probe, as the API reports them.
     pub(crate) fn lines(&self) -> Vec<ProbeLine> {
-        let line = |((endpoint, monitor), stats): ((EndpointId, MonitorId), Measured)| ProbeLine {
+        self.measures.all().into_iter().map(|(id, stats)| self.line(&id, stats)).collect()
+    }
+
+    fn line(
+        &self,
+        id @ (endpoint, monitor): &(EndpointId, MonitorId),
+        stats: Measured,
+    ) -> ProbeLine {
+        ProbeLine {
             node: self.context.node_id(),
             endpoint: endpoint.to_string(),
             monitor: monitor.to_string(),
@@ -72,7 +80,15 @@ impl Probes {
             warning: stats.warning,
             servers_up: stats.level,
             load: stats.load,
-        };
-        self.measures.all().into_iter().map(line).collect()
+            inconclusive_ms: stats
+                .inconclusive_since
+                .map(|at| gslb_clock::now().saturating_duration_since(at).as_millis() as u64),
+            passes_elsewhere: stats.passes_elsewhere,
+            addresses: stats
+                .addresses
+                .into_iter()
+                .map(|(at, it)| (at.to_string(), self.line(id, it)))
+                .collect(),
+        }
     }
 }

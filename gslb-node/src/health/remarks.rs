@@ -3,8 +3,9 @@
 
 use crate::context::text::first_and_more;
 use gslb_api::{FindingSeverity, ProbeLine, ProbePhase};
+use gslb_model::text::abbreviated_list;
 use gslb_model::{Endpoint, EndpointId, Pool};
-use gslb_state::{EndpointState, State};
+use gslb_state::{EndpointState, State, Subject};
 use std::collections::BTreeMap;
 
 /// The latest probe results, by endpoint.
@@ -96,6 +97,69 @@ impl<'p> Remarks<'p> {
             .collect()
     }
 
+    /// Returns the inconclusive probes of an endpoint, and then of its addresses, for which no node has a result.
+    pub(crate) fn inconclusive(
+        &self,
+        id: &EndpointId,
+    ) -> impl Iterator<Item = (Option<&'p String>, &'p ProbeLine)> {
+        let mut subjects = BTreeMap::<_, Vec<_>>::new();
+        for &whole in self.probes(id) {
+            for (at, line) in
+                whole.addresses.iter().map(|(at, it)| (Some(at), it)).chain([(None, whole)])
+            {
+                subjects.entry((at, &line.monitor)).or_default().push(line);
+            }
+        }
+        subjects.retain(|_, all| all.iter().all(|it| it.inconclusive_ms.is_some()));
+        subjects.into_iter().flat_map(|((at, _), all)| all.into_iter().map(move |it| (at, it)))
+    }
+
+    /// Names the endpoints that have been in service without a verdict for longer than their detection time.
+    pub(crate) fn no_verdict_notes(&self, state: &State, now_ms: u64) -> Vec<String> {
+        let applied_ms = state.applied.iter().next_back().map_or(0, |it| it.at_ms);
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for (pool, it) in state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it)) {
+            let found = self
+                .inconclusive(&it.id)
+                .max_by_key(|(at, probe)| (at.is_none(), probe.inconclusive_ms));
+            let subject = Subject {
+                endpoint: it.id.clone(),
+                address: found.and_then(|(at, _)| at?.parse().ok()),
+            };
+            let (for_ms, reason) = match found {
+                Some((_, probe)) => {
+                    (probe.inconclusive_ms, probe.warning.as_deref().unwrap_or_default())
+                }
+                None if state.health.agreed.contains_key(&it.id) => continue,
+                None => {
+                    (now_ms.checked_sub(applied_ms), "too few nodes have a result or a heartbeat")
+                }
+            };
+            let leaves = state
+                .config
+                .monitor_of(pool, it)
+                .into_iter()
+                .flat_map(|it| state.config.leaves(it));
+            if for_ms > leaves.map(|it| it.verdict_spread_ms()).max()
+                && state.endpoint_state(pool, it).0 == EndpointState::Up
+                && state.degradation_of(&subject).is_none()
+                && subject
+                    .address
+                    .zip(state.excluded_addresses.get(&it.id))
+                    .is_none_or(|(at, all)| !all.contains_key(&at))
+            {
+                groups.entry(reason).or_default().push(subject);
+            }
+        }
+        let note = |(reason, ids): (_, Vec<_>)| {
+            format!(
+                "endpoint {}: in service without a verdict: {reason}",
+                abbreviated_list(ids, 10)
+            )
+        };
+        groups.into_iter().map(note).collect()
+    }
+
     /// Returns a note about the healthy endpoints that keep failing a tenth of their probes.
     pub(crate) fn lapse_notes(&self, state: &State) -> Vec<String> {
         let keeps_failing = |it: &&ProbeLine| {
@@ -154,6 +218,23 @@ mod tests {
         assert_eq!(warnings, ["endpoint web-fra-1 and 1 more: expires"]);
         let untried = [probe("web-fra-1", ProbePhase::Unknown, "no route")];
         assert!(Remarks::new(&untried).probe_findings(&state, &FindingSeverity::Note).is_empty());
+    }
+
+    #[test]
+    fn endpoint_without_any_verdict_is_named_after_its_detection_time() {
+        let file = traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = 'm'\n");
+        let state = declared(&(file + "[[monitors]]\nid = 'm'\nkind = 'http'"));
+        let line = |inconclusive_ms| ProbeLine {
+            inconclusive_ms,
+            ..probe("web-fra-1", ProbePhase::Unknown, "no route")
+        };
+        let notes =
+            |times: [_; 2]| Remarks::new(&times.map(line)).no_verdict_notes(&state, 0).concat();
+        assert_eq!([notes([Some(19_000); 2]), notes([Some(19_001), None])], ["", ""]);
+        assert_eq!(
+            notes([Some(19_001); 2]),
+            "endpoint web-fra-1: in service without a verdict: no route"
+        );
     }
 
     #[test]

@@ -84,15 +84,19 @@ pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
     all
 }
 
-/// Returns measurements that cover every endpoint: those of this node, or of all nodes if `vantages` divides the probes
-/// or the nodes disagree.
+/// Returns measurements that cover every endpoint: those of this node, or of all nodes if `vantages` divides the probes,
+/// the nodes disagree, or this node lacks a result.
 pub(crate) async fn covering_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let state = probes.context.cluster.state();
     let is_divided = state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
-    if is_divided || !state.disputed.is_empty() {
-        all_measurements(probes).await
-    } else {
-        probes.lines()
+    let own = (!is_divided && state.disputed.is_empty()).then(|| probes.lines());
+    match own.filter(|all| {
+        all.iter()
+            .flat_map(|it| it.addresses.values().chain([it]))
+            .all(|it| it.inconclusive_ms.is_none())
+    }) {
+        Some(own) => own,
+        None => all_measurements(probes).await,
     }
 }
 

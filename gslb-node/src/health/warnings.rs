@@ -4,6 +4,7 @@ use super::routes::frozen;
 use crate::context::finding::Finding;
 use crate::context::text::{attribution, first_and_more, format_span, node_name};
 use gslb_api::{FrozenPool, NodeStatus, ProbeTiming};
+use gslb_data_path::compile::names_by_group;
 use gslb_model::AppId;
 use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::settings::SettingTarget;
@@ -116,7 +117,12 @@ pub(crate) fn frozen_alarms(
     suspect: impl Fn(&PoolId) -> Option<String>,
 ) -> Vec<Finding> {
     let warnings = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
-        let (count, mut held) = (held.len(), held);
+        let confirmed = held.iter().filter(|id| state.held.get(id.as_str()).is_some_and(|it| it.is_confirmed)).count();
+let exception = match confirmed {
+0 => String::new(),
+_ => format!(" {confirmed} of these failures are confirmed, and have left the names with a working endpoint or a fallback."),
+};
+let (count, mut held) = (held.len(), held);
         if count > 5 {
             held.truncate(4);
             held.push(format!("{} others", count - 4));
@@ -132,12 +138,26 @@ pub(crate) fn frozen_alarms(
         let text = format!(
             "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
              failed in every region at once. {count} failed endpoints stay in the answers ({held}), \
-             except in names with another region that passes the same check. \
+             except in names with another region that passes the same check.{exception} \
              {advice}"
         );
         Finding { pool: pool.parse().ok(), ..text.into() }
     });
-    warnings.collect()
+    warnings.chain(kept_pool_alarms(state)).collect()
+}
+
+/// Returns a warning for each pool that is down, but that a name keeps because its check fails everywhere.
+fn kept_pool_alarms(state: &State) -> impl Iterator<Item = Finding> {
+    let has_any = state.config.pools.values().any(|it| state.is_down_unconfirmed(it));
+    let groups = has_any.then(|| names_by_group(&state.config).into_keys()).into_iter().flatten();
+    BTreeSet::from_iter(groups.flat_map(|it| it.pools_kept_by_brake(state))).into_iter().map(|pool| {
+let text = format!(
+            "mass-failure brake: pool {pool} stays in the answers, because all pools of a name failed at once. If a \
+             monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down: \
+             gslbctl unfreeze {pool} --reason \"...\""
+);
+Finding::about(pool, None, text)
+})
 }
 
 #[cfg(test)]

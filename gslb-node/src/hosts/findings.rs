@@ -20,6 +20,7 @@ const WARNINGS_MAX: usize = 20;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Problem {
     Lost,
+    Kept,
     Failing { nodes: Vec<u64>, duration: Duration, reason: String, has_addresses: bool },
     PrivateDisagreement,
     Union,
@@ -59,7 +60,7 @@ pub(crate) fn lookup_warnings(reports: &Reports, state: &State) -> Vec<String> {
 impl<'s> Findings<'s> {
     fn examine(&mut self, name: &'s DnsName, reports: &Reports, state: &State) {
         let (results, committed) = (results_for(reports, name), state.hosts.get(name));
-        let both = FamilyLookups::both(&results, committed, state.serving_members().count());
+        let both = FamilyLookups::both(&results, committed, reports.len());
         if !state.resolves(name) {
             // An observer has no results, only the committed state.
             let is_gone = committed.map(|_| format!("{NO_SUCH_NAME} or has no addresses"));
@@ -86,7 +87,12 @@ impl<'s> Findings<'s> {
                 let entry = self.by_node.entry(node);
                 entry.or_insert_with(|| (BTreeSet::new(), reason.clone())).0.insert(name);
             }
-            self.problems.extend(problem(lookups, &verdict).map(|it| (it, name, labels)));
+            let is_complete = reports.len() >= state.serving_members().count();
+            self.problems.extend(
+                problem(lookups, &verdict)
+                    .filter(|it| !(is_complete && *it == Problem::Kept))
+                    .map(|it| (it, name, labels)),
+            );
         }
     }
 
@@ -152,11 +158,12 @@ fn unresolved_reason(both: &[FamilyLookups<'_>; 2]) -> Option<String> {
 /// Returns the problem of a family, other than failed lookups.
 fn problem(lookups: &FamilyLookups<'_>, verdict: &Verdict) -> Option<Problem> {
     match verdict {
+        Verdict::Absent if !lookups.committed.is_empty() => Some(Problem::Kept),
         Verdict::Absent => {
             let losses = lookups.count(|outcome| {
                 matches!(outcome, Outcome::Absent { lost_for: Some(time), .. } if *time < LOSS_REPORTED_FOR)
             });
-            (losses >= lookups.witnesses() && lookups.committed.is_empty()).then_some(Problem::Lost)
+            (losses >= lookups.witnesses()).then_some(Problem::Lost)
         }
         Verdict::Witnessed(_) => None,
         Verdict::Union(_) => (!lookups.committed.is_empty()).then_some(Problem::Union),
@@ -171,6 +178,10 @@ impl Problem {
     fn describe(&self, name: &DnsName, labels: Labels, endpoints: &str, state: &State) -> String {
         let (rtype, version) = labels;
         match self {
+            Self::Kept => format!(
+                "the remaining nodes find no {rtype} records for {name}: {endpoints} keeps its {version} addresses \
+                 until they fail, or the other sites return"
+            ),
             Self::Lost => format!(
                 "{name} no longer has {rtype} records (NODATA on most nodes): the {version} addresses of {endpoints} \
                  were removed"

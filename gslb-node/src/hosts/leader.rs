@@ -2,7 +2,7 @@
 
 use super::decision::Decisions;
 use super::lookup::NamesInUse;
-use super::peers::collect_lookups;
+use super::peers::{collect_lookups, live_members};
 use super::report::Outcome;
 use super::{HostNames, Reports};
 use crate::context::Context;
@@ -46,26 +46,34 @@ pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
         let awaited: BTreeSet<&DnsName> =
             state.previous_targets.values().flat_map(|previous| &previous.waits_for).collect();
         decisions.retain(&names);
+        let live = live_members(context);
         for name in names {
             let before = state.hosts.get(name);
             let is_awaited = awaited.contains(name) && !state.resolves(name);
-            let now = decisions.decide(
-                name,
-                before,
-                reports,
-                state.serving_members().count(),
-                is_awaited,
-            );
+            let now = decisions.decide(name, before, reports, live.len(), is_awaited);
             let now = now.map(|addresses| or_served_addresses(&state, name, addresses));
             let now = now.filter(|_| !expired.contains(name));
             if now.as_ref() != before {
                 hosts.insert(name.clone(), now);
             }
         }
+        if !hosts.is_empty() && depends_on_one_site(&state, &live) {
+            let found = hosts.iter().filter_map(|(name, all)| Some((name.clone(), all.clone()?)));
+            let completed = state.with_passing_addresses(found.collect());
+            hosts.extend(completed.into_iter().map(|(name, all)| (name, Some(all))));
+            hosts.retain(|name, now| now.as_ref() != state.hosts.get(name));
+        }
         if !hosts.is_empty() {
             context.propose_automatic(Command::PutHosts(PutHosts { hosts })).await;
         }
     }
+}
+
+/// Returns whether a site is lost, and another one has most of the `live` members.
+fn depends_on_one_site(state: &State, live: &[u64]) -> bool {
+    let size = |of: u64| live.iter().filter(|id| state.site_of(**id) == state.site_of(of)).count();
+    state.serving_members().any(|(id, _)| size(id) == 0)
+        && live.iter().any(|id| size(*id) * 2 > live.len())
 }
 
 /// Makes the leader's decisions from one node's lookups, for a node without a quorum.

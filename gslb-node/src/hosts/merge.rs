@@ -30,7 +30,7 @@ pub(super) enum Verdict {
 pub(super) struct FamilyLookups<'r> {
     pub(super) results: &'r [FamilyResult],
     pub(super) committed: Vec<IpAddr>,
-    /// The cluster size.
+    /// The number of live members.
     members: usize,
 }
 

@@ -2,7 +2,7 @@
 
 use super::HostNames;
 use super::merge::{FamilyLookups, Verdict, merge_lookups};
-use super::peers::{Answers, request_lookups};
+use super::peers::{Answers, live_members, request_lookups};
 use super::report::{FamilyResult, Outcome, of_family};
 use super::resolver::{Answer, NO_ADDRESSES, NO_AGREEMENT, NO_SUCH_NAME};
 use crate::config::Family;
@@ -73,7 +73,7 @@ pub(crate) async fn resolve_new(
         return Lookups::default();
     }
     let (mut pending, members) =
-        (request_lookups(context, own, &names, within), before.serving_members().count());
+        (request_lookups(context, own, &names, within), live_members(context).len());
     let mut reports = Vec::new();
     while let Some(report) = pending.next().await {
         reports.extend(report);

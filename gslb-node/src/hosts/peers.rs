@@ -27,6 +27,12 @@ const TRANSIT_TIMEOUT: Duration = Duration::from_millis(400);
 /// One node's answers to a request for lookups. Older nodes omit the names whose lookups timed out.
 pub(super) type Answers = BTreeMap<DnsName, Answer>;
 
+/// Returns the members whose lookups count: this node, and the others that are not silent.
+pub(super) fn live_members(context: &Context) -> Vec<u64> {
+    let others = context.other_serving_members().into_iter();
+    others.filter(|id| !context.heartbeats.is_silent(*id)).chain([context.node_id()]).collect()
+}
+
 /// Requests lookups from this node and from every other member that is not silent. Each future returns `None` if its
 /// node does not respond.
 pub(super) fn request_lookups<'r>(

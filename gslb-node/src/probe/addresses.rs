@@ -1,8 +1,11 @@
 //! Probes one target at the addresses of its host name, falling back from one address to the next as clients do.
 
-use futures::future::join_all;
-use std::sync::atomic::AtomicUsize;
+use futures::future::{Either, join_all, select};
+use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::time::Duration;
+use tokio::time::timeout;
 
 use super::check::Prober;
 use super::observation::Observation;
@@ -17,6 +20,9 @@ pub(super) struct Addresses {
     /// Index of the address to probe first, normally the last one that passed. While it passes, no other address is
     /// probed.
     preferred: AtomicUsize,
+    /// The time after which the other addresses are probed too, so that their timeouts do not follow the first one.
+    head_start: Duration,
+    is_failing: AtomicBool,
 }
 
 impl Addresses {
@@ -31,7 +37,12 @@ impl Addresses {
             }
             Some((_, addresses)) => addresses.iter().map(|ip| prober(&target.at(*ip))).collect(),
         };
-        Self { probers, preferred: AtomicUsize::new(0) }
+        Self {
+            probers,
+            preferred: AtomicUsize::new(0),
+            head_start: target.timeout() / 6,
+            is_failing: AtomicBool::new(false),
+        }
     }
 
     pub(super) async fn probe(&self) -> Observation {
@@ -39,13 +50,27 @@ impl Addresses {
         let (before, from) = self.probers.split_at(preferred.min(self.probers.len()));
         let mut in_order = from.iter().chain(before);
         let Some(first) = in_order.next() else {
-            return Observation::failed("no address to probe", std::time::Duration::ZERO);
+            return Observation::failed("no address to probe", Duration::ZERO);
         };
-        let first = first.probe().await;
+        let mut first = pin!(first.probe());
+        if self.probers.len() == 1 {
+            return first.await;
+        }
+        let others = join_all(in_order.take(MAX_FALLBACKS).map(Prober::probe));
+        let head_start =
+            if self.is_failing.swap(false, Relaxed) { Duration::ZERO } else { self.head_start };
+        let ended = match timeout(head_start, &mut first).await {
+            Ok(first) => Either::Left((first, others)),
+            Err(_) => select(first, others).await,
+        };
+        let (first, others) = match ended {
+            Either::Left((first, _)) if first.ok => return first,
+            Either::Left((first, others)) => (first, others.await),
+            Either::Right((others, first)) => (first.await, others),
+        };
         if first.ok {
             return first;
         }
-        let others = join_all(in_order.take(MAX_FALLBACKS).map(Prober::probe)).await;
         // Report the failure with the strongest evidence, because this node may have no route to some of the addresses.
         let strongest = others.iter().max_by_key(|observation| observation.evidence);
         let failed = strongest
@@ -60,6 +85,7 @@ impl Addresses {
             None => {
                 // Rotate the starting address, so that addresses beyond the fallback limit are probed too.
                 self.preferred.store((preferred + 1) % self.probers.len(), Relaxed);
+                self.is_failing.store(true, Relaxed);
                 failed
             }
         }
@@ -80,7 +106,7 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn host_name_is_up_if_any_address_passes() {
         let mut file = TrafficFile::default();
         file.region("eu");
@@ -91,6 +117,9 @@ mod tests {
         let (count, answers) = (Arc::clone(&probes), Arc::clone(&well));
         let checker: Checker = Arc::new(move |target| {
             count.fetch_add(1, Ordering::Relaxed);
+            if answers.load(Ordering::Relaxed) == 0 {
+                return std::future::pending().boxed();
+            }
             let is_well = target.address.ip()
                 == IpAddr::from([192, 0, 2, answers.load(Ordering::Relaxed) as u8]);
             let result = if is_well {
@@ -126,5 +155,14 @@ mod tests {
         assert!(!addresses.probe().await.ok);
         let gone = probes_at(Vec::new()).probe().await;
         assert!(gone.reason.contains("does not exist"), "{}", gone.reason);
+
+        // Silent addresses time out together.
+        well.store(0, Ordering::Relaxed);
+        let silent = probes_at((1..=3).map(|last| [192, 0, 2, last].into()).collect());
+        let start = tokio::time::Instant::now();
+        for _ in 0..3 {
+            assert!(!silent.probe().await.ok);
+        }
+        assert_eq!(start.elapsed().as_secs(), 9);
     }
 }

@@ -26,6 +26,12 @@ pub struct OwnVerdict {
     pub degraded: Option<Degradation>,
 }
 
+impl OwnVerdict {
+    fn abstains(&self) -> bool {
+        self.degraded == Some(Degradation::NoVerdict)
+    }
+}
+
 /// The rule that combines the verdicts of an endpoint's probes into one verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
@@ -55,6 +61,13 @@ impl Rule {
     pub(super) fn verdict(&self, probes: &BTreeMap<MonitorId, OwnVerdict>) -> Option<OwnVerdict> {
         if self.is_single {
             return probes.values().next().cloned();
+        }
+        if let Some((monitor, abstention)) = probes.iter().find(|(_, it)| it.abstains()) {
+            let mut others = probes.clone();
+            others.remove(monitor);
+            return self
+                .verdict(&others)
+                .or_else(|| (probes.len() == self.total).then(|| abstention.clone()));
         }
         let ups = probes.values().filter(|verdict| verdict.up).count();
         let decides = |ups: usize| self.need.decides(ups, probes.len() - ups, self.total);
@@ -262,6 +275,7 @@ impl Board {
         self.with(|all| {
             all.iter()
                 .flat_map(|(id, entry)| entry.verdicts(id))
+                .filter(|(_, it)| !it.abstains())
                 .map(|(id, it)| (id, it.up))
                 .collect()
         })

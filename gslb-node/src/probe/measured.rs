@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 use super::error_rate::aged;
 use super::failure::Evidence;
 use super::observation::Observation;
+use super::schedule::TaskId;
 use super::schedule::workload::Timing;
 use super::target::TargetId;
 use super::verdict::Phase;
+use std::net::IpAddr;
 
 /// Number of recent results from which the percentiles and the error rate are computed.
 const WINDOW_SIZE: usize = 64;
@@ -44,6 +46,11 @@ pub struct Measured {
     pub level: Option<u8>,
     /// The load that a load balancer reported in the last probe.
     pub load: Option<BalancerLoad>,
+    /// The start of the current series of inconclusive results.
+    pub inconclusive_since: Option<Instant>,
+    /// Whether the check of such a series has passed for another address of the family.
+    pub passes_elsewhere: bool,
+    pub addresses: BTreeMap<IpAddr, Self>,
 }
 
 /// The recent probe results of one target.
@@ -97,6 +104,7 @@ impl Window {
         let judged = known.probes.min(u32::BITS.into()) as u32;
         known.lapses_permille = (self.lapses.count_ones() * 1_000 / judged) as u16;
         (known.phase, known.flaps) = (phase, flaps);
+        (known.inconclusive_since, known.passes_elsewhere) = Default::default();
         known.reason.clone_from(&observation.reason);
         known.warning.clone_from(&observation.warning);
         known.level = observation.level.or(known.level);
@@ -132,7 +140,7 @@ impl Window {
 
 #[derive(Debug, Default)]
 pub struct Measures {
-    targets: Mutex<HashMap<TargetId, Window>>,
+    targets: Mutex<HashMap<TaskId, Window>>,
     timing: Mutex<Timing>,
 }
 
@@ -143,7 +151,7 @@ impl Measures {
 
     pub(super) fn record(
         &self,
-        target: TargetId,
+        target: TaskId,
         observation: &Observation,
         phase: Phase,
         flaps: u32,
@@ -152,7 +160,7 @@ impl Measures {
     }
 
     /// Notes that the last probe of a healthy target failed, was slow or reported failed requests.
-    pub(super) fn record_symptom(&self, target: &TargetId) {
+    pub(super) fn record_symptom(&self, target: &TaskId) {
         self.with(|targets| {
             let Some(Window { ailing, known, failing_since_ms, .. }) = targets.get_mut(target)
             else {
@@ -166,25 +174,39 @@ impl Measures {
     }
 
     /// Records, as a warning, why a probe result was inconclusive and did not count.
-    pub(super) fn record_inconclusive(&self, target: TargetId, reason: &str) {
+    pub(super) fn record_inconclusive(&self, target: TaskId, reason: &str, passes_elsewhere: bool) {
         self.with(|targets| {
-            targets.entry(target).or_default().known.warning = Some(reason.to_owned())
+            let known = &mut targets.entry(target).or_default().known;
+            (known.warning, known.passes_elsewhere) = (Some(reason.to_owned()), passes_elsewhere);
+            known.inconclusive_since.get_or_insert_with(clock::now);
         });
     }
 
-    pub(super) fn forget(&self, target: &TargetId) {
+    pub(super) fn forget(&self, target: &TaskId) {
         self.with(|targets| targets.remove(target));
     }
 
     pub fn all(&self) -> BTreeMap<TargetId, Measured> {
         self.with(|targets| {
-            targets.iter().map(|(id, window)| (id.clone(), window.measured())).collect()
+            let id = |(subject, monitor): &TaskId| (subject.endpoint.clone(), monitor.clone());
+            let whole = targets.iter().filter(|(task, _)| task.0.address.is_none());
+            let mut all =
+                BTreeMap::from_iter(whole.map(|(task, window)| (id(task), window.measured())));
+            for (task, window) in targets {
+                if let Some(address) = task.0.address
+                    && let Some(whole) = all.get_mut(&id(task))
+                {
+                    whole.addresses.insert(address, window.measured());
+                }
+            }
+            all
         })
     }
 
     /// Returns the time at which the probes of each failing or degraded endpoint became bad, in ms since 1970.
     pub(crate) fn first_failures(&self) -> BTreeMap<EndpointId, u64> {
-        let since = |((id, _), window): (&TargetId, &Window)| {
+        let since = |((id, _), window): (&TaskId, &Window)| {
+            let id = id.address.is_none().then_some(&id.endpoint)?;
             let ailing = window.ailing.filter(|(_, last)| window.known.probes - last <= SERIES_GAP);
             Some((id.clone(), ailing.map(|(ms, _)| ms).or(window.failing_since_ms)?))
         };
@@ -195,7 +217,7 @@ impl Measures {
         first
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut HashMap<TargetId, Window>) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut HashMap<TaskId, Window>) -> T) -> T {
         act(&mut self.targets.lock().ignore_poison())
     }
 }
@@ -204,6 +226,10 @@ impl Measures {
 mod tests {
     use super::*;
     use crate::probe::observation::Passed;
+
+    fn task() -> TaskId {
+        (target().0.into(), target().1)
+    }
 
     fn target() -> TargetId {
         ("e".parse().unwrap(), "m".parse().unwrap())
@@ -214,7 +240,7 @@ mod tests {
         let measures = Measures::default();
         let passed = |us| Observation::passed(Passed::with_reason("ok"), Duration::from_micros(us));
         for us in 1..=100 {
-            measures.record(target(), &passed(us), Phase::Up, 0);
+            measures.record(task(), &passed(us), Phase::Up, 0);
         }
         let now = &measures.all()[&target()];
         // The last 64 probes took 37 to 100 µs.
@@ -222,13 +248,13 @@ mod tests {
         assert!((80..=100).contains(&now.rtt_us_ewma), "{now:?}");
         for _ in 0..16 {
             let failed = Observation::failed("HTTP 500", Duration::from_secs(1));
-            measures.record(target(), &failed, Phase::Down, 3);
+            measures.record(task(), &failed, Phase::Down, 3);
         }
         let now = &measures.all()[&target()];
         assert_eq!((now.errors_permille, now.probes, now.flaps), (250, 116, 3));
         assert_eq!((now.reason.as_str(), now.phase), ("HTTP 500", Phase::Down));
         assert!(now.rtt_us_p99 <= 100, "a failure has no response time");
-        measures.forget(&target());
+        measures.forget(&task());
         assert!(measures.all().is_empty());
     }
 
@@ -255,11 +281,11 @@ mod tests {
     fn first_bad_probe_is_kept_until_enough_good_ones_follow() {
         let measures = Measures::default();
         let passed = Observation::passed(Passed::with_reason("ok"), Duration::ZERO);
-        measures.record(target(), &passed, Phase::Up, 0);
-        measures.record_symptom(&target());
+        measures.record(task(), &passed, Phase::Up, 0);
+        measures.record_symptom(&task());
         for _ in 0..=SERIES_GAP {
             assert_eq!(measures.first_failures().len(), 1);
-            measures.record(target(), &passed, Phase::Up, 0);
+            measures.record(task(), &passed, Phase::Up, 0);
         }
         assert!(measures.first_failures().is_empty());
     }

@@ -46,7 +46,9 @@ impl Network {
                 let is_known = served.is_committed_down(subject)
                     || served.held.contains_key(&subject.endpoint);
                 failures.extend(result.failure.filter(|_| !is_known));
-            } else if let Some((_, endpoint)) = served.config.endpoint(&subject.endpoint) {
+            } else if result.passes()
+                && let Some((_, endpoint)) = served.config.endpoint(&subject.endpoint)
+            {
                 passing.entry(&endpoint.region).or_default().push(&endpoint.id);
             }
         }

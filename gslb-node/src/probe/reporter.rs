@@ -122,6 +122,10 @@ impl Reporter {
                 self.abstain().await;
                 continue;
             }
+            // Only a node without references can never confirm a timeout.
+            if reached.is_some() || !checks_references {
+                self.open.extend(unconfirmed.iter().map(|(id, _)| (*id).clone()));
+            }
             let min_evidence =
                 if reached == Some(true) { Evidence::Silence } else { Evidence::Refusal };
             let confirmed: Vec<_> = unconfirmed
@@ -181,9 +185,14 @@ impl Reporter {
             BTreeMap::from_iter(whole.into_iter().map(|(it, verdict)| (it.endpoint, verdict)));
         self.open
             .extend(own.iter().filter(|(id, it)| !is_committed(id, it)).map(|(id, _)| id.clone()));
+        let degradation =
+            |it: &OwnVerdict| it.degraded.filter(|_| state.has(Feature::DegradedAddresses));
         changed.retain(|(subject, verdict)| {
-            state.vote_on(subject, self.node).filter(|vote| !vote.is_old).map(|vote| vote.up)
-                != Some(verdict.up)
+            state
+                .vote_on(subject, self.node)
+                .filter(|vote| !vote.is_old)
+                .map(|vote| (vote.up, vote.degraded))
+                != Some((verdict.up, degradation(verdict)))
         });
         self.open.extend(changed.iter().map(|(it, _)| it.endpoint.clone()));
         if changed.is_empty() || !state.nodes.contains_key(&self.node) {
@@ -192,10 +201,11 @@ impl Reporter {
         // Failures go first, so that they do not wait for a later batch.
         changed.order_by_key(|(_, verdict)| verdict.up);
         let probed = state.probed_addresses();
-        let reports = changed.into_iter().filter_map(|(subject, OwnVerdict { up, reason, .. })| {
+        let reports = changed.into_iter().filter_map(|(subject, verdict)| {
+            let (degraded, OwnVerdict { up, reason, .. }) = (degradation(&verdict), verdict);
             let (address, endpoint) = (subject.address?, subject.endpoint);
             let is_probed = probed.get(&endpoint)?.contains(&address);
-            is_probed.then_some(AddressReport { endpoint, address, up, reason })
+            is_probed.then_some(AddressReport { endpoint, address, up, reason, degraded })
         });
         (own, reports.take(ADDRESS_BATCH).collect())
     }
@@ -341,7 +351,7 @@ type Verdict = (EndpointId, bool, String);
 /// strong evidence, such as a timeout or a refused connection. Failures that are already committed as confirmed are
 /// left out.
 ///
-/// An endpoint is included only if it is in `changes`, or if the mass-failure brake has frozen its pool.
+/// An endpoint is included only if it is in `changes`, or if the mass-failure brake may hold its failure.
 fn unconfirmed_failures<'o>(
     state: &State,
     node: u64,
@@ -353,20 +363,27 @@ fn unconfirmed_failures<'o>(
     }
     let changes: BTreeSet<&EndpointId> =
         changes.into_iter().flatten().map(|change| &change.0).collect();
-    let is_in_frozen_pool = |id: &EndpointId| {
+    let may_be_held = |id: &EndpointId| {
         let vote = state.health.votes.get(id).and_then(|votes| votes.get(&node));
         let pool = state.config.endpoint(id).map(|(pool, _)| &pool.id);
         vote.is_some_and(|vote| !vote.up && !vote.is_confirmed)
-            && pool.is_some_and(|pool| state.brakes.since(pool).is_some())
+            && (state.unconfirmed_until_ms(id).is_some()
+                || pool.is_some_and(|pool| state.brakes.since(pool).is_some()))
     };
     let down =
         own.iter().filter(|(_, verdict)| !verdict.up && verdict.evidence > Evidence::Doubtful);
-    down.filter(|(id, _)| changes.contains(id) || is_in_frozen_pool(id)).collect()
+    down.filter(|(id, _)| changes.contains(id) || may_be_held(id)).collect()
 }
 
 /// Returns the degradation that a vote can carry. A verdict may outlive a switch to a cluster of an older generation.
 fn degradation(state: &State, verdict: &OwnVerdict) -> Option<Degradation> {
-    verdict.degraded.filter(|_| state.has(Feature::DegradedState))
+    verdict.degraded.filter(|it| {
+        state.has(if *it == Degradation::NoVerdict {
+            Feature::Abstentions
+        } else {
+            Feature::DegradedState
+        })
+    })
 }
 
 /// Returns a predicate for whether a verdict equals the committed vote of this start of the node.

@@ -49,8 +49,12 @@ impl Symptoms {
         symptoms
     }
 
+    pub(super) fn was_slow(&self) -> bool {
+        self.probes.slow & 1 == 1
+    }
+
     pub(super) fn is_growing(&self) -> bool {
-        self.probes.slow & 1 == 1 || (self.requests.bad_readings > 0 && self.requests.last.1)
+        self.was_slow() || (self.requests.bad_readings > 0 && self.requests.last.1)
     }
 
     pub(super) fn record(&mut self, probe: &Observation, monitor: &Monitor) {

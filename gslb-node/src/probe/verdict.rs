@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 ///
 /// A failure or degradation starts a cooldown, which doubles each time that the endpoint fails again soon after it
 /// became healthy. An endpoint that recovers during the cooldown is `Up` but degraded. `Held` is used only where there
-/// is no degraded state: for single addresses, and before format generation 16.
+/// is no degraded state: before format generation 16, and for single addresses before 18.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No verdict yet, with the number of consecutive failures. The endpoint keeps its previously committed state.
@@ -189,6 +189,18 @@ impl Verdict {
     /// Returns whether the last probe was slow, or showed too many failed requests.
     pub(super) fn has_new_symptom(&self) -> bool {
         self.symptoms.is_growing()
+    }
+
+    pub(super) fn was_slow(&self) -> bool {
+        self.symptoms.was_slow()
+    }
+
+    pub(super) fn is_degraded_by_probes(&self) -> bool {
+        self.degradation.is_some()
+            && matches!(
+                self.symptoms.degradation(),
+                Some(Degradation::SlowProbes | Degradation::FailedProbes)
+            )
     }
 
     pub(super) fn degradation(&self) -> Option<Degradation> {

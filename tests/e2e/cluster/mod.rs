@@ -15,4 +15,4 @@ mod name_servers;
 mod observers;
 mod rolling_upgrades;
 mod single_sign_on;
-mod witness;
+pub(crate) mod witness;

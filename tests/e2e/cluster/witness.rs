@@ -38,7 +38,7 @@ fn assert_risk_is_reported(cluster: &Cluster) {
     operator.retry("status --check", &[]);
 }
 
-fn add_witness(cluster: &mut Cluster) {
+pub(crate) fn add_witness(cluster: &mut Cluster) {
     let mut node = Node::new("w", cluster.directory().join("w"), loopback::fresh(), DNS_PORT);
     let out = node.directory.display().to_string();
     let addresses = ["--raft", &node.raft(), "--api", &node.api(), "--out", &out];

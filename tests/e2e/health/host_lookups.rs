@@ -1,5 +1,6 @@
 //! Tests the lookups of host names against Unbound. Each node has its own resolver, as if it were on its own continent.
 
+use crate::cluster::witness::add_witness;
 use crate::dns::resolver::unbound;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
@@ -93,4 +94,33 @@ fn nodes_combine_the_answers_of_different_resolvers() {
     cluster.wait_for_answer(&all, &v4, |answer| has_balancer(answer.data()));
     operator.wait_for("status", "lb.cloud.example. no longer has AAAA records");
     operator.wait_for("status", "node n3 cannot look up");
+}
+
+#[test]
+fn last_live_member_follows_a_host_name_but_keeps_its_last_address() {
+    let Some(()) = programs::need(&["unbound"]) else { return };
+    let mut cluster = Cluster::init(&["n1", "n2"], &Setup::default());
+    let (directory, address) =
+        (cluster.directory().to_owned(), SocketAddr::new(loopback::fresh(), 5300));
+    let running = resolver(&directory, address, &records(0, true));
+    for node in &cluster.nodes {
+        node.edit_config(|text| {
+            text.replacen("[dns]\n", &format!("[dns]\nresolvers = [\"{address}\"]\n"), 1)
+        });
+    }
+    cluster.start();
+    add_witness(&mut cluster);
+    cluster.apply(&traffic());
+    let (v4, v6) = (Query::new("app.shop.example.", "A"), Query::new("app.shop.example.", "AAAA"));
+    cluster.wait_for_answer(&[0, 1], &v6, |answer| answer.data() == ["2001:db8::7"]);
+
+    cluster.nodes[1].kill();
+    drop(running);
+    let _running =
+        resolver(&directory, address, &["lb.cloud.example. 1 AAAA 2001:db8::8".to_owned()]);
+    cluster.wait_for_answer(&[0], &v6, |answer| answer.data().contains(&"2001:db8::8".to_owned()));
+    cluster.wait_for_answer(&[0], &v4, |answer| {
+        answer.data().iter().any(|it| it.starts_with("198.51.100."))
+    });
+    cluster.operator.wait_for("status", "the remaining nodes find no A records for lb.");
 }

@@ -18,6 +18,6 @@ mod since;
 mod unmonitored_limits;
 mod whole;
 
-pub use risks::{opened_pools, risks};
+pub use risks::{aliases_to_sources, opened_pools, risks};
 pub use since::{required_generation, unsupported_by};
 pub use whole::{check, check_new, check_next, notes, warnings};

@@ -10,11 +10,13 @@
 //! The health of addresses only selects among the addresses of one endpoint. No address is excluded unless another one
 //! passes its probes, so a broken monitor cannot remove an endpoint past the brake.
 
+mod degraded;
 mod probed;
 #[cfg(test)]
 mod tests;
 mod verdicts;
 
+pub use degraded::DegradedAddresses;
 pub(crate) use probed::AddressInputs;
 pub use verdicts::{AddressHealth, AddressReport, AddressVerdict, HostHealth};
 
@@ -37,7 +39,7 @@ pub enum Exclusion {
 pub type Exclusions = BTreeMap<IpAddr, Exclusion>;
 
 /// The subject of a verdict: an endpoint, or one address behind its host name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Subject {
     pub endpoint: EndpointId,
     pub address: Option<IpAddr>,

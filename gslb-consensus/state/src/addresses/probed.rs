@@ -79,7 +79,13 @@ impl State {
             }
             changed.insert(id.clone());
         }
-        changed.iter().for_each(|id| self.update_exclusions(id));
+        for id in &changed {
+            self.update_exclusions(id);
+            let mut degraded = self.degraded_addresses.get(id).cloned().unwrap_or_default();
+            degraded.retain(|address, _| self.health_of_address(id, *address).is_some());
+            self.set_degraded_addresses(id, degraded);
+        }
+        self.update_shared_degradations(&changed);
         self.update_failback_by_addresses(&changed);
     }
 }

@@ -39,6 +39,7 @@ fn report(state: &State, node: u64, up: bool, endpoints: &[&str], addresses: &[&
     let changes = endpoints.iter().map(|id| (id.parse().unwrap(), up, "x".to_owned())).collect();
     let report = Report { node, incarnation: 1, seq: state.index + 1, changes };
     let address = |text: &&str| AddressReport {
+        degraded: None,
         endpoint: "f1".parse().unwrap(),
         address: text.parse().unwrap(),
         up,

@@ -2,7 +2,7 @@
 
 use super::{Exclusion, Exclusions};
 use crate::health::ProbedTarget;
-use crate::{ProbingNodes, State, Vote};
+use crate::{Degradation, Feature, ProbingNodes, State, Vote};
 use gslb_model::small_code::CollectMap;
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
@@ -45,13 +45,16 @@ pub struct AddressReport {
     pub address: IpAddr,
     pub up: bool,
     pub reason: String,
+    #[serde(with = "crate::formats::optional")]
+    pub degraded: Option<Degradation>,
 }
 
 impl AddressHealth {
-    /// Returns whether the verdict and all votes are `up`.
-    pub(crate) fn is_unanimous(&self, up: bool) -> bool {
+    /// Returns whether the verdict and all votes are `up`, with the same degradation.
+    pub(crate) fn is_unanimous(&self, up: bool, degraded: Option<Degradation>) -> bool {
         let verdict = if up { AddressVerdict::Up } else { AddressVerdict::Down };
-        self.verdict == verdict && self.votes.values().all(|vote| vote.up == up)
+        self.verdict == verdict
+            && self.votes.values().all(|vote| (vote.up, vote.degraded) == (up, degraded))
     }
 
     pub(super) fn new(verdict: AddressVerdict, since_ms: u64) -> Self {
@@ -80,7 +83,7 @@ impl State {
         let touched: BTreeSet<EndpointId> = reports.iter().map(|it| it.endpoint.clone()).collect();
         self.track_addresses(&touched);
         let now_ms = self.time_ms;
-        for AddressReport { endpoint, address, up, reason } in reports.iter().copied() {
+        for AddressReport { endpoint, address, up, reason, degraded } in reports.iter().copied() {
             let host = Arc::make_mut(&mut self.address_health).get_mut(endpoint);
             let Some(health) = host.and_then(|host| host.addresses.get_mut(address)) else {
                 continue;
@@ -93,7 +96,7 @@ impl State {
                 reason: reason.clone(),
                 is_confirmed: false,
                 is_old: false,
-                degraded: None,
+                degraded: degraded.filter(|_| *up),
             };
             health.votes.insert(node, vote);
         }
@@ -150,11 +153,14 @@ impl State {
                 continue;
             };
             let host = self.recomputed(id, known.clone(), monitor, &among);
+            let degraded = self.degraded_among(id, &host, monitor);
             if host != *known {
                 Arc::make_mut(&mut self.address_health).insert(id.clone(), host);
                 self.update_exclusions(id);
             }
+            self.set_degraded_addresses(id, degraded);
         }
+        self.update_shared_degradations(touched);
         self.update_failback_by_addresses(touched);
     }
 
@@ -190,6 +196,14 @@ impl State {
         let exclusions = exclusions.filter(|all| !all.is_empty());
         if exclusions.as_ref() == self.excluded_addresses.get(id) {
             return;
+        }
+        let down = |all: Option<&Exclusions>| {
+            all.into_iter().flatten().filter(|(_, it)| **it == Exclusion::Down).count()
+        };
+        if self.has(Feature::DegradedAddresses)
+            && down(exclusions.as_ref()) > down(self.excluded_addresses.get(id))
+        {
+            self.start_settling(id);
         }
         let all = Arc::make_mut(&mut self.excluded_addresses);
         match exclusions {

@@ -5,7 +5,7 @@ use super::difference::{
 };
 use super::effects::{DrillEffect, OverrideEffect, Weight};
 use crate::Shift;
-use crate::addresses::Exclusions;
+use crate::addresses::{DegradedAddresses, Exclusions};
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
 use crate::emergency::{Emergencies, EmergencyTarget, SettledChanges, TargetHistory};
@@ -117,6 +117,8 @@ pub enum Object {
     Held(EndpointId, HeldFailure),
     /// Requires feed version 8.
     ActiveSite(PoolId, ActiveSite),
+    /// Requires feed version 9.
+    DegradedAddresses(EndpointId, DegradedAddresses),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -161,6 +163,7 @@ pub enum Key {
     KeptAddresses(EndpointId),
     Held(EndpointId),
     ActiveSite(PoolId),
+    DegradedAddresses(EndpointId),
 }
 
 impl Object {
@@ -189,6 +192,7 @@ impl Object {
             Self::Disputed(id) => Key::Disputed(id.clone()),
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
             Self::ActiveSite(id, _) => Key::ActiveSite(id.clone()),
+            Self::DegradedAddresses(id, _) => Key::DegradedAddresses(id.clone()),
             Self::Held(id, _) => Key::Held(id.clone()),
             Self::Settling(id, _) => Key::Settling(id.clone()),
             Self::Offline(id) => Key::Offline(id.clone()),
@@ -290,6 +294,7 @@ impl Object {
             Key::ActiveSite(id) => {
                 Some(Self::ActiveSite(id.clone(), state.active_sites.get(id)?.clone()))
             }
+            Key::DegradedAddresses(_) => Self::find_addresses(state, key),
             Key::Held(id) => Some(Self::Held(id.clone(), *state.held.get(id)?)),
             Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
@@ -312,6 +317,9 @@ impl Object {
     /// Like `find`, for the objects about the addresses of host names.
     fn find_addresses(state: &State, key: &Key) -> Option<Self> {
         match key {
+            Key::DegradedAddresses(id) => {
+                Some(Self::DegradedAddresses(id.clone(), state.degraded_addresses.get(id)?.clone()))
+            }
             Key::OwnHost(at) => Some(Self::OwnHost(at.clone(), state.own_hosts.get(at)?.clone())),
             Key::KeptAddresses(id) => {
                 Some(Self::KeptAddresses(id.clone(), state.kept_addresses.get(id)?.clone()))
@@ -343,9 +351,7 @@ impl Object {
                 Arc::make_mut(&mut state.weights).set(key, Some(weight.into()), is_dial, None);
             }
             Self::Override(target, effect) => put(&mut state.overrides, target, effect.into()),
-            Self::Health(id, health) => {
-                Arc::make_mut(&mut state.health).agreed.insert(id, health);
-            }
+            Self::Health(id, it) => _ = Arc::make_mut(&mut state.health).agreed.insert(id, it),
             Self::Member(id, record) => put(&mut state.nodes, id, record),
             Self::Observer(id) => put(&mut state.observers, id, ObserverRecord::default()),
             Self::Drill(id, DrillEffect { region, pool, per_mille, app }) => {
@@ -368,6 +374,7 @@ impl Object {
             Self::OldSettings(old) => state.legacy = Arc::new(Legacy::from_feed(old)),
             Self::Anycast(anycast) => state.anycast = anycast,
             Self::ActiveSite(id, site) => put(&mut state.active_sites, id, site),
+            Self::DegradedAddresses(id, all) => put(&mut state.degraded_addresses, id, all),
             Self::Held(id, failure) => put(&mut state.held, id, failure),
             Self::Settling(id, ends_ms) => put(&mut state.settling, id, ends_ms),
             Self::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).insert(id)),
@@ -439,6 +446,7 @@ impl Object {
             Key::Anycast => state.anycast = Arc::default(),
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
             Key::ActiveSite(id) => remove(&mut state.active_sites, id),
+            Key::DegradedAddresses(id) => remove(&mut state.degraded_addresses, id),
             Key::Held(id) => remove(&mut state.held, id),
             Key::Settling(id) => remove(&mut state.settling, id),
             Key::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).remove(id)),
@@ -516,6 +524,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         awaiting_failback,
         slow_starts,
         disputed,
+        degraded_addresses,
         excluded_addresses,
         server_shares,
         offline_regions,
@@ -529,18 +538,13 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         held: _,
         active_sites,
     } = new.traffic();
-    diff_arc_maps(
-        &old.active_sites,
-        active_sites,
-        |id, it| Object::ActiveSite(id.clone(), it.clone()),
-        emit,
-    );
-    diff_arc_maps(
-        &old.stored_held(),
-        &new.stored_held(),
-        |id, it| Object::Held(id.clone(), *it),
-        emit,
-    );
+    let site = |id: &PoolId, it: &ActiveSite| Object::ActiveSite(id.clone(), it.clone());
+    diff_arc_maps(&old.active_sites, active_sites, site, emit);
+    let held = |id: &EndpointId, it: &HeldFailure| Object::Held(id.clone(), *it);
+    diff_arc_maps(&old.stored_held(), &new.stored_held(), held, emit);
+    let degraded =
+        |id: &EndpointId, all: &_| Object::DegradedAddresses(id.clone(), Clone::clone(all));
+    diff_arc_maps(&old.degraded_addresses, degraded_addresses, degraded, emit);
     diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
     diff_arc_maps(&old.settling, settling, |id, ms| Object::Settling(id.clone(), *ms), emit);
     diff_arc_maps(&old.shifts, shifts, |name, all| Object::shifts(name, all), emit);

@@ -41,7 +41,7 @@ impl Change for AcceptBrake {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (config, id) = (Arc::clone(&state.config), &self.pool);
         let Some(pool) = config.pools.get(id) else { refuse!(NotFound, "there is no pool {id}") };
-        if state.brakes.since(id).is_none() {
+        if state.brakes.since(id).is_none() && !state.is_down_unconfirmed(pool) {
             refuse!(NotFound, "the verdicts of pool {id} are not frozen: see gslbctl health");
         }
         if pool.monitor.is_some() {
@@ -71,6 +71,7 @@ impl State {
         let brake = Brake { since_ms, accepted_ms: Some(now_ms), ends_ms: None };
         brakes.insert(pool.id.clone(), brake);
         self.commit_health(self.voted_changes(pool));
+        pool.endpoints.iter().for_each(|it| self.set_unconfirmed(&it.id, None));
         // Forget the pool's recent failures, so that the mass-failure brake cannot revert them if it engages again.
         let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
         for endpoint in &pool.endpoints {

@@ -21,12 +21,10 @@
 //! brake does not engage. So the failure of one region, or of all but one, takes effect immediately. If the load of a
 //! failed region later overloads a second region, the first region stays out of service.
 //!
-//! A pool with a fallback is not braked if the unconfirmed failures in each region stay within the brake's threshold. A
-//! node confirms a failure if its own network cannot have caused it. The failure counts as confirmed once nodes at two
-//! sites confirm it. In a cluster with one site, all nodes that probe the endpoint must confirm it. An endpoint with
-//! `monitor = false` counts as a fallback.
+//! A pool with a fallback is not braked if the unconfirmed failures in each region stay within the brake's threshold. An
+//! endpoint with `monitor = false` counts as a fallback.
 
-use crate::{Feature, State, SwitchCause};
+use crate::{Feature, Health, State, SwitchCause};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -209,7 +207,12 @@ impl State {
     /// endpoints that are failing now and those that failed since `since_ms`.
     fn outage(&self, pool: &Pool, since_ms: u64) -> Outage {
         let mut regions: BTreeMap<&RegionId, [u32; 3]> = BTreeMap::new();
-        for endpoint in pool.endpoints.iter().filter(|e| self.was_up_since(&e.id, since_ms)) {
+        let counts = |id| {
+            self.was_up_since(id, since_ms)
+                && (self.health.agreed.get(id).is_none_or(Health::has_verdict)
+                    || self.live_votes(id).next().is_some())
+        };
+        for endpoint in pool.endpoints.iter().filter(|it| counts(&it.id)) {
             let [good, failing, doubtful] = regions.entry(&endpoint.region).or_default();
             *good += 1;
             let is_down = self.has_health(&endpoint.id, false);
@@ -229,20 +232,6 @@ impl State {
         } else {
             Outage::Confirmed
         }
-    }
-
-    /// Returns whether nodes at two sites have confirmed an endpoint's failure. In a cluster with one site, all nodes
-    /// that vote on the endpoint must confirm it instead.
-    pub(super) fn is_confirmed(&self, id: &EndpointId) -> bool {
-        let site = |node: u64| self.sites.get(&node).map_or("", String::as_str);
-        let sites: BTreeSet<&str> =
-            self.health.probing_nodes.keys().map(|node| site(*node)).collect();
-        let (confirmed, others): (Vec<_>, Vec<_>) =
-            self.live_votes(id).partition(|(_, vote)| vote.is_confirmed);
-        let confirming: BTreeSet<&str> = confirmed.iter().map(|(node, _)| site(*node)).collect();
-        let is_alone = matches!(*confirmed, [(node, _)] if self.lone_voter == Some(node));
-        confirming.len() > 1
-            || ((sites.len() == 1 || is_alone) && others.is_empty() && !confirmed.is_empty())
     }
 
     /// Returns whether an endpoint is up now or was still up at `since_ms`.

@@ -64,7 +64,8 @@ impl Checks {
     }
 
     pub fn result(&self, pool: &Pool, endpoint: &Endpoint) -> CheckResult {
-        let committed = || self.committed.get(&endpoint.id).map(|it| it.up);
+        let committed =
+            || self.committed.get(&endpoint.id).filter(|it| it.has_verdict()).map(|it| it.up);
         match self.replaced.get(&endpoint.id).copied().unwrap_or_else(committed) {
             _ if self.nested_failures.contains(&endpoint.id) => CheckResult::Failing,
             _ if !pool.is_monitored(endpoint) => CheckResult::Unchecked,

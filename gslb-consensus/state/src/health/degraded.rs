@@ -6,7 +6,7 @@
 //! ```
 
 use super::Vote;
-use crate::{EndpointState, Feature, State, StateSource};
+use crate::{EndpointState, Feature, Health, State, StateSource, Subject};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -22,6 +22,15 @@ pub enum Degradation {
     RequestErrors,
     SlowProbes,
     FailedProbes,
+    /// No node can probe the endpoint, although the check passes elsewhere. It may only have old TLS ciphers.
+    NoVerdict,
+}
+
+impl Degradation {
+    /// Returns whether load can be the cause, so that moving the clients could spread the problem.
+    pub fn may_be_overload(self) -> bool {
+        !matches!(self, Self::Cooldown | Self::NoVerdict)
+    }
 }
 
 impl fmt::Display for Degradation {
@@ -31,6 +40,7 @@ impl fmt::Display for Degradation {
             Self::RequestErrors => "failed requests",
             Self::SlowProbes => "slow probes",
             Self::FailedProbes => "failed probes",
+            Self::NoVerdict => "no verdict",
         })
     }
 }
@@ -52,8 +62,8 @@ impl State {
         (self.endpoint_state(pool, endpoint) == by_probes).then_some(degraded)
     }
 
-    /// Returns the endpoints that every name of the pool avoids: those in their cooldown, and all degraded ones if they
-    /// are at most half of the working endpoints. The decision for a name can avoid more.
+    /// Returns the endpoints that every name of the pool avoids. Endpoints that may be overloaded must be at most
+    /// half of the working endpoints. The decision for a name can avoid more.
     pub fn avoided(&self, pool: &Pool) -> AvoidedEndpoints {
         // The brake keeps failed endpoints up, and clients must not be moved to those.
         if pool.endpoints.iter().any(|it| self.held.contains_key(&it.id)) {
@@ -61,16 +71,21 @@ impl State {
         }
         let degraded = |it: &Endpoint| Some((it.id.clone(), self.degraded(pool, it)?.cause));
         let mut all = AvoidedEndpoints::from_iter(pool.endpoints.iter().filter_map(degraded));
-        let impaired = all.values().filter(|cause| **cause != Degradation::Cooldown).count();
+        let impaired = all.values().filter(|cause| cause.may_be_overload()).count();
         let is_up = |it: &&Endpoint| self.endpoint_state(pool, it).0 == EndpointState::Up;
         if impaired > 0 && impaired * 2 > pool.endpoints.iter().filter(is_up).count() {
-            all.retain(|_, cause| *cause == Degradation::Cooldown);
+            all.retain(|_, cause| !cause.may_be_overload());
         }
         all
     }
 
-    /// Returns whether enough other endpoints of a region have been up since before the failure of `id`.
-    pub fn has_region_stayed_up(&self, id: &EndpointId) -> bool {
+    /// Returns whether enough other endpoints or addresses of a region have been up since before a failure.
+    pub fn has_region_stayed_up(&self, Subject { endpoint: id, address }: &Subject) -> bool {
+        if let Some(own) = address.and_then(|it| self.health_of_address(id, it))
+            && self.health.agreed.get(id).is_some_and(|it| it.up && it.since_ms <= own.since_ms)
+        {
+            return true;
+        }
         let Some((pool, endpoint)) = self.config.endpoint(id) else { return false };
         let failed_ms = self.health.agreed.get(id).map_or(u64::MAX, |health| health.since_ms);
         let here = pool.endpoints.iter().filter(|other| other.region == endpoint.region);
@@ -88,7 +103,18 @@ impl State {
         monitor: &Monitor,
         was_down: bool,
     ) -> Option<Degraded> {
-        let cause = self.live_votes(id).filter_map(|(_, vote)| vote.degraded).max()?;
+        let current = self.health.agreed.get(id).and_then(|health| health.degraded);
+        let own = self.degradation_by(
+            id,
+            monitor,
+            self.votes_and_abstentions(id),
+            !was_down && current.is_none(),
+        );
+        // The probes of a host name stay at one address, so they show little about the others.
+        let cause = self
+            .shared_degradation(id)
+            .filter(|_| own != Some(Degradation::Cooldown))
+            .unwrap_or(own)?;
         // The brake hides a failure together with its cooldown.
         if self.brakes.since(&self.config.endpoint(id)?.0.id).is_some()
             && (!self.has(Feature::DegradedUnderBrake)
@@ -97,41 +123,61 @@ impl State {
         {
             return None;
         }
-        let current = self.health.agreed.get(id).and_then(|health| health.degraded);
-        let was_healthy = !was_down && current.is_none();
-        let is_healthy = self.decide_by(id, monitor, self.live_votes(id), Vote::is_healthy);
-        // A cooldown only follows a failure that has moved traffic.
-        if is_healthy.unwrap_or(was_healthy) || (was_healthy && cause == Degradation::Cooldown) {
-            return None;
-        }
         Some(Degraded { cause, since_ms: current.map_or(self.time_ms, |it| it.since_ms) })
     }
 
-    /// Drops all degradations, which the nodes of a restored cluster detect again.
+    /// Applies the monitor's quorum to the degradations in the votes on an endpoint, or on one of its addresses.
+    pub(crate) fn degradation_by<'v>(
+        &self,
+        id: &EndpointId,
+        monitor: &Monitor,
+        votes: impl Iterator<Item = (u64, &'v Vote)> + Clone,
+        was_healthy: bool,
+    ) -> Option<Degradation> {
+        let cast = votes.clone().filter(|(_, vote)| !vote.abstains());
+        if votes.clone().any(|(_, vote)| vote.abstains())
+            && !cast.clone().any(|(_, vote)| vote.up && !vote.is_old)
+        {
+            return (!(was_healthy && self.is_probe_paused(id))).then_some(Degradation::NoVerdict);
+        }
+        let cause = cast.filter_map(|(_, vote)| vote.degraded).max()?;
+        let is_healthy =
+            self.decide_by(id, monitor, votes, Vote::is_healthy).unwrap_or(was_healthy);
+        // A cooldown only follows a failure that has moved traffic.
+        (!(is_healthy || (was_healthy && cause == Degradation::Cooldown))).then_some(cause)
+    }
+
+    /// Drops all degradations and doubts, which the nodes of a restored cluster detect again.
     pub(crate) fn forget_degradations(&mut self) {
         let table = Arc::make_mut(&mut self.health);
-        table.agreed.values_mut().for_each(|health| health.degraded = None);
-        let votes = table.votes.values_mut().flat_map(|votes| votes.values_mut());
-        votes.for_each(|vote| vote.degraded = None);
+        table.agreed.values_mut().for_each(|it| *it = Health::new(it.up, it.since_ms));
+        let hosts = Arc::make_mut(&mut self.address_health).values_mut();
+        let addresses = hosts.flat_map(|host| host.addresses.values_mut()).map(|it| &mut it.votes);
+        let votes = table.votes.values_mut().map(|it| &mut **it).chain(addresses).flatten();
+        votes.for_each(|(_, vote)| vote.degraded = None);
         Arc::make_mut(&mut self.health_transitions).forget_degradations();
     }
 
     /// Recomputes the degradation of the endpoints of a pool that are up.
-    pub(super) fn update_degradations(&mut self, pool: &Pool) {
+    pub(crate) fn update_degradations(&mut self, pool: &Pool) {
         let config = Arc::clone(&self.config);
         for endpoint in &pool.endpoints {
             let id = &endpoint.id;
-            let health = self.health.agreed.get(id).filter(|health| health.up);
-            let Some((health, monitor)) = health.zip(config.monitor_of(pool, endpoint)) else {
-                continue;
+            let Some(monitor) = config.monitor_of(pool, endpoint) else { continue };
+            let health = match self.health.agreed.get(id) {
+                Some(known) if known.up => known.clone(),
+                None if self.votes_and_abstentions(id).any(|(_, vote)| vote.abstains()) => {
+                    Health::new(true, self.time_ms)
+                }
+                _ => continue,
             };
             let (before, after) = (health.degraded, self.voted_degradation(id, monitor, false));
             if before == after {
                 continue;
             }
-            if let Some(health) = Arc::make_mut(&mut self.health).agreed.get_mut(id) {
-                health.degraded = after;
-            }
+            Arc::make_mut(&mut self.health)
+                .agreed
+                .insert(id.clone(), Health { degraded: after, ..health });
             // An endpoint that the brake holds gets a transition of its own.
             if before.is_some() != after.is_some() && self.voted_health(id, monitor) != Some(false)
             {

@@ -121,7 +121,9 @@ fn ttl_is_short_for_a_minute_after_a_failure() {
 #[test]
 fn region_stays_up_only_through_endpoints_that_never_left() {
     let mut bench = healthy(1, "", "");
-    let has_stayed_up = |bench: &Bench| bench.state.has_region_stayed_up(&"fra-1".parse().unwrap());
+    let has_stayed_up = |bench: &Bench| {
+        bench.state.has_region_stayed_up(&"fra-1".parse::<gslb_model::EndpointId>().unwrap().into())
+    };
     bench.vote(1, false, &["fra-1"]);
     assert!(has_stayed_up(&bench));
     bench.vote(1, false, &["fra-2"]);
@@ -136,5 +138,18 @@ fn degradation_survives_a_snapshot_but_not_an_older_backup() {
     bench.vote_degraded(1, FailedProbes, &["fra-1"]);
     assert!(State::decode(&bench.state.encode()).unwrap() == bench.state);
     bench.state = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
+    assert_eq!(bench.avoided(), "");
+}
+
+#[test]
+fn abstentions_count_in_no_quorum_and_degrade_only_without_a_pass() {
+    let mut bench = healthy(3, "", "");
+    (1..=2).for_each(|node| bench.vote_degraded(node, Degradation::NoVerdict, &["fra-1", "iad-1"]));
+    assert_eq!(bench.avoided(), "");
+    bench.vote_degraded(3, Degradation::NoVerdict, &["fra-1"]);
+    bench.vote(3, false, &["iad-1"]);
+    assert_eq!((bench.avoided().as_str(), bench.down().len()), ("fra-1", 1));
+    bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
+    bench.vote(1, true, &["fra-1"]);
     assert_eq!(bench.avoided(), "");
 }

@@ -111,7 +111,7 @@ impl State {
     }
 
     /// Shortens the TTL after a failure, because the endpoint often returns soon, or its neighbour fails next.
-    pub(super) fn start_settling(&mut self, endpoint: &EndpointId) {
+    pub(crate) fn start_settling(&mut self, endpoint: &EndpointId) {
         if self.has(Feature::DegradedState) {
             let ends_ms = self.time_ms.saturating_add(SETTLING_MS).div_ceil(SETTLING_STEP_MS);
             let ends_ms = ends_ms.saturating_mul(SETTLING_STEP_MS);

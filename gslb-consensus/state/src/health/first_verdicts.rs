@@ -229,7 +229,7 @@ impl State {
         is_unknown: impl Fn(&Endpoint) -> bool,
     ) -> BTreeSet<Group<'p>> {
         let has_passed = |endpoint: &Endpoint| {
-            self.health.agreed.get(&endpoint.id).is_some_and(|health| health.up)
+            self.health.agreed.get(&endpoint.id).is_some_and(|it| it.up && it.has_verdict())
                 && self.state_without_drill(pool, endpoint).0 == EndpointState::Up
                 && !is_unknown(endpoint)
         };

@@ -17,6 +17,7 @@ pub(crate) mod votes;
 
 mod accept_brake;
 mod checks;
+mod confirmed;
 mod degraded;
 mod expire_probing_node;
 mod first_verdicts;

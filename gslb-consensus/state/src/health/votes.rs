@@ -37,6 +37,11 @@ pub struct Vote {
 }
 
 impl Vote {
+    /// Returns whether the node cannot probe the endpoint. Such a vote counts in no quorum.
+    pub fn abstains(&self) -> bool {
+        self.degraded == Some(Degradation::NoVerdict)
+    }
+
     pub fn is_healthy(&self) -> bool {
         self.up && self.degraded.is_none()
     }
@@ -85,11 +90,18 @@ pub struct Health {
     pub since_ms: u64,
     #[serde(with = "optional")]
     pub degraded: Option<Degraded>,
+    /// Set while a broken check could explain the failure. Failures until this time count as simultaneous with it.
+    #[serde(with = "optional")]
+    pub unconfirmed_until_ms: Option<u64>,
 }
 
 impl Health {
     pub fn new(up: bool, since_ms: u64) -> Self {
-        Self { up, since_ms, degraded: None }
+        Self { up, since_ms, degraded: None, unconfirmed_until_ms: None }
+    }
+
+    pub fn has_verdict(&self) -> bool {
+        self.degraded.is_none_or(|it| it.cause != Degradation::NoVerdict)
     }
 }
 
@@ -232,7 +244,7 @@ impl State {
         if self.has(Feature::Brake) {
             due = self.apply_brake(pool, due, is_pruned);
         }
-        self.commit_health(due);
+        self.commit_with_doubts(pool, due);
         self.commit_health(self.last_resort_ties(pool));
         endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
         if self.has(Feature::DegradedState) {
@@ -281,7 +293,7 @@ impl State {
         if self.is_probe_paused(endpoint) {
             return None;
         }
-        let votes = Vec::from_iter(votes);
+        let votes = Vec::from_iter(votes.filter(|(_, vote)| !vote.abstains()));
         if let [(node, vote)] = *votes
             && self.lone_voter == Some(node)
         {
@@ -298,6 +310,13 @@ impl State {
 
     /// Returns the votes of live probing nodes on an endpoint. Only assigned nodes have a vote.
     pub fn live_votes(&self, endpoint: &EndpointId) -> impl Iterator<Item = (u64, &Vote)> {
+        self.votes_and_abstentions(endpoint).filter(|(_, vote)| !vote.abstains())
+    }
+
+    pub fn votes_and_abstentions(
+        &self,
+        endpoint: &EndpointId,
+    ) -> impl Iterator<Item = (u64, &Vote)> + Clone {
         let votes = self.health.votes.get(endpoint).into_iter().flatten();
         let live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|v| v.live);
         votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
@@ -317,7 +336,7 @@ impl State {
         let since_ms = self.time_ms;
         let degraded = self.voted_degradation(endpoint, monitor, before.is_some()).filter(|_| up);
         let agreed = &mut Arc::make_mut(&mut self.health).agreed;
-        agreed.insert(endpoint.clone(), Health { up, since_ms, degraded });
+        agreed.insert(endpoint.clone(), Health { degraded, ..Health::new(up, since_ms) });
         if self.has(Feature::HealthTransitions) {
             self.record_transition(endpoint, up, monitor);
             if before == Some(true) {
@@ -332,18 +351,20 @@ impl State {
     /// Adds the committed health of an endpoint to the history, with the votes that explain it.
     pub(super) fn record_transition(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
         let degraded = self.health.agreed.get(endpoint).and_then(|it| Some(it.degraded?.cause));
-        let counted: Vec<(u64, &Vote)> = self.live_votes(endpoint).collect();
+        let counted: Vec<(u64, &Vote)> = self.votes_and_abstentions(endpoint).collect();
         // If the change contradicts the votes, the mass-failure brake caused it.
         let is_against = self.voted_health(endpoint, monitor) == Some(!up);
         let supporting = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
-        let newest =
-            supporting.max_by_key(|(node, vote)| (vote.degraded == degraded, vote.since_ms, *node));
+        let newest = supporting.max_by_key(|(node, vote)| {
+            (vote.degraded == degraded, !vote.abstains(), vote.since_ms, *node)
+        });
         let reason = newest.map_or_else(
             || worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}"),
             |(_, vote)| vote.reason.clone(),
         );
         let count = |up: bool| {
-            let count = counted.iter().filter(|(_, vote)| vote.up == up).count();
+            let count =
+                counted.iter().filter(|(_, vote)| vote.up == up && !vote.abstains()).count();
             u16::try_from(count).unwrap_or(u16::MAX)
         };
         let (index, at_ms, votes) = (self.index, self.time_ms, (count(true), count(false)));

@@ -93,7 +93,8 @@ impl State {
                 .map(|family| self.needs_kept_family(pool, endpoint, family));
             // Nodes without a route to one family would never verify the replacement.
             let has_votes = |address| {
-                self.health_of_address(id, address).is_some_and(|health| !health.votes.is_empty())
+                self.health_of_address(id, address)
+                    .is_some_and(|health| health.votes.values().any(|it| !it.abstains()))
             };
             let current = self.current_addresses(endpoint).unwrap_or_default();
             kept.retain(|address, expires_ms| {

@@ -73,7 +73,8 @@ fn served(state: &State) -> Vec<String> {
 fn vote(bench: &mut Bench, id: &str, address: &str, up: bool) {
     let report = Report { node: 1, incarnation: 1, seq: bench.state.index + 1, changes: vec![] };
     let (endpoint, address) = (id.parse().unwrap(), address.parse().unwrap());
-    let votes = vec![AddressReport { endpoint, address, up, reason: "x".to_owned() }];
+    let votes =
+        vec![AddressReport { degraded: None, endpoint, address, up, reason: "x".to_owned() }];
     bench.done(Command::ReportProbes(ReportProbes::new(
         &bench.state,
         report,

@@ -1,6 +1,6 @@
 //! The differences between a node's copy of the state and the state that it started from.
 
-use crate::addresses::{Exclusions, HostHealth};
+use crate::addresses::{DegradedAddresses, Exclusions, HostHealth};
 use crate::health::{HeldFailure, Votes};
 use crate::hosts::KeptAddresses;
 use crate::sites::LocalFailover;
@@ -111,6 +111,7 @@ tables! {
     kept_addresses: EndpointId, KeptAddresses = kept_addresses;
     address_health: EndpointId, HostHealth = address_health;
     excluded_addresses: EndpointId, Exclusions = excluded_addresses;
+    degraded_addresses: EndpointId, DegradedAddresses = degraded_addresses;
     active_sites: PoolId, ActiveSite = active_sites;
     awaiting_failback: (PoolId, RegionId), u64 = awaiting_failback;
     failed_while_out: EndpointId, bool = failed_while_out;
@@ -191,6 +192,7 @@ impl LocalChanges {
         self.unproven.remove(id);
         self.address_health.remove(id);
         self.excluded_addresses.remove(id);
+        self.degraded_addresses.remove(id);
     }
 
     /// Returns a copy without the votes, authors and reasons, which observers do not receive.

@@ -49,7 +49,10 @@ impl LocalChanges {
         if !facts.only_removes {
             copy.expire_probe_pauses();
             copy.advance_drills();
-            copy.follow_own_lookups(&facts.hosts);
+            if !facts.hosts.is_empty() {
+                let hosts = copy.with_passing_addresses(facts.hosts.clone());
+                Arc::make_mut(&mut copy.hosts).extend(hosts);
+            }
         }
         copy.reconcile_addresses();
         copy.advance_health();
@@ -85,7 +88,7 @@ impl State {
             let (up, reason, since_ms) = (failure.is_none(), reason.clone(), self.time_ms);
             if let Some(address) = *address {
                 let known = self.health_of_address(endpoint, address);
-                if known.is_none_or(|it| !it.is_unanimous(up))
+                if known.is_none_or(|it| !it.is_unanimous(up, *degraded))
                     || self.excluded_addresses.contains_key(endpoint)
                 {
                     addresses.push(AddressReport {
@@ -93,6 +96,7 @@ impl State {
                         address,
                         up,
                         reason,
+                        degraded: *degraded,
                     });
                 }
                 continue;
@@ -126,7 +130,7 @@ impl State {
             verdict(known) == verdict(&vote)
                 && ((voter == node && !known.is_old) || (has_health && vote.is_healthy()))
         };
-        if self.live_votes(id).map(is_same).min() == Some(true) {
+        if self.votes_and_abstentions(id).map(is_same).min() == Some(true) {
             return !has_health && !self.held.contains_key(id);
         }
         Arc::make_mut(&mut self.health)

@@ -2,7 +2,7 @@
 //!
 //! 1. A node whose own network may be broken changes nothing further (`Survivor::advance`).
 //! 2. Only refusals and 5xx select a declared `all_down` (`mark_unproven`).
-//! 3. One site's lookup never removes the last passing address (`follow_own_lookups`).
+//! 3. One site's lookup never removes the last passing address (`with_passing_addresses`).
 //! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`), or because
 //!    of a committed failure that it has not checked (`pools_with_old_failures`).
 //! 5. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
@@ -19,8 +19,7 @@ impl Facts {
     /// Drops everything that could add an endpoint to the committed answers.
     pub(super) fn keep_only_removals(&mut self, base: &State) {
         self.results.retain(|subject, result| {
-            let committed = base.health.agreed.get(&subject.endpoint).and_then(|it| it.degraded);
-            result.degraded = committed.filter(|_| result.failure.is_none()).map(|it| it.cause);
+            result.degraded = base.degradation_of(subject).filter(|_| result.failure.is_none());
             !base.is_committed_down(subject)
         });
     }
@@ -130,11 +129,9 @@ impl State {
         self.unproven = Arc::new(unproven);
     }
 
-    /// Gives host names their new addresses. In each family, the passing addresses stay until a new one passes.
-    pub(super) fn follow_own_lookups(&mut self, hosts: &Hosts) {
-        if hosts.is_empty() {
-            return;
-        }
+    /// Completes the addresses that only one site has looked up. In each family, the passing addresses stay until a new
+    /// one passes.
+    pub fn with_passing_addresses(&self, mut hosts: Hosts) -> Hosts {
         let mut verdicts = BTreeMap::<_, Vec<_>>::new();
         for host in self.address_health.values() {
             let Target::Alias(name) = &host.target.host else { continue };
@@ -142,7 +139,7 @@ impl State {
                 verdicts.entry((name, *address)).or_default().push(health.verdict);
             }
         }
-        for (name, found) in hosts {
+        for (name, found) in &mut hosts {
             let of = |address: &IpAddr| verdicts.get(&(name, *address)).into_iter().flatten();
             let passes = |address: &IpAddr| of(address).all(|it| *it == AddressVerdict::Up);
             let is_needed = |old: &&IpAddr| {
@@ -156,9 +153,10 @@ impl State {
                 }
             };
             let kept = self.hosts.get(name).into_iter().flatten().filter(is_needed);
-            let all = BTreeSet::from_iter(kept.chain(found).copied());
-            Arc::make_mut(&mut self.hosts).insert(name.clone(), Vec::from_iter(all));
+            let all = BTreeSet::from_iter(kept.chain(&*found).copied());
+            *found = Vec::from_iter(all);
         }
+        hosts
     }
 
     /// Ignores the expired overrides of passing endpoints, if a name has nothing else left.

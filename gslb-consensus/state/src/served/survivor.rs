@@ -33,6 +33,12 @@ pub struct OwnResult {
     pub reason: String,
 }
 
+impl OwnResult {
+    pub fn passes(&self) -> bool {
+        self.failure.is_none() && self.degraded != Some(Degradation::NoVerdict)
+    }
+}
+
 pub type OwnResults = BTreeMap<Subject, OwnResult>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -145,6 +151,7 @@ impl Survivor {
         verdicts.is_empty()
             && changes.hosts.is_empty()
             && changes.excluded_addresses.is_empty()
+            && changes.degraded_addresses.is_empty()
             && changes.held.iter().all(|(id, own)| {
                 own.is_some() == base.held.contains_key(id) || !base.health.is_up(id)
             })
@@ -154,14 +161,13 @@ impl Survivor {
     /// Applies the node's own facts. Returns the time at which its clock alone changes the result, in ms since 1970.
     pub fn advance(&mut self, base: &State, mut facts: Facts) -> Option<u64> {
         let Contact { is_lost, overdue, .. } = &facts.contact;
-        let is_blackout = facts.results.values().all(|it| it.failure.is_some());
+        let is_blackout = !facts.results.values().any(OwnResult::passes);
         // The cluster may be removing the alternatives of an overdue failure because it cannot reach this site.
         let pools = overdue.iter().filter_map(|id| Some(base.config.endpoint(id)?.0.id.clone()));
         let alternatives =
             base.with_alternatives(pools.collect()).into_iter().flat_map(|pool| &pool.endpoints);
-        let passes = |id: &&EndpointId| {
-            facts.results.get(&(*id).into()).is_some_and(|it| it.failure.is_none())
-        };
+        let passes =
+            |id: &&EndpointId| facts.results.get(&(*id).into()).is_some_and(OwnResult::passes);
         let passing = BTreeSet::from_iter(alternatives.map(|it| &it.id).filter(passes));
         facts.results.retain(|Subject { endpoint, .. }, _| {
             *is_lost

@@ -208,3 +208,14 @@ fn adopted_failover_outlasts_an_old_failure_until_the_node_has_probed() {
     node.survivor.advance(&node.bench.state, node.facts.clone());
     assert_eq!([node.after(60_000, ""), node.after(60_000, "i")], ["i", "f"]);
 }
+
+#[test]
+fn adopted_failure_is_not_simultaneous_with_a_later_one() {
+    let mut node = Node::automatic();
+    node.after(0, "f");
+    let first = node.survivor.changes.unproven.clone();
+    Arc::make_mut(&mut node.survivor.changes).unproven.clear();
+    node.facts.node = 1;
+    node.after(600_000, "f");
+    assert_eq!((first.len(), &first), (1, &node.survivor.changes.unproven));
+}

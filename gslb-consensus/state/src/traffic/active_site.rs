@@ -168,6 +168,8 @@ impl State {
         if !self.has(Feature::ActiveSites) || !self.has_manual_failback(pool) {
             return Vec::new();
         }
+        let pools = Vec::from_iter(self.linked_pools(pool).pools.iter().map(|it| it.id.clone()));
+        pools.iter().for_each(|id| self.commit_confirmed_failures(id));
         let linked = self.linked_pools(pool);
         let mut waiting = linked.waiting();
         let before = linked.all_active(&waiting);
@@ -212,9 +214,9 @@ impl State {
             };
         }
         if sites.iter().any(|(id, site)| self.active_sites.get(id) != Some(site)) {
-            Arc::make_mut(&mut self.active_sites).extend(sites.clone());
+            Arc::make_mut(&mut self.active_sites).extend(sites);
         }
-        sites.into_iter().map(|(id, _)| id).collect()
+        pools
     }
 
     fn outage_of(&self, pool: &Pool, active: &BTreeSet<RegionId>) -> Option<Outage> {
@@ -286,7 +288,7 @@ impl<'s> LinkedPools<'s> {
         {
             let others = || {
                 state
-                    .live_votes(&it.id)
+                    .votes_and_abstentions(&it.id)
                     .filter(|(node, vote)| !doubters.contains(node) && !vote.is_old)
             };
             if others().any(|(_, vote)| vote.up)

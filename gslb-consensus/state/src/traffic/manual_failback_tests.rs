@@ -421,8 +421,13 @@ fn loss_of_the_ipv4_address_of_an_alias_awaits_failback() {
     for (address, up, waiting) in [(v6, true, 0), (v4, true, 0), (v4, false, 1), (v4, true, 1)] {
         let report =
             Report { node: 1, incarnation: 1, seq: bench.state.index + 1, changes: vec![] };
-        let vote =
-            AddressReport { endpoint: "fa".parse().unwrap(), address, up, reason: "x".into() };
+        let vote = AddressReport {
+            degraded: None,
+            endpoint: "fa".parse().unwrap(),
+            address,
+            up,
+            reason: "x".into(),
+        };
         let probes = ReportProbes::new(&bench.state, report, [].into(), vec![vote]);
         bench.done(Command::ReportProbes(probes));
         assert_eq!(bench.waiting().len(), waiting, "{address} {up}");

@@ -99,14 +99,19 @@ pub struct EndpointHealth {
 impl EndpointHealth {
     /// Returns the state for people, which distinguishes degraded from up.
     pub fn condition(&self) -> HealthState {
-        self.state.or_degraded(self.degraded.is_some())
+        let state = if self.state == HealthState::Unknown && self.degraded.is_some() {
+            HealthState::Up
+        } else {
+            self.state
+        };
+        state.or_degraded(self.degraded.is_some())
     }
 }
 
 /// A partial failure of an endpoint that is up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DegradedLine {
-    /// The cause: `failed_probes`, `slow_probes`, `failed_requests` or `cooldown`.
+    /// The cause: `failed_probes`, `slow_probes`, `failed_requests`, `cooldown` or `no_verdict`.
     pub cause: DegradedCause,
     /// The time at which the degradation began, in ms since 1970.
     pub since_ms: u64,
@@ -123,6 +128,7 @@ string_enum! {
         SlowProbes = "slow_probes",
         FailedRequests = "failed_requests",
         Cooldown = "cooldown",
+        NoVerdict = "no_verdict",
     }
 }
 
@@ -133,6 +139,7 @@ impl From<Degradation> for DegradedCause {
             Degradation::SlowProbes => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,
+            Degradation::NoVerdict => Self::NoVerdict,
         }
     }
 }
@@ -146,9 +153,12 @@ pub struct AddressHealthLine {
     pub state: HealthState,
     /// Whether answers prefer the endpoint's other addresses, because this address is down or is new.
     pub excluded: bool,
+    /// The cause, if the address is degraded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<DegradedCause>,
     /// The time at which the combined verdict last changed, in ms since 1970; null if unknown.
     pub since_ms: Option<u64>,
-    /// The error reported by a node that considers the address down. Empty if no node considers it down.
+    /// The error reported by a node that considers the address down or degraded. Empty if no node does.
     pub reason: String,
     /// The vote of each probing node that can reach the address family.
     pub votes: Vec<VoteLine>,

@@ -4,6 +4,7 @@ use crate::{Consistency, DegradedCause, HealthState, ReadLabel, released_text, r
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The recent timing of a node's probes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -48,6 +49,7 @@ impl HealthParams {
 }
 
 /// One node's probe measurements for one endpoint and monitor.
+#[expect(clippy::use_self, reason = "the OpenAPI generator reads the type names")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeLine {
     /// The ID of the probing node.
@@ -85,6 +87,15 @@ pub struct ProbeLine {
     /// The load reported by a load balancer. Absent if the endpoint does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load: Option<BalancerLoad>,
+    /// The time for which the node has been unable to probe the endpoint, in ms. `warning` has the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inconclusive_ms: Option<u64>,
+    /// Whether a probe without a result has the same check and address family as one that passed on this node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub passes_elsewhere: bool,
+    /// The measurements of each address behind a host name, if clients get these addresses.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub addresses: BTreeMap<String, ProbeLine>,
 }
 
 /// The load that a load balancer reports. Metrics that it does not report are null. For a region, the values cover all

@@ -55,7 +55,7 @@ impl<'r> HealthView<'r> {
             let (pool, since) = (&frozen.pool, ago(frozen.since_ms, reply.now_ms));
             let held = plural(frozen.held.len(), "endpoint");
             let explanation =
-                "too many endpoints failed at once, so failed ones stay in the answers";
+                "too many endpoints failed at once, so failed ones may stay in the answers";
             let text = format!(
                 "! pool {pool} is frozen since {since}: {explanation} ({held}); see gslbctl unfreeze --help"
             );
@@ -237,7 +237,12 @@ impl<'r> HealthView<'r> {
             .optional(&["P50", "FLAPS", "MONITOR", "P99"])
             .worst_first()
             .filters(FILTERS);
-        for probe in &self.reply.probes {
+        let rows = self.reply.probes.iter().flat_map(|whole| {
+            let addresses =
+                whole.addresses.iter().map(|(at, it)| (format!("{} at {at}", it.endpoint), it));
+            [(whole.endpoint.clone(), whole)].into_iter().chain(addresses)
+        });
+        for (id, probe) in rows {
             let name = self.names.get(&probe.node);
             let node = name.map_or_else(|| format!("node {}", probe.node), ToString::to_string);
             let tone = match probe.phase {
@@ -253,18 +258,24 @@ impl<'r> HealthView<'r> {
                 ("", Some(warning)) => format!("no verdict: {warning}"),
                 (reason, Some(warning)) => format!("{reason}; warning: {warning}"),
             };
-            let (id, flaps, monitor) = (&probe.endpoint, &probe.flaps, &probe.monitor);
+            let (id, flaps, monitor) = (&id, &probe.flaps, &probe.monitor);
             table.row(&[id, &node, &phase, &mean, &p50, &p99, &errors, flaps, monitor, &last]);
         }
         table
     }
 }
 
-/// Lists the addresses behind an endpoint's host name that are down. The text is empty if there are none.
+/// Lists the addresses behind an endpoint's host name that are down or degraded. The text is empty if there are none.
 fn failed_addresses(endpoint: &EndpointHealth) -> String {
-    let down = endpoint.addresses.iter().filter(|line| line.state == HealthState::Down);
-    let down: Vec<String> = down.map(|line| line.with_reason()).collect();
-    if down.is_empty() { String::new() } else { format!("down at {}", down.join(", ")) }
+    let list = |state: HealthState| {
+        let all = endpoint.addresses.iter().filter(|it| {
+            if it.degraded.is_some() { state == HealthState::Degraded } else { it.state == state }
+        });
+        let all = Vec::from_iter(all.map(|line| line.with_reason()));
+        (!all.is_empty()).then(|| format!("{} at {}", state.as_str(), all.join(", ")))
+    };
+    Vec::from_iter([HealthState::Down, HealthState::Degraded].into_iter().filter_map(list))
+        .join("; ")
 }
 
 /// Summarizes the number of endpoints in each state, worst state first.
@@ -316,9 +327,7 @@ mod tests {
             errors_permille: 500,
             lapses_permille: 0,
             reason: "HTTP 200".into(),
-            warning: None,
-            servers_up: None,
-            load: None,
+            ..ProbeLine::default()
         }
     }
 

@@ -129,7 +129,7 @@ mod tests {
         file.pool("probed").monitor("tcp");
         file.endpoint("probed-1", "fra").address("192.0.2.12");
         let (capacity, mut state) = (&node.control.features.capacity, declared(&file.finish()));
-        state.health = Arc::default();
+        (state.health, state.degraded_addresses) = Default::default();
         let reason = |state: &State| capacity.loss_summary(state).unwrap().unknown;
         let publish = |age: Duration| {
             let forecast = Forecast::new(&state, LossInputs::default(), Instant::now() - age);

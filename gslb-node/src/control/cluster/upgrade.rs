@@ -6,6 +6,7 @@ use crate::context::reports::{Reports, known_nodes, refresh_reports};
 use crate::context::{ApiError, Body, Operator, Result};
 use crate::control::admission::Case;
 use crate::control::changes::Changes;
+use crate::health::remarks::Remarks;
 use crate::health::routes::all_measurements;
 use crate::members::upgrade::is_older;
 use axum::Json;
@@ -66,11 +67,17 @@ pub(crate) async fn finish_upgrade(
         let message = format!("cannot finish the upgrade: {reason}");
         return Err(Reply::refused(RefusalCode::UpgradeUnfinished, message).into());
     }
-    if !state.has(Feature::DegradedState) {
-        reply.degraded = likely_degraded(all_measurements(&changes.features.probes).await);
-    }
+    let probes = all_measurements(&changes.features.probes).await;
+    reply.degraded = likely_degraded(&state, &probes);
+    let unverified = without_verdict(&state, &probes);
     let _turn = context.queues.turn(operator.principal.key()).await;
     reply.changes = describe_changes(Arc::clone(&state), command.clone(), &reply.degraded).await?;
+    reply.changes.extend((!unverified.is_empty()).then(|| format!(
+        "No node can probe these endpoints, although their check passes elsewhere, so their clients will move to \
+         passing endpoints, except under manual failback: {}. If they work, give them a monitor that they can \
+         pass (see gslbctl health --probes).",
+abbreviated_list(&unverified, LISTED_MAX))));
+    reply.degraded.extend(unverified);
     // This request has none of the older flags, so a refusal must advise `--accept`.
     operator.accepted.get_or_insert_default();
     let mut case = Case::for_log(state, command.into(), operator);
@@ -115,13 +122,22 @@ fn refusal(behind: &[LeftBehind], may_leave_behind: bool) -> Option<String> {
     (!others.is_empty() && !may_leave_behind).then(|| format!("{}. {remedy}", list(&others)))
 }
 
-/// Returns the endpoints that keep failing some probes, or are in their cooldown.
-fn likely_degraded(probes: Vec<ProbeLine>) -> Vec<String> {
-    let is_likely =
-        |line: &ProbeLine| line.lapses_permille >= LAPSES_LISTED || line.phase == ProbePhase::Held;
-    BTreeSet::from_iter(probes.into_iter().filter(is_likely).map(|line| line.endpoint))
-        .into_iter()
-        .collect()
+/// Returns the endpoints that keep failing some probes or are in their cooldown, if they cannot be degraded yet.
+fn likely_degraded(state: &State, probes: &[ProbeLine]) -> Vec<String> {
+    let whole = probes.iter().filter(|_| !state.has(Feature::DegradedState));
+    let all = whole.chain(probes.iter().flat_map(|it| it.addresses.values()));
+    let likely =
+        all.filter(|it| it.lapses_permille >= LAPSES_LISTED || it.phase == ProbePhase::Held);
+    Vec::from_iter(BTreeSet::from_iter(likely.map(|it| it.endpoint.clone())))
+}
+
+/// Returns the endpoints on which all nodes will abstain, for the whole endpoint or for one address.
+fn without_verdict(state: &State, probes: &[ProbeLine]) -> Vec<String> {
+    let (remarks, ids) = (Remarks::new(probes), state.config.endpoints().map(|(_, it)| &it.id));
+    let abstains = |id: &&_| {
+        state.health.is_up(id) && remarks.inconclusive(id).any(|(_, it)| it.passes_elsewhere)
+    };
+    ids.filter(abstains).map(ToString::to_string).collect()
 }
 
 /// Describes the rules that change, and the names and endpoints that these rules affect now.

@@ -24,7 +24,7 @@ use crate::zones::HiddenReport;
 use axum::Json;
 use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine, StayingNames};
 use gslb_model::Config;
-use gslb_model::check::risks;
+use gslb_model::check::{aliases_to_sources, risks};
 use gslb_model::document::units::format_ms;
 use gslb_model::error::lines;
 use gslb_state::command::PutConfig;
@@ -253,6 +253,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             withheld_notes(&state, &put, &grant).into_iter().collect(),
             hidden_notes(&state, next),
             lines(&risks(&state.config, next)),
+            lines(&aliases_to_sources(&state.config, next)),
             site_loss_notes(&state, next),
             memory_notes(&state, next),
             meaning_notes(&state, next, put.past),

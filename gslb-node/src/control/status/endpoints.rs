@@ -148,7 +148,7 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
         agreed_up: committed.map(|h| h.up),
         since_ms: forced_since.or(committed.map(|health| health.since_ms)),
         reason: failure_reason(state, &endpoint.id),
-        votes: votes.map(addresses::vote_line).collect(),
+        votes: votes.filter_map(addresses::vote_line).collect(),
         addresses: addresses::lines(state, pool, endpoint),
     }
 }

@@ -108,6 +108,13 @@ fn summary_in_pool(state: &State, decision: &Explanation, rtype: &str) -> String
             )
         }
         DecisionBasis::Up => format!("this client is sent to {regions}"),
+        DecisionBasis::AllSick
+            if state.config.pools.get(decision.pool.as_str()).is_some_and(|pool| {
+                state.regions_in(pool).values().any(|it| it.up > 0 && !it.is_up())
+            }) =>
+        {
+            format!("no region meets `min_healthy`: this client is still sent to {regions}")
+        }
         DecisionBasis::AllSick => format!(
             "all endpoints are down: this client gets those of {regions} that no operator has drained or forced down"
         ),

@@ -227,6 +227,8 @@ impl ClusterView<'_> {
                 WarningCode::Probe,
                 self.remarks.probe_findings(self.state, &FindingSeverity::Note),
             ),
+            group(WarningCode::Probe, self.remarks.no_verdict_notes(self.state, self.now_ms)),
+            group(WarningCode::Degraded, health::addresses::degraded_notes(self.state)),
             group(WarningCode::Probe, self.remarks.lapse_notes(self.state)),
             group(WarningCode::Probe, health::warnings::late_probe_notes(self.nodes)),
             group(WarningCode::Webhook, webhooks::routes::notes(self.state, self.app)),

@@ -150,6 +150,9 @@ impl Scheduler {
         let wanted = tasks(state, targets(state, &is_assigned).into_values());
         let rules = rules(config, &is_assigned);
         let last = self.last_inputs.replace(inputs);
+        let old_monitors = last.as_ref().map(|it| &it.config.monitors);
+        self.proven
+            .retain(|(id, _)| old_monitors.and_then(|all| all.get(id)) == config.monitors.get(id));
         let is_new_config = last.is_some_and(|last| !Arc::ptr_eq(&last.config, config));
         self.manual_sites = state.manual_sites();
 
@@ -207,9 +210,7 @@ impl Scheduler {
         self.detach(id);
         self.outbox.forget(id);
         self.outlets.board.forget(subject.clone(), monitor);
-        if subject.address.is_none() {
-            self.outlets.measures.forget(&(subject.endpoint.clone(), monitor.clone()));
-        }
+        self.outlets.measures.forget(id);
     }
 
     /// Takes a task from its check, and ends a check without tasks.

@@ -1,5 +1,6 @@
 //! A check, whose probes serve all tasks with the same target, request and timers.
 
+use super::backoff::{Backoff, Probe};
 use super::queue::{CheckId, Priority};
 use super::task::{Reading, Task};
 use super::turns::{period, shared_hash};
@@ -11,10 +12,12 @@ use crate::probe::heartbeats::{Heartbeats, wait_for_heartbeat};
 use crate::probe::observation::Observation;
 use crate::probe::target::Target;
 use crate::probe::tls::{Bundle, TlsSettings, system_bundle};
+use crate::probe::verdict::Phase;
 use futures::FutureExt;
 use gslb_model::monitor::QuorumRule;
 use gslb_model::{Check, Monitor};
 use gslb_state::ManualSites;
+use gslb_state::Vote;
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use std::panic::AssertUnwindSafe;
@@ -120,13 +123,25 @@ pub(super) struct SharedCheck {
     pub(super) wanted_since: Option<Instant>,
     /// The start of the last probe that showed no failure.
     pub(super) last_pass: Option<Instant>,
+    pub(super) backoff: Backoff,
 }
 
 impl SharedCheck {
     pub(super) fn new(key: Arc<CheckKey>, source: Source, idle_since: Instant) -> Self {
         let (tasks, latest) = (VecDeque::with_capacity(1), (Evidence::Doubtful, true));
-        let (running, started, wanted_since, last_pass) = Default::default();
-        Self { key, tasks, source, running, started, idle_since, latest, wanted_since, last_pass }
+        let (running, started, wanted_since, last_pass, backoff) = Default::default();
+        Self {
+            key,
+            tasks,
+            source,
+            running,
+            started,
+            idle_since,
+            latest,
+            wanted_since,
+            last_pass,
+            backoff,
+        }
     }
 
     fn position(&self, id: &TaskId) -> Option<usize> {
@@ -151,6 +166,33 @@ impl SharedCheck {
 
     fn is_confirming(&self) -> bool {
         self.tasks.iter().any(|it| it.verdict.needs_confirmation())
+    }
+
+    /// `gap` is the time since the previous probe. `vote` is this node's earlier vote, if the first probe has failed.
+    fn update_backoff(
+        &mut self,
+        result: &Observation,
+        gap: Duration,
+        was_rising: bool,
+        vote: Option<&Vote>,
+    ) {
+        let target = &self.key.target;
+        // The first probe closely follows those of `apply`.
+        let follows_apply = vote.is_some_and(|it| {
+            it.up && gslb_clock::unix_ms().abs_diff(it.since_ms) < target.monitor.interval_ms / 2
+        });
+        if follows_apply {
+            self.backoff.rest();
+        } else if was_rising && self.tasks.iter().all(|it| it.verdict.phase() == Phase::Up) {
+            self.backoff.record_recovery();
+        }
+        self.backoff.record(Probe {
+            is_bad: !result.ok || self.tasks.iter().any(|it| it.verdict.was_slow()),
+            is_regular: !follows_apply && gap >= target.interval() * 2 / 3,
+            delays_recovery: was_rising
+                || follows_apply
+                || self.tasks.iter().any(|it| it.verdict.is_degraded_by_probes()),
+        });
     }
 
     pub(super) fn has_manual_failback(&self, sites: &ManualSites) -> bool {
@@ -185,12 +227,16 @@ impl Scheduler {
         };
         if !check.key.sends_probes() {
             return self.start(id, Instant::now());
-        } else if has_counted && check.is_confirming() {
+        } else if (has_counted && check.is_confirming() && !check.backoff.is_resting())
+            || check.tasks.iter().any(Task::is_about_to_abstain)
+        {
             return self.request(id, Priority::Confirmation);
         }
         let (target, from) = (&check.key.target, last.unwrap_or(check.idle_since));
         let period = period(target.interval());
-        let gap = last.map_or(Duration::ZERO, |_| target.recheck().min(period / 3));
+        let gap = last.map_or(Duration::ZERO, |_| {
+            if check.backoff.is_resting() { period * 3 / 4 } else { period / 3 }
+        });
         // If one site decides alone, taking turns would catch more of the short outages.
         let is_alone = target.monitor.quorum.rule != QuorumRule::Majority
             && check.has_manual_failback(&self.manual_sites);
@@ -213,8 +259,13 @@ impl Scheduler {
                     .get(&it.target.endpoint)
                     .is_none_or(|it| it.up && it.degraded.is_none())
         };
-        let (tasks, now) =
-            (check.tasks.iter().filter(|it| has_counted && !is_cautious(it)), gslb_clock::now());
+        let (tasks, now) = (
+            check
+                .tasks
+                .iter()
+                .filter(|it| has_counted && check.backoff.allows_extra() && !is_cautious(it)),
+            gslb_clock::now(),
+        );
         if check.wanted_since > last {
             self.request(id, Priority::Confirmation);
         } else if let Some(pause) =
@@ -266,8 +317,10 @@ impl Scheduler {
             }
             _ => {}
         }
-        let is_early =
-            started.zip(before).is_some_and(|(at, before)| at - before < target.interval() / 2);
+        let gap = started.zip(before).map_or(Duration::MAX, |(at, before)| at - before);
+        let is_early = gap < target.interval() / 2;
+        let was_rising =
+            check.tasks.iter().any(|it| matches!(it.verdict.phase(), Phase::Rising(_)));
         let reading = Reading {
             result,
             is_early,
@@ -277,12 +330,18 @@ impl Scheduler {
         };
         let (mut has_counted, mut hint, mut failing) = (false, None, Vec::new());
         for task in &mut check.tasks {
-            let effect = task.record(&reading, &mut self.outbox);
+            let effect = task.record(&reading, &mut self.outbox, &mut self.proven);
             has_counted |= effect.has_counted;
             if self.outbox.set_suspect(&task.id, effect.is_suspect && check.key.sends_probes()) {
                 hint.get_or_insert_with(|| task.id.clone());
             }
             failing.extend(effect.is_first_failure.then(|| task.id.clone()));
+        }
+        if has_counted {
+            let vote = (before.is_none() && !result.ok)
+                .then(|| self.state.vote_on(&(&target.endpoint).into(), self.node))
+                .flatten();
+            check.update_backoff(result, gap, was_rising, vote);
         }
         self.outlets.hints.found.add(hint);
         check.latest = (result.evidence, has_counted);

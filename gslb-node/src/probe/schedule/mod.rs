@@ -10,6 +10,7 @@
 //! share a **check**.
 
 mod assignment;
+mod backoff;
 mod check;
 mod outbox;
 mod queue;
@@ -72,6 +73,7 @@ pub struct Scheduler {
     tasks: BTreeMap<TaskId, CheckId>,
     checks: HashMap<CheckId, SharedCheck>,
     numbers: HashMap<Arc<CheckKey>, CheckId>,
+    proven: task::ProvenChecks,
     turns: Turns,
     queue: Queue,
     running: JoinSet<(CheckId, Observation)>,
@@ -90,6 +92,7 @@ impl Scheduler {
             tasks: BTreeMap::new(),
             checks: HashMap::new(),
             numbers: HashMap::new(),
+            proven: task::ProvenChecks::new(),
             turns: Turns::new(node, gslb_clock::unix_ms()),
             queue: Queue::new(workload::sockets_max()),
             running: JoinSet::new(),
@@ -167,7 +170,11 @@ impl Scheduler {
     /// Repeats a probe that was bad on another node.
     fn take_hint(&mut self, id: &TaskId) {
         let Some(&number) = self.tasks.get(id) else { return };
-        let Some(check) = self.checks.get(&number).filter(|it| it.key.sends_probes()) else {
+        let Some(check) = self
+            .checks
+            .get(&number)
+            .filter(|it| it.key.sends_probes() && it.backoff.allows_extra())
+        else {
             return;
         };
         // A hint would let an outage of a few seconds cause a switch that only an operator can reverse.

@@ -8,8 +8,12 @@ use crate::probe::observation::Observation;
 use crate::probe::target::Target;
 use crate::probe::verdict::{Phase, Surroundings, Verdict};
 use gslb_clock as clock;
-use gslb_model::Check;
-use gslb_state::{Feature, State};
+use gslb_model::{Check, MonitorId};
+use gslb_state::{Degradation, Feature, State};
+use std::collections::BTreeSet;
+
+/// The monitors that have passed on this node, each with the address family (`true` for IPv4).
+pub(super) type ProvenChecks = BTreeSet<(MonitorId, bool)>;
 
 pub(super) struct Task {
     pub(super) id: TaskId,
@@ -19,6 +23,8 @@ pub(super) struct Task {
     pub(super) has_passed: bool,
     /// Whether the first result continues a committed degradation. It does not after a change of the check.
     pub(super) may_restore: bool,
+    /// The inconclusive results in a row that count towards an abstention.
+    pub(super) rejections: u8,
 }
 
 /// A probe result with its circumstances.
@@ -43,22 +49,40 @@ impl Task {
     pub(super) fn new(id: TaskId, target: Target, may_restore: bool, state: &State) -> Self {
         let has_passed = target.monitor.check == Check::Push
             && state.health.agreed.contains_key(&target.endpoint);
-        Self { id, target, verdict: Verdict::new(clock::now()), has_passed, may_restore }
+        Self {
+            id,
+            target,
+            verdict: Verdict::new(clock::now()),
+            has_passed,
+            may_restore,
+            rejections: 0,
+        }
     }
 
-    /// Updates the verdict with a result. The result for a single address has no measurements.
-    pub(super) fn record(&mut self, reading: &Reading<'_>, outbox: &mut Outbox) -> Effect {
+    /// Updates the verdict with a result.
+    pub(super) fn record(
+        &mut self,
+        reading: &Reading<'_>,
+        outbox: &mut Outbox,
+        proven: &mut ProvenChecks,
+    ) -> Effect {
+        let rejections = std::mem::take(&mut self.rejections);
         if !self.counts(reading) {
+            if reading.result.evidence <= Evidence::Unable {
+                self.record_inconclusive(reading, rejections, outbox, proven);
+            }
             return Effect::default();
+        } else if reading.result.ok {
+            proven.insert(self.check_and_family());
         }
         let &Reading { result, state, outlets, .. } = reading;
         let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
         let (is_whole, now) = (id.0.address.is_none(), clock::now());
-        let can_degrade = is_whole && state.has(Feature::DegradedState);
+        let can_degrade =
+            state.has(if is_whole { Feature::DegradedState } else { Feature::DegradedAddresses });
         if std::mem::take(&mut self.may_restore) && can_degrade {
             // The votes of a node expire if it stays away for long.
-            let committed =
-                state.health.agreed.get(endpoint).and_then(|it| Some(it.degraded?.cause));
+            let committed = state.degradation_of(&id.0);
             if let Some(cause) =
                 state.vote_on(&id.0, reading.node).map_or(committed, |vote| vote.degraded)
             {
@@ -67,7 +91,7 @@ impl Task {
         }
         let (before, was_healthy) = (verdict.phase(), verdict.is_healthy());
         let is_rising = can_degrade && result.ok && before.up() == Some(false);
-        let has_region_stayed_up = is_rising && state.has_region_stayed_up(endpoint);
+        let has_region_stayed_up = is_rising && state.has_region_stayed_up(&id.0);
         if let Some(up) = verdict.observe(
             result,
             monitor,
@@ -82,13 +106,8 @@ impl Task {
         if result.ok && verdict.phase() == Phase::Up {
             outbox.release(id);
         }
+        outlets.measures.record(id.clone(), result, verdict.phase(), verdict.flaps());
         if is_whole {
-            outlets.measures.record(
-                (endpoint.clone(), monitor.id.clone()),
-                result,
-                verdict.phase(),
-                verdict.flaps(),
-            );
             outlets
                 .watcher
                 .iter()
@@ -100,34 +119,71 @@ impl Task {
             result.evidence != Evidence::TooSoon
         };
         if is_whole && was_healthy && is_bad {
-            outlets.measures.record_symptom(&(endpoint.clone(), monitor.id.clone()));
+            outlets.measures.record_symptom(id);
         }
         let is_first_failure = !result.ok && matches!(before, Phase::Up | Phase::Unknown(0));
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
     }
 
     /// Returns whether a result shows the state of the endpoint, and not a limitation of this node.
-    fn counts(&mut self, &Reading { result, is_early, outlets, .. }: &Reading<'_>) -> bool {
+    fn counts(&mut self, &Reading { result, is_early, .. }: &Reading<'_>) -> bool {
         if self.target.monitor.check == Check::Push {
             // An endpoint that has never sent a heartbeat gets no verdict.
             self.has_passed |= result.ok != self.target.monitor.invert;
             return self.has_passed;
         }
         self.has_passed |= result.ok;
-        let is_conclusive = match result.evidence {
+        match result.evidence {
             _ if result.ok => true,
             // Even a healthy site rejects a quick recheck if it limits the rate per address.
             Evidence::TooSoon if is_early => {
                 self.verdict.respect_rate_limit();
-                return false;
+                false
             }
             Evidence::NotTried => false,
             Evidence::NoRoute | Evidence::Unable => self.has_passed,
             _ => true,
-        };
-        if !is_conclusive && self.id.0.address.is_none() {
-            outlets.measures.record_inconclusive(self.target.id(), &result.reason);
         }
-        is_conclusive
+    }
+
+    /// Abstains after `fall` inconclusive results, if the check works on this node. An earlier failure stays in force.
+    fn record_inconclusive(
+        &mut self,
+        &Reading { result, state, outlets, node, .. }: &Reading<'_>,
+        earlier: u8,
+        outbox: &mut Outbox,
+        proven: &ProvenChecks,
+    ) {
+        let passes_elsewhere =
+            result.evidence != Evidence::NotTried && proven.contains(&self.check_and_family());
+        outlets.measures.record_inconclusive(self.id.clone(), &result.reason, passes_elsewhere);
+        let has_failed = self.verdict.phase().up().is_some()
+            || state.vote_on(&self.id.0, node).is_some_and(|it| !it.up)
+            || state.is_committed_down(&self.id.0);
+        if passes_elsewhere && !has_failed && state.has(Feature::Abstentions) {
+            self.rejections = earlier.saturating_add(1);
+            if self.rejections == self.target.monitor.fall {
+                let (reason, degraded) =
+                    (format!("no verdict: {}", result.reason), Some(Degradation::NoVerdict));
+                outbox.add(
+                    &self.id,
+                    OwnVerdict { up: true, reason, evidence: result.evidence, degraded },
+                );
+            }
+        }
+    }
+
+    pub(super) fn is_about_to_abstain(&self) -> bool {
+        (1..self.target.monitor.fall).contains(&self.rejections)
+    }
+
+    /// A host name with both families counts as IPv4.
+    fn check_and_family(&self) -> (MonitorId, bool) {
+        let Target { host, address, .. } = &self.target;
+        let all = host.as_ref().filter(|_| self.id.0.address.is_none());
+        (
+            self.id.1.clone(),
+            all.map_or(address.is_ipv4(), |(_, all)| all.iter().any(|it| it.is_ipv4())),
+        )
     }
 }

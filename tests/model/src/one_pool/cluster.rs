@@ -224,6 +224,7 @@ impl Cluster {
 
         let probed = endpoint.addresses.iter().filter(|_| endpoint.is_host_name);
         let addresses = probed.map(|address| AddressReport {
+            degraded: endpoint.is_degraded.then_some(Degradation::FailedProbes),
             endpoint: endpoint_id(index).parse().unwrap(),
             address: *address,
             up: endpoint.is_healthy && !endpoint.dead.contains(address),

@@ -49,7 +49,7 @@ fn is_injected(state: &State, cause: &Cause<'_>, server: &Server<'_>) -> bool {
             Reason::NoAddress => server.is_deleted,
             Reason::Drill => server.is_drilled,
             Reason::ZeroWeight => server.is_turned_off,
-            Reason::Degraded => matches!(server.mode, Mode::Errors | Mode::Flaky),
+            Reason::Degraded => matches!(server.mode, Mode::Errors | Mode::Flaky | Mode::Rejecting),
             Reason::DrillRamp => state.drills.running.values().any(|it| it.region == key.1),
             Reason::Capacity => state.load_shedding.contains_key(&key.1),
             Reason::SlowStart => state.slow_starts.contains_key(&key),

@@ -2,7 +2,7 @@
 
 use super::plan::Mode;
 use super::servers::{Client, Server, Step, Truth};
-use gslb_model::{Filter, Policy, Target};
+use gslb_model::{Filter, Policy};
 use gslb_state::Feature;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -36,7 +36,6 @@ pub enum Exception {
     ManualFailback,
     Overload,
     Trial,
-    HostName,
     Alias,
     ProbePause,
     OwnNetwork,
@@ -107,6 +106,14 @@ impl<'c> Case<'c> {
 
     /// Covers a server that a nested name does not use, because the brake keeps that name's clients elsewhere.
     fn inner_brake(&self, other: &Server<'c>) -> Option<Exception> {
+        if other.path.is_empty() {
+            let hides_fallback = |it: &Server<'c>| {
+                it.mode == Mode::Missing
+                    && it.path.iter().skip(1).any(|step| !step.fails_open())
+                    && self.brake(it, other).is_some()
+            };
+            return self.family().any(hides_fallback).then_some(Exception::Brake);
+        }
         let inner = &other.path.get(1)?.name.name;
         let holds = |it: &Server<'c>| {
             it.any(|step| step.name.name == *inner)
@@ -149,11 +156,16 @@ impl<'c> Case<'c> {
             .iter()
             .any(|it| it.any(|step| step.is_manual()))
             .then_some(Exception::ManualFailback);
+        // A weight sends no clients to a region that awaits failback.
+        let waits = |step: &Step<'_>| {
+            self.truth.settings.awaits_failback(&step.pool.id, &step.endpoint.region)
+        };
+        let waiting = manual.filter(|_| other.any(waits));
         let is_standby = |step: &Step<'_>| step.pool.weights.get(&step.endpoint.region) == Some(&0);
         if served.is_drained || served.is_drilled || served.is_deleted {
             Some((Promise::Moved, general))
         } else if served.is_turned_off {
-            (!other.any(is_standby)).then_some((Promise::Moved, general.or(manual)))
+            (!other.any(is_standby)).then_some((Promise::Moved, general.or(waiting)))
         } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
             None
         } else if served.is_degraded() {
@@ -177,7 +189,7 @@ impl<'c> Case<'c> {
                 && !other.any(is_standby)
                 && !served.any(is_standby)
                 && self.splits(served, other))
-            .then_some((Promise::Moved, general.or(manual)))
+            .then_some((Promise::Moved, general.or(waiting)))
         }
     }
 
@@ -248,17 +260,25 @@ impl<'c> Case<'c> {
     }
 
     fn brake(&self, served: &Server<'c>, other: &Server<'c>) -> Option<Exception> {
-        // The brake extends to pools with one region and the same check.
-        let has_one_region = served.path.last().is_some_and(|it| it.pool.regions().len() == 1);
-        let shares_check = |it: &Server<'c>| it.check() == served.check() && self.is_frozen(it);
-        if !(self.is_frozen(served) || (has_one_region && self.permitted.iter().any(shares_check)))
-        {
+        // The brake extends to other pools, if no server passes the check.
+        let is_broken = served.mode == Mode::Missing
+            && !self.family().any(|it| {
+                it.works()
+                    && it.check() == served.check()
+                    && it.mode < Mode::Rejecting
+                    && !self.is_behind_other_cname(served, it)
+            });
+        if !(self.is_frozen(served) || is_broken) {
             return None;
         }
-        let region_passes = self.family().any(|it| it.is_beside(served) && it.mode < Mode::Missing);
-        let is_overruled =
-            other.check() == served.check() && other.mode < Mode::Missing && !region_passes;
-        let manual = served.any(|step| step.is_manual()).then_some(Exception::ManualFailback);
+        let is_confirmed = served.mode > Mode::Missing;
+        let region_passes =
+            self.family().any(|it| it.is_beside(served) && it.mode < Mode::Rejecting);
+        let is_overruled = is_confirmed
+            || (other.check() == served.check() && other.mode < Mode::Rejecting && !region_passes);
+        let manual = (served.any(|step| step.is_manual())
+            && (!is_confirmed || other.is_fallback() || other.mode >= Mode::Missing))
+            .then_some(Exception::ManualFailback);
         let is_shared = self.is_behind_other_cname(served, other)
             && self
                 .behind_same_alias(served)
@@ -296,15 +316,13 @@ impl<'c> Case<'c> {
     ) -> Option<Exception> {
         let counted =
             self.family().filter(|it| it.check().is_some() && !it.is_fallback() && !it.is_drained);
-        let working = counted.filter(|it| !it.is_dead());
+        let working =
+            counted.filter(|it| !it.is_dead() && (it.mode != Mode::Rejecting || it.is_forced_up));
         let healthy =
             working.clone().filter(|it| it.is_regular() && !it.is_degraded() && !it.is_turned_off);
         let is_canary = |step: &Step<'_>| {
             let is_small = step.pool_weight() == 10 || self.has_small_share(step);
             is_small && !served.any(|it| it.pool.id == step.pool.id)
-        };
-        let is_host = |it: &Server<'_>| {
-            it.path.last().is_some_and(|it| matches!(it.endpoint.target, Target::Alias(_)))
         };
         let causes = [
             (
@@ -321,11 +339,6 @@ impl<'c> Case<'c> {
             ),
             (Exception::Alias, other.any(|step| step.is_cname) && self.inner_keeps_degraded(other)),
             (Exception::Trial, served.mode == Mode::Errors && count * 4 <= self.draws),
-            (
-                Exception::HostName,
-                is_host(served)
-                    && self.family().any(|it| it.is_beside(served) && it.mode < served.mode),
-            ),
         ];
         causes.into_iter().find_map(|(exception, applies)| applies.then_some(exception))
     }
@@ -341,7 +354,7 @@ impl<'c> Case<'c> {
         let differs = |it: &Server<'_>| {
             it.path.windows(2).any(|two| {
                 !self.truth.world.config.resolves_aliases(two[0].name)
-                    && (!self.is_ipv4 || has_audiences(&two[1]))
+                    && ((!self.is_ipv4 && it.address.is_ipv4()) || has_audiences(&two[1]))
             })
         };
         (is_nested && self.permitted.iter().any(differs)).then_some(Exception::Alias)

@@ -49,6 +49,7 @@ impl Mode {
             Self::Healthy => (None, None),
             Self::Errors => (None, Some(Degradation::RequestErrors)),
             Self::Flaky => (None, Some(Degradation::FailedProbes)),
+            Self::Rejecting => (None, Some(Degradation::NoVerdict)),
             Self::Missing => (Some(Failure::Doubtful), None),
             Self::Silent => (Some(Failure::Timeout), None),
             Self::Refusing => (Some(Failure::Refusal), None),
@@ -231,11 +232,16 @@ impl Nodes {
 
     /// Lets each node vote. If two other sites can outvote it, node 2 cannot reach the `hidden` endpoints.
     pub fn report(&mut self, probes: &Probes, hidden: &BTreeSet<EndpointId>) {
+        let can_degrade_addresses = self.fixture.state.has(gslb_state::Feature::DegradedAddresses);
         let is_outvoted = self.layout == Layout::ThreeSites && self.probing.len() == 3;
         for node in self.probing.clone() {
             let results = probes.iter().map(|(subject, mode)| {
                 let is_hidden = node == 2 && is_outvoted && hidden.contains(&subject.endpoint);
-                (subject.clone(), if is_hidden { Mode::Missing } else { *mode }.result())
+                let mut result =
+                    if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode }
+                        .result();
+                result.degraded.take_if(|_| subject.address.is_some() && !can_degrade_addresses);
+                (subject.clone(), result)
             });
             if node == 1 {
                 self.facts.results = results.clone().collect();
@@ -260,7 +266,13 @@ impl Nodes {
         for (Subject { endpoint, address }, result) in results.take_while(|_| !self.is_alone()) {
             let up = result.failure.is_none();
             if let Some(address) = address {
-                addresses.push(AddressReport { endpoint, address, up, reason: reason() });
+                addresses.push(AddressReport {
+                    endpoint,
+                    address,
+                    up,
+                    reason: reason(),
+                    degraded: result.degraded,
+                });
                 continue;
             }
             degraded.extend(result.degraded.map(|cause| (endpoint.clone(), cause)));

@@ -19,6 +19,7 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("healthy", set(Mode::Healthy)),
         ("errors", set(Mode::Errors)),
         ("flaky", set(Mode::Flaky)),
+        ("rejecting", set(Mode::Rejecting)),
         ("missing", set(Mode::Missing)),
         ("silent", set(Mode::Silent)),
         ("refusing", set(Mode::Refusing)),

@@ -19,6 +19,8 @@ pub enum Mode {
     /// The server passes its probes, but fails more requests than `max_errors` allows.
     Errors,
     Flaky,
+    /// The server rejects the TLS handshakes of the probes, so the nodes abstain.
+    Rejecting,
     /// The probes fail in a way that does not confirm an outage, such as HTTP 404.
     Missing,
     /// The probes time out.
@@ -386,6 +388,7 @@ impl Draft<'_> {
             13 => pick(self.random, &[&Event::StopDrills, &Event::Failback, &Event::Undo]).clone(),
             14 | 15 => Event::LoseQuorum,
             16 => Event::Unfreeze,
+            17 => Event::Set(servers.clone(), Mode::Rejecting),
             _ => Event::Set(servers.clone(), pick(self.random, &modes)),
         }
     }

@@ -82,7 +82,7 @@ impl<'w> Server<'w> {
     }
 
     pub fn is_degraded(&self) -> bool {
-        matches!(self.mode, Mode::Errors | Mode::Flaky) && !self.is_forced_up
+        matches!(self.mode, Mode::Errors | Mode::Flaky | Mode::Rejecting) && !self.is_forced_up
     }
 
     /// Returns whether the server works, and nobody has taken it out.

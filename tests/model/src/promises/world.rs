@@ -25,6 +25,7 @@ const SETTLING_MS: u64 = 45_000;
 pub struct World {
     pub config: Arc<Config>,
     modes: BTreeMap<IpAddr, Mode>,
+    have_failed: BTreeSet<IpAddr>,
     pub offline: BTreeSet<String>,
     /// The endpoints whose dynamic records were deleted.
     pub deleted: BTreeSet<EndpointId>,
@@ -91,9 +92,17 @@ impl World {
             return Err(error.to_string());
         }
         let config = Arc::new(read.config);
-        let (modes, offline, deleted, unlisted, blind) = Default::default();
-        let mut world =
-            Self { config, modes, offline, deleted, unlisted, blind, nodes: Nodes::new(plan) };
+        let (modes, have_failed, offline, deleted, unlisted, blind) = Default::default();
+        let mut world = Self {
+            config,
+            modes,
+            have_failed,
+            offline,
+            deleted,
+            unlisted,
+            blind,
+            nodes: Nodes::new(plan),
+        };
         world.send(Command::PutConfig(PutConfig::new(Arc::clone(&world.config))));
         world.repair();
         // A node refuses to flatten a fence that is several aliases away, and an alias must have a target.
@@ -158,17 +167,7 @@ impl World {
     pub fn command_for(&mut self, event: &Event) -> Option<Command> {
         let (config, reason) = (Arc::clone(&self.config), reason());
         match event {
-            Event::Set(scope, mode) => {
-                let covered = config
-                    .endpoints()
-                    .filter(|(pool, it)| scope.covers(pool, it) && pool.is_monitored(it));
-                let all = covered.flat_map(|(_, it)| servers(it));
-                let all = all.filter(|it| scope.is_ipv4.is_none_or(|v4| v4 == it.is_ipv4()));
-                let count = if scope.endpoint.is_some() { 1 } else { usize::MAX };
-                self.modes.extend(
-                    all.filter(|it| !self.unlisted.contains(it)).take(count).map(|it| (it, *mode)),
-                );
-            }
+            Event::Set(scope, mode) => self.set_mode(scope, *mode),
             Event::Override(scope, kind) => {
                 let (target, for_ms) = (scope.target()?, Some(HOUR_MS));
                 return Some(match *kind {
@@ -227,6 +226,23 @@ impl World {
         None
     }
 
+    fn set_mode(&mut self, scope: &Scope, mode: Mode) {
+        let covered = self
+            .config
+            .endpoints()
+            .filter(|(pool, it)| scope.covers(pool, it) && pool.is_monitored(it));
+        let all = covered.flat_map(|(_, it)| servers(it));
+        let all = all.filter(|it| scope.is_ipv4.is_none_or(|v4| v4 == it.is_ipv4()));
+        let count = if scope.endpoint.is_some() { 1 } else { usize::MAX };
+        // Nodes do not abstain after a failure.
+        let all = all.filter(|it| {
+            !self.is_unlisted(*it) && (mode != Mode::Rejecting || !self.have_failed.contains(it))
+        });
+        let changed = Vec::from_iter(all.take(count).map(|it| (it, mode)));
+        self.have_failed.extend(changed.iter().filter(|_| mode >= Mode::Missing).map(|(it, _)| it));
+        self.modes.extend(changed);
+    }
+
     fn setting(&self, event: &Event) -> Option<Command> {
         let reason = reason();
         Some(match *event {
@@ -277,7 +293,10 @@ impl World {
                     .config
                     .pools
                     .keys()
-                    .find(|id| self.committed().brakes.since(id).is_some())?
+                    .find(|id| {
+                        self.committed().brakes.since(id).is_some()
+                            || self.committed().is_down_unconfirmed(&self.config.pools[*id])
+                    })?
                     .clone();
                 Command::AcceptBrake(AcceptBrake { pool, reason })
             }

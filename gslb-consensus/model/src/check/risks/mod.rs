@@ -5,7 +5,7 @@
 mod names;
 mod pools;
 
-pub use names::opened_pools;
+pub use names::{aliases_to_sources, opened_pools};
 
 #[cfg(test)]
 mod tests;

@@ -43,6 +43,36 @@ pub(super) fn risks(old: &Config, new: &Config, checks_all_ttls: bool) -> Vec<Fa
     [swapped_pools(&moves), weaker_pools(old, new, &moves), opened_pools(old, new), risks].concat()
 }
 
+/// Reports the names that gain a CNAME to a name with `sources`. This is no part of `risks`, because files that passed
+/// `validate --strict` must keep passing.
+pub fn aliases_to_sources(old: &Config, new: &Config) -> Vec<Fault> {
+    let known = cnames_to_sources(old);
+    let note = |(name, target): &(&DnsName, &DnsName)| {
+        let message = format!(
+            "its CNAME to {target} follows only the health of the public pools, so clients in the `sources` of that \
+             name stay there if their own pool fails. To let them fail over, give this name a pool with `sources`"
+        );
+        Fault::new(format!("names[{name}]"), message)
+    };
+    cnames_to_sources(new).difference(&known).map(note).collect()
+}
+
+fn cnames_to_sources(config: &Config) -> BTreeSet<(&DnsName, &DnsName)> {
+    let has_sources = |name: &SteeredName| name.pools.iter().any(|it| !it.sources.is_empty());
+    let targets =
+        BTreeMap::from_iter(config.endpoints_with_host_names().filter_map(|(pool, it)| {
+            let Target::Alias(host) = &it.target else { return None };
+            Some((&pool.id, &config.names.get(host).filter(|it| has_sources(it))?.name))
+        }));
+    let names = config.names.values().take_while(|_| !targets.is_empty());
+    names
+        .filter_map(|name| {
+            let target = name.pool_ids().find_map(|id| targets.get(id))?;
+            (!has_sources(name) && !config.resolves_aliases(name)).then_some((&name.name, *target))
+        })
+        .collect()
+}
+
 fn risk(name: &SteeredName, message: String) -> Fault {
     Fault::new(format!("names[{}]", name.name), message)
 }

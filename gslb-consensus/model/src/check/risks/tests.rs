@@ -160,3 +160,19 @@ fn static_address_of_the_other_family_is_reported() {
     let expected = "names[www.x.example.]: the steered name hides the static address 2001:db8::8";
     assert_warns(&[("ns1 60 A", "www 60 AAAA 2001:db8::8\nns1 60 A")], &[expected]);
 }
+
+#[test]
+fn cname_to_a_name_with_sources_is_noted_once() {
+    let alias = (r#"address = "203.0.113.1""#, r#"alias = "api.x.example""#);
+    let sources = (
+        r#"pool = "api""#,
+        r#"pools = [{ pool = "web" }, { pool = "api", sources = ["10.0.0.0/8"] }]"#,
+    );
+    let (old, new) = (edited(&[alias]), edited(&[alias, sources]));
+    let found = Vec::from_iter(aliases_to_sources(&old, &new).iter().map(Fault::to_string));
+    assert!(
+        matches!(&*found, [it] if it.starts_with("names[plain.x.example.]: its CNAME to api.")),
+        "{found:?}"
+    );
+    assert!(aliases_to_sources(&new, &new).is_empty());
+}

@@ -5,7 +5,7 @@ use crate::compile::pool::rulings::Grade;
 use crate::steer::Avoidance;
 use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
 use gslb_state::health::HeldFailure;
-use gslb_state::{Degradation, Dial, EndpointState, Feature, State, StateSource};
+use gslb_state::{Degradation, Dial, EndpointState, Feature, Health, State, StateSource};
 use std::net::IpAddr;
 
 /// The conditions under which a name uses a working candidate, from best to worst.
@@ -46,13 +46,16 @@ pub(super) struct Candidate<'s> {
     pub(super) passes: bool,
     /// Whether the endpoint is forced up although `check` fails.
     pub(super) hides_failure: bool,
-    /// The time of a failure in a pool with one region, which the brake cannot judge.
-    pub(super) unbraked_failure_ms: Option<u64>,
+    /// A failure that the brake of the pool does not hold, but that a broken check could explain.
+    pub(super) unbraked_failure: Option<&'s Health>,
     pub(super) doubt: Option<Doubt>,
     /// A reason to move clients away from a working endpoint, with the share that it leaves in per mille.
     pub(super) withdrawal: Option<(StateSource, u16)>,
     /// The avoidance that the endpoint's degradation calls for.
     pub(super) degraded: Avoidance,
+    pub(super) lacks_verdict: bool,
+    /// Whether the candidate takes the clients of those without a verdict, although it is degraded.
+    pub(super) stands_in: bool,
     pub(super) is_canary: bool,
     /// Whether the brake keeps failed endpoints of the same pool in the answers.
     pub(super) is_beside_held: bool,
@@ -72,6 +75,11 @@ impl Candidate<'_> {
         self.grade.state == EndpointState::Up && self.doubt.is_none()
     }
 
+    /// Returns whether the brake keeps the failed candidate in the answers.
+    pub(super) fn is_held(&self) -> bool {
+        self.grade.state == EndpointState::Up && matches!(self.doubt, Some(Doubt::Brake(_)))
+    }
+
     /// Returns whether the candidate can take the clients of another one.
     pub(super) fn can_take_over(&self) -> bool {
         self.works() && self.is_offered && self.role == Role::Regular
@@ -83,11 +91,20 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
     pool.endpoints.iter().any(|it| {
         state.steered_target(it).is_some()
             || state.health.agreed.get(&it.id).is_some_and(|health| health.degraded.is_some())
+            || state.degraded_addresses.contains_key(&it.id)
             || state.unproven.contains_key(&it.id)
             || doubt(state, it).is_some()
             || state.is_held_back(&pool.id, &it.region)
             || withdrawal(state, pool, it).is_some()
     })
+}
+
+pub(super) fn avoidance_for(cause: Option<Degradation>) -> Avoidance {
+    match cause {
+        None => Avoidance::None,
+        Some(Degradation::RequestErrors) => Avoidance::Trial,
+        Some(_) => Avoidance::Full,
+    }
 }
 
 fn doubt(state: &State, endpoint: &Endpoint) -> Option<Doubt> {
@@ -136,15 +153,14 @@ pub(super) fn endpoints<'s>(
         let (check, region) = (pool.monitor_of(entry), regions.get(&entry.region));
         let health = state.health.agreed.get(&entry.id);
         let is_forced_up = state.is_forced_up(pool, entry);
-        let degraded =
-            match health.and_then(|it| it.degraded).filter(|_| !is_forced_up).map(|it| it.cause) {
-                None => Avoidance::None,
-                Some(Degradation::RequestErrors) => Avoidance::Trial,
-                Some(_) => Avoidance::Full,
-            };
+        let cause = health.and_then(|it| it.degraded).filter(|_| !is_forced_up).map(|it| it.cause);
+        let degraded = avoidance_for(cause);
         let avoidance = if avoided.contains_key(&entry.id) { degraded } else { Avoidance::None };
-        let has_no_brake =
-            regions.len() == 1 && pool.brake.percent() < 100 && source == StateSource::Probes;
+        let may_be_broken = |it: &&Health| match state.steers_with(Feature::JudgedChecks) {
+            true => it.unconfirmed_until_ms.is_some(),
+            false => !it.up && regions.len() == 1,
+        };
+        let has_brake = pool.brake.percent() < 100 && source == StateSource::Probes;
         let is_short = source != StateSource::SiteWeight && !region.is_some_and(|it| it.is_up());
         Candidate {
             pool,
@@ -157,15 +173,18 @@ pub(super) fn endpoints<'s>(
             grade: Grade { state: entry_state, avoidance, ..Grade::UP },
             role: if is_short { role.max(Role::Short) } else { role },
             check,
-            passes: health.is_some_and(|it| it.up) && !state.held.contains_key(&entry.id),
+            passes: health.is_some_and(|it| it.up && it.has_verdict())
+                && !state.held.contains_key(&entry.id),
             hides_failure: is_forced_up && health.is_some_and(|it| !it.up),
-            unbraked_failure_ms: health.filter(|it| has_no_brake && !it.up).map(|it| it.since_ms),
+            unbraked_failure: health.filter(|it| has_brake && may_be_broken(it)),
+            lacks_verdict: cause == Some(Degradation::NoVerdict),
             doubt: doubt(state, entry).filter(|_| !is_forced_up),
             withdrawal,
             degraded,
             is_canary,
             is_turned_off: region.is_some_and(|it| it.dial == Dial::ZERO),
             is_beside_held: false,
+            stands_in: false,
             is_offered: true,
             is_nested: false,
         }

@@ -7,6 +7,7 @@ use crate::steer::blend::WHOLE;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::small_code::CollectMap;
 use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId, Target};
+use gslb_state::health::HeldFailure;
 use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +27,7 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, s
     let audiences = BTreeSet::from_iter(rules.map(|rule| Some(&*rule.regions)).chain([None]));
     let declares_all_down =
         policy.is_some_and(|it| !matches!(it.all_down, AllDown::All | AllDown::LastGood));
-    extend_brake(candidates);
+    extend_brake(candidates, state);
     for is_ipv6 in [false, true] {
         // A name does not use its fallback while a drilled region keeps the IPv4 clients.
         let stays =
@@ -43,6 +44,7 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, s
         withdraw(&mut family, &audiences, may_fall_back);
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
             family.into_iter().partition(|it| it.role == Role::Fallback);
+        prefer_verdicts(&mut own);
         audiences.iter().for_each(|audience| avoid_degraded(&mut own, *audience));
         avoid_degraded(&mut fallback, None);
     }
@@ -61,26 +63,49 @@ pub(super) fn hold_back_standbys(candidates: &mut [Candidate<'_>], state: &State
     }
 }
 
-/// Lets the brake also hold the pools with one region, if their check fails everywhere. Their clients would otherwise
-/// move to the frozen pools.
-fn extend_brake(candidates: &mut [Candidate<'_>]) {
-    let held = BTreeMap::from_iter(candidates.iter().filter_map(|it| match it.doubt {
-        Some(Doubt::Brake(held)) if it.role == Role::Regular => Some((it.check, held)),
-        _ => None,
-    }));
+/// Holds the failures that the brakes of single pools cannot judge, if nothing works. These are the failures that came
+/// together with those of a frozen pool, or that took all remaining pools down at once, in several regions.
+fn extend_brake(candidates: &mut [Candidate<'_>], state: &State) {
     if candidates
         .iter()
         .any(|it| it.works() && it.is_offered && (it.role != Role::Fallback || it.passes))
     {
         return;
     }
+    let own = || candidates.iter().filter(|it| it.role != Role::Fallback);
+    let frozen = BTreeMap::from_iter(own().filter_map(|it| match it.doubt {
+        Some(Doubt::Brake(held)) if it.role == Role::Regular => Some((it.check, held)),
+        _ => None,
+    }));
+    let last_ms = last_failure_ms(own(), state);
+    let is_recent = |it: &Candidate<'_>| {
+        it.unbraked_failure.is_some_and(|it| it.unconfirmed_until_ms >= Some(last_ms))
+    };
+    let (pools, regions): (BTreeSet<_>, BTreeSet<_>) =
+        own().filter(|it| is_recent(it)).map(|it| it.home).unzip();
+    let is_everywhere = frozen.is_empty() && pools.len() > 1 && regions.len() > 1;
     for it in candidates.iter_mut().filter(|it| it.role != Role::Fallback && it.doubt.is_none()) {
+        let Some(failure) = it.unbraked_failure else { continue };
         if let Some(held) =
-            held.get(&it.check).filter(|held| it.unbraked_failure_ms >= Some(held.window_start_ms))
+            frozen.get(&it.check).filter(|held| failure.since_ms >= held.window_start_ms)
         {
-            it.keep_despite(Doubt::Brake(*held));
+            let is_confirmed = held.is_confirmed && failure.unconfirmed_until_ms.is_none();
+            it.keep_despite(Doubt::Brake(HeldFailure { is_confirmed, ..*held }));
+        } else if is_everywhere && is_recent(it) {
+            it.keep_despite(Doubt::Brake(HeldFailure {
+                window_start_ms: failure.since_ms,
+                is_confirmed: false,
+            }));
         }
     }
+}
+
+fn last_failure_ms<'c, 's: 'c>(
+    candidates: impl Iterator<Item = &'c Candidate<'s>>,
+    state: &State,
+) -> u64 {
+    let health = candidates.filter_map(|it| state.health.agreed.get(&it.origin.id));
+    health.filter(|it| !it.up).map(|it| it.since_ms).max().unwrap_or(0)
 }
 
 fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
@@ -93,20 +118,24 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
     let passing = || working().filter(|it| it.passes);
     let checks = BTreeSet::from_iter(passing().map(|it| it.check));
     let homes = BTreeSet::from_iter(passing().map(|it| it.home));
+    let overrules_brake = |it: &Candidate<'_>| match it.doubt {
+        Some(Doubt::Brake(held)) if held.is_confirmed => has_other || has_addresses,
+        Some(Doubt::Brake(_)) => {
+            has_other && checks.contains(&it.check) && !homes.contains(&it.home)
+        }
+        _ => false,
+    };
     // A switch that is not in the committed health would not wait for a failback.
-    let would_switch = is_manual && working().any(|it| it.role != Role::Fallback);
+    let would_switch = is_manual
+        && family.iter().any(|it| {
+            it.role != Role::Fallback && (it.works() || (it.is_held() && !overrules_brake(it)))
+        });
     for it in family.iter_mut().filter(|it| it.grade.state == EndpointState::Up) {
         let (is_removed, cause) = match it.doubt {
             None => continue,
             Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
             Some(Doubt::Unproven) => (has_other, StateSource::Probes),
-            Some(Doubt::Brake(held)) => {
-                let is_real = held.is_confirmed || checks.contains(&it.check);
-                (
-                    has_other && is_real && !homes.contains(&it.home) && !would_switch,
-                    StateSource::Probes,
-                )
-            }
+            Some(Doubt::Brake(_)) => (overrules_brake(it) && !would_switch, StateSource::Probes),
         };
         if is_removed {
             it.grade = Grade { state: EndpointState::Sick, cause: Some(cause), ..it.grade };
@@ -122,8 +151,7 @@ fn keep_unproven(family: &mut [&mut Candidate<'_>], audience: Audience<'_>, stat
     if own().any(|it| it.grade.state == EndpointState::Up && it.role == Role::Regular) {
         return;
     }
-    let health = own().filter_map(|it| state.health.agreed.get(&it.origin.id));
-    let last_ms = health.filter(|it| !it.up).map(|it| it.since_ms).max().unwrap_or(0);
+    let last_ms = last_failure_ms(own().map(|it| &**it), state);
     for it in family.iter_mut().filter(|it| counts(it) && it.grade.state == EndpointState::Sick) {
         let is_taken_out = || {
             state.config.pools.get(it.home.0).is_none_or(|pool| {
@@ -140,9 +168,7 @@ fn keep_unproven(family: &mut [&mut Candidate<'_>], audience: Audience<'_>, stat
 
 /// Keeps the clients of degraded candidates from the pools whose failed endpoints the brake leaves in the answers.
 fn exclude_frozen_refuges(family: &mut [&mut Candidate<'_>]) {
-    let served = family.iter().filter(|it| it.grade.state == EndpointState::Up);
-    let held = served.filter(|it| matches!(it.doubt, Some(Doubt::Brake(_))));
-    let pools = BTreeSet::from_iter(held.map(|it| it.home.0));
+    let pools = BTreeSet::from_iter(family.iter().filter(|it| it.is_held()).map(|it| it.home.0));
     for it in family.iter_mut() {
         it.is_beside_held = pools.contains(it.home.0);
     }
@@ -183,6 +209,18 @@ fn withdraw(
     }
 }
 
+/// Lets degraded candidates take the clients of those without a verdict, if no healthy candidate can.
+fn prefer_verdicts(family: &mut [&mut Candidate<'_>]) {
+    let usable = || family.iter().filter(|it| it.can_take_over() && !it.is_turned_off);
+    if usable().any(|it| it.lacks_verdict)
+        && !usable().any(|it| it.passes && it.degraded == Avoidance::None)
+    {
+        for it in family.iter_mut().filter(|it| !it.lacks_verdict) {
+            (it.stands_in, it.grade.avoidance) = (true, Avoidance::None);
+        }
+    }
+}
+
 /// Avoids the degraded candidates of an audience if at least a third of its working candidates are healthy. Fewer would
 /// probably be overloaded.
 fn avoid_degraded(family: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
@@ -196,7 +234,7 @@ fn avoid_degraded(family: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
                 && !it.is_beside_held
         })
     };
-    if healthy().count() * 3 < working().count() {
+    if healthy().count() * 3 < working().filter(|it| !it.lacks_verdict).count() {
         return;
     }
     // A canary takes clients only from its own pool.
@@ -261,7 +299,9 @@ impl Candidate<'_> {
 
     fn final_grade(&self) -> Grade {
         let is_reserve = self.grade.is_reserve && self.grade.state == EndpointState::Up;
-        let is_healthy = self.works() && self.check.is_some() && self.degraded == Avoidance::None;
+        let is_healthy = self.works()
+            && self.check.is_some()
+            && (self.degraded == Avoidance::None || self.stands_in);
         let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
         let service = match self.doubt {
             Some(Doubt::Brake(_) | Doubt::Unproven) => Service::Failing,

@@ -56,6 +56,14 @@ impl<'s> Group<'s> {
         Some(Decision::new(state, views).decide(self, self.is_resolved)?.0)
     }
 
+    /// Returns the pools that are down, but that the names of this group keep because their check may be broken.
+    pub fn pools_kept_by_brake(self, state: &'s State) -> Vec<&'s PoolId> {
+        let decided = Decision::new(state, &mut Views::default()).decide(self, self.is_resolved);
+        let is_kept =
+            |it: &Candidate<'_>| it.unbraked_failure.is_some() && it.is_offered && it.is_held();
+        decided.into_iter().flat_map(|(_, all)| all).filter(is_kept).map(|it| it.home.0).collect()
+    }
+
     /// Returns the causes for which the names of this group pass over endpoints.
     pub fn causes(self, state: &'s State) -> Causes<'s> {
         let mut views = Views::default();
@@ -126,6 +134,11 @@ impl<'s, 'v> Decision<'s, 'v> {
         let is_manual = policy.and_then(Policy::failover).is_some_and(Failover::is_manual);
         if self.needs_causes
             || !self.path.is_empty()
+            || pools
+                .iter()
+                .filter(|(pool, ..)| pools.len() > 1 && self.state.is_down_unconfirmed(pool))
+                .count()
+                > 1
             || pools.iter().any(|(pool, ..)| facts::has_doubts(self.state, pool))
         {
             for &(pool, role, is_canary) in pools {

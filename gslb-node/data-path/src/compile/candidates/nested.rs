@@ -1,14 +1,14 @@
 //! Expands an endpoint into its candidates. An alias to a steered name expands to the candidates of that name.
 
 use super::Decision;
-use super::facts::{Candidate, Role};
+use super::facts::{Candidate, Role, avoidance_for};
 use crate::compile::Group;
 use crate::compile::pool::rulings::Grade;
 use crate::compile::prediction::Outlook;
 use crate::steer::{Avoidance, TRIAL_PER_MILLE};
 use gslb_model::limits::NESTED_ALIASES_MAX;
 use gslb_model::{DnsName, Endpoint, Policy, Target};
-use gslb_state::{Dial, EndpointState, Feature, StateSource};
+use gslb_state::{Degradation, Dial, EndpointState, Feature, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl<'s> Decision<'s, '_> {
@@ -38,9 +38,23 @@ impl<'s> Decision<'s, '_> {
                 it.grade.state = EndpointState::Sick;
             }
         }
+        if flattens
+            && let Some(degraded) = state.degraded_addresses.get(&entry.id)
+            && !state.is_forced_up(pool, entry)
+        {
+            for it in &mut found {
+                let Some(&cause) = it.address.and_then(|at| degraded.get(&at)) else { continue };
+                it.degraded = it.degraded.max(avoidance_for(Some(cause)));
+                it.lacks_verdict |= cause == Degradation::NoVerdict;
+                it.passes &= !it.lacks_verdict;
+                if !cause.may_be_overload() {
+                    it.grade.avoidance = it.degraded;
+                }
+            }
+        }
         if !found.iter().any(|it| it.is_offered) {
             let grade = Grade { state: own.entry_state.max(EndpointState::Sick), ..own.grade };
-            found.insert(0, Candidate { grade, is_nested, unbraked_failure_ms: None, ..own });
+            found.insert(0, Candidate { grade, is_nested, unbraked_failure: None, ..own });
         }
         found
     }
@@ -159,13 +173,15 @@ impl<'s> Candidate<'s> {
             setting: self.setting.into_iter().chain(alias.setting).min(),
             role: self.role.max(alias.role),
             check: self.check.or(alias.check),
-            unbraked_failure_ms: self.unbraked_failure_ms.filter(|_| own == EndpointState::Up),
+            unbraked_failure: self.unbraked_failure.filter(|_| own == EndpointState::Up),
             doubt: self.doubt.or(alias.doubt.filter(|_| !is_unprobed)),
             withdrawal: self.withdrawal.or(alias.withdrawal),
             degraded: self.degraded.max(alias.degraded),
+            lacks_verdict: self.lacks_verdict || alias.lacks_verdict,
             is_canary: self.is_canary || alias.is_canary,
             is_turned_off: self.is_turned_off || alias.is_turned_off,
             is_nested: true,
+            stands_in: false,
             ..self
         }
     }

@@ -243,11 +243,14 @@ pub(super) fn regions(
 
                     None => format!("{state_name} ({reason})"),
                 },
-                degraded: state.degraded(&view.pool, e).map(|it| it.cause.into()),
+                degraded: state.degraded_entry(&view.pool, e).map(Into::into),
                 given: served.contains(&e) && !chosen.is_assigned_elsewhere(e),
             }
         });
-        let frozen = here().filter(|e| frozen_ids.contains(&e.id)).count();
+        let frozen = view
+            .endpoints_in(n)
+            .filter(|(e, it)| *it == EndpointState::Up && frozen_ids.contains(&e.id))
+            .count();
         let by_brake = || {
             format!(
                 "has {frozen} failed endpoints that the mass-failure brake keeps in the answers"

@@ -23,6 +23,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         slow_starts,
         disputed,
         excluded_addresses,
+        degraded_addresses,
         server_shares,
         brakes: _,
         offline_regions,
@@ -40,6 +41,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(old.health.agreed.differing(&health.agreed).map(|it| it.key));
     endpoints.extend(differing(&old.server_shares, server_shares));
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
+    endpoints.extend(differing(&old.degraded_addresses, degraded_addresses));
     endpoints.extend(differing(&old.rescued, rescued));
     endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(differing(&old.held, held));
@@ -160,6 +162,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         offline_regions: _,
         rescued: _,
         settling: _,
+        degraded_addresses: _,
         held: _,
         unproven: _,
         active_sites: _,

@@ -4,6 +4,7 @@ use super::super::assignment::IMMEDIATE_MAX;
 use super::super::workload::{measure_stalls, note_within};
 use super::super::*;
 use crate::probe::board::OwnVerdict;
+use crate::probe::failure::Evidence;
 use crate::probe::{Failure, Passed, parse_config};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Degradation, Degraded, Generation, Health, NodeRecord};
@@ -18,6 +19,11 @@ enum Fra {
     Refusing,
     Silent,
     Slow,
+    /// Limits requests to a spacing in ms and a burst size, like NGINX's `limit_req` with `nodelay`.
+    Limited(u64, u32),
+    /// Fails every fourth request.
+    Flaky,
+    RejectingTls,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -78,14 +84,32 @@ impl Lab {
         let (states, fra) = (watch::Sender::new(Arc::new(state)), watch::Sender::new(Fra::Healthy));
         let lab = Self { states, nodes, fra, probes: Arc::default() };
         let (fra, probes) = (lab.fra.subscribe(), Arc::clone(&lab.probes));
+        let (free_at, requests) = (Mutex::new(Instant::now()), Mutex::new(0..));
         let checker: Checker = Arc::new(move |target| {
             let is_fra = target.endpoint.as_str().starts_with("fra");
             probes.lock().unwrap().extend(is_fra.then(Instant::now));
             let mode = if is_fra { *fra.borrow() } else { Fra::Healthy };
+            let is_admitted = match mode {
+                Fra::Limited(ms, burst) => {
+                    let (mut free_at, gap, now) =
+                        (free_at.lock().unwrap(), Duration::from_millis(ms), Instant::now());
+                    (*free_at <= now + gap * burst)
+                        .then(|| *free_at = now.max(*free_at) + gap)
+                        .is_some()
+                }
+                Fra::Flaky => requests.lock().unwrap().next().unwrap() % 4 != 0,
+                _ => false,
+            };
             Box::pin(async move {
                 match mode {
+                    _ if is_admitted => {}
                     Fra::Healthy => {}
-                    Fra::Refusing => return Err(Failure::status(503, String::new())),
+                    Fra::RejectingTls => {
+                        return Err(Failure { reason: String::new(), evidence: Evidence::Unable });
+                    }
+                    Fra::Refusing | Fra::Limited(..) | Fra::Flaky => {
+                        return Err(Failure::status(503, String::new()));
+                    }
                     Fra::Silent => std::future::pending().await,
                     Fra::Slow => pass(900).await,
                 }
@@ -344,4 +368,70 @@ async fn stalled_node_reports_its_real_detection_time() {
         real_ms > 30_000 && real_ms.abs_diff(reported_ms) < 5_000,
         "{real_ms} ms, reported {reported_ms}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn endpoint_that_passes_at_the_regular_rate_becomes_and_stays_healthy() {
+    for (nodes, ms, burst) in [
+        (1, 2_500, 5),
+        (1, 2_500, 0),
+        (1, 8_000, 0),
+        (1, 8_000, 20),
+        (1, 1_500, 3),
+        (1, 2_000, 10),
+        (3, 1_000, 5),
+        (3, 1_000, 0),
+        (3, 2_000, 3),
+        (2, 2_500, 0),
+        (2, 3_750, 3),
+    ] {
+        let lab = Lab::settled(state(nodes, 1, Layout::OwnAddresses, HTTP), Fra::Refusing).await;
+        pass(30_000).await;
+        lab.fra.send_replace(Fra::Limited(ms, burst));
+        // All nodes share the limit.
+        pass(nodes * 500_000).await;
+        for second in 0..900 {
+            assert_eq!(lab.avoided(), 0, "{nodes} nodes, {ms} ms, burst {burst}, second {second}");
+            pass(1_000).await;
+        }
+        lab.fra.send_replace(Fra::Refusing);
+        assert!(
+            lab.mean_detection_ms(1).await <= 12_000,
+            "a real failure is still confirmed quickly"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn flaky_endpoint_stays_degraded_until_it_is_repaired() {
+    for (seconds, recovery_ms) in [(60, 110_000), (900, 300_000)] {
+        let lab = Lab::settled(state(1, 1, Layout::OwnAddresses, HTTP), Fra::Flaky).await;
+        assert!(lab.mean_detection_ms(1).await <= 31_000);
+        for _ in 0..seconds {
+            pass(1_000).await;
+            assert_eq!(lab.avoided(), 1);
+        }
+        lab.fra.send_replace(Fra::Healthy);
+        pass(recovery_ms).await;
+        assert_eq!(lab.avoided(), 0);
+        pass(600_000).await;
+        lab.fra.send_replace(Fra::Flaky);
+        assert!(lab.mean_detection_ms(1).await <= 60_000, "real errors are no rate limit");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_abstains_on_rejected_handshakes_once_the_upgrade_is_finished() {
+    let new = state(1, 1, Layout::OwnAddresses, HTTP);
+    let lab = Lab::start(State { generation: Generation::SEVENTEENTH, ..new.clone() }, usize::MAX);
+    lab.fra.send_replace(Fra::RejectingTls);
+    pass(60_000).await;
+    assert_eq!(lab.avoided(), 0);
+    assert_eq!(lab.nodes[0].measures.all().values().filter(|it| it.passes_elsewhere).count(), 1);
+    lab.states.send_replace(Arc::new(new));
+    pass(12_000).await;
+    assert_eq!(lab.count(|it| it.degraded == Some(Degradation::NoVerdict)), 1);
+    lab.fra.send_replace(Fra::Healthy);
+    pass(10_000).await;
+    assert_eq!(lab.avoided(), 0);
 }
