@@ -108,10 +108,7 @@ fn run_node(file: &Path, end_with_stdin: bool) -> ExitCode {
         Err(errors) => return fail(errors, EXIT_CONFIGURATION),
     };
     limit_malloc_thresholds();
-    let run = async {
-        let node = RunningNode::start(config).await?;
-        node.run(end_with_stdin).await
-    };
+    let run = RunningNode::run(config, end_with_stdin);
     block_on(run, StartError::exit_code).err().unwrap_or(ExitCode::SUCCESS)
 }
 

@@ -99,7 +99,7 @@ impl RunningNode {
     ///
     /// # Errors
     /// Returns the reason why the node cannot start.
-    pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
+    async fn start(config: NodeConfig) -> Result<(Self, Signals), StartError> {
         let (config, identity, sockets) = prepare(config)?;
         let dns_certificate = config.dns.tls.as_ref().map(DnsCertificate::load).transpose();
         let dns_certificate = dns_certificate.map_err(StartError::DnsCertificate)?;
@@ -141,13 +141,15 @@ impl RunningNode {
             Dns::new(&config, &identity.name, publication, requests, tls)
         });
         let features = features.map_err(|error| StartError::System(error.to_string()))?;
+        // Once the API answers, a signal must stop the node in order.
+        let signals = Signals::new().map_err(|error| StartError::System(error.to_string()))?;
         let mut node = Self::idle(config, features);
         let _ = slot.set(node.control.clone());
         node.tasks.spawn(certificates.watch_files());
         if identity.witness {
             node.tasks.spawn(witness::report_applied(node.cluster(), lanes.outputs.served));
             node.start_api(sockets.api, sockets.plain)?;
-            return Ok(node);
+            return Ok((node, signals));
         }
         node.wait_for_state(lost);
         node.start_cookies(feed.cookies);
@@ -161,7 +163,7 @@ impl RunningNode {
         node.start_backups();
         node.start_probes(is_lost).map_err(|error| StartError::System(error.to_string()))?;
         node.start_api(sockets.api, sockets.plain)?;
-        Ok(node)
+        Ok((node, signals))
     }
 
     /// Creates the node without starting any task.
@@ -189,19 +191,15 @@ impl RunningNode {
     /// Runs until SIGINT, SIGTERM or, if `with_stdin` is set, the end of standard input. Then stops every component.
     ///
     /// # Errors
-    /// Fails if the signal handlers cannot be installed, or the DNS listeners cannot be opened.
-    pub async fn run(mut self, with_stdin: bool) -> Result<(), StartError> {
-        let signals = Signals::new().and_then(|signals| {
-            if with_stdin {
-                signals.watch("standard input ended", wait_for_stdin_eof)?;
-            }
-            Ok(signals)
-        });
-        let ended = match signals {
-            Ok(signals) => self.serve(signals).await,
-            Err(error) => Err(StartError::System(error.to_string())),
-        };
-        self.shut_down().await;
+    /// Fails if the node cannot start, or the DNS listeners cannot be opened.
+    pub async fn run(config: NodeConfig, with_stdin: bool) -> Result<(), StartError> {
+        let (mut node, signals) = Self::start(config).await?;
+        let ended =
+            match with_stdin.then(|| signals.watch("standard input ended", wait_for_stdin_eof)) {
+                Some(Err(error)) => Err(StartError::System(error.to_string())),
+                _ => node.serve(signals).await,
+            };
+        node.shut_down().await;
         ended
     }
 
