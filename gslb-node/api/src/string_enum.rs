@@ -131,7 +131,7 @@ mod tests {
     fn codes_serialize_to_released_strings() {
         assert_released(
             crate::DegradedCause::KNOWN,
-            "failed_probes, slow_probes, failed_requests, cooldown",
+            "failed_probes, slow_probes, failed_requests, cooldown, no_verdict",
         );
         assert_released(crate::IncidentCause::KNOWN, "site, app, pool");
         assert_released(

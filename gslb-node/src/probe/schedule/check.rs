@@ -168,7 +168,7 @@ impl SharedCheck {
         self.tasks.iter().any(|it| it.verdict.needs_confirmation())
     }
 
-    /// `gap` is the time since the previous probe. `vote` is this node's earlier vote, if the first probe has failed.
+    /// `gap` is the time since the previous probe. `vote` is a vote since this node's start, if the first probe has failed.
     fn update_backoff(
         &mut self,
         result: &Observation,
@@ -186,8 +186,10 @@ impl SharedCheck {
         } else if was_rising && self.tasks.iter().all(|it| it.verdict.phase() == Phase::Up) {
             self.backoff.record_recovery();
         }
+        let is_slow = self.tasks.iter().any(|it| it.verdict.was_slow());
         self.backoff.record(Probe {
-            is_bad: !result.ok || self.tasks.iter().any(|it| it.verdict.was_slow()),
+            is_bad: !result.ok || is_slow,
+            is_late: is_slow || result.evidence == Evidence::Silence,
             is_regular: !follows_apply && gap >= target.interval() * 2 / 3,
             delays_recovery: was_rising
                 || follows_apply
@@ -340,7 +342,8 @@ impl Scheduler {
         if has_counted {
             let vote = (before.is_none() && !result.ok)
                 .then(|| self.state.vote_on(&(&target.endpoint).into(), self.node))
-                .flatten();
+                .flatten()
+                .filter(|it| it.since_ms >= self.turns.started_ms());
             check.update_backoff(result, gap, was_rising, vote);
         }
         self.outlets.hints.found.add(hint);

@@ -35,6 +35,10 @@ impl Turns {
         Self { node, origin: (Instant::now(), Duration::from_millis(unix_ms)), offset: 0 }
     }
 
+    pub(super) fn started_ms(&self) -> u64 {
+        self.origin.1.as_millis() as u64
+    }
+
     /// Divides the slots among the sites, and those of each site among its nodes.
     pub(super) fn follow(&mut self, state: &State) {
         let mut sites = BTreeMap::<_, Vec<u64>>::new();

@@ -389,7 +389,7 @@ async fn endpoint_that_passes_at_the_regular_rate_becomes_and_stays_healthy() {
         pass(30_000).await;
         lab.fra.send_replace(Fra::Limited(ms, burst));
         // All nodes share the limit.
-        pass(nodes * 500_000).await;
+        pass(if nodes == 1 { 500_000 } else { 2_400_000 }).await;
         for second in 0..900 {
             assert_eq!(lab.avoided(), 0, "{nodes} nodes, {ms} ms, burst {burst}, second {second}");
             pass(1_000).await;
@@ -404,7 +404,7 @@ async fn endpoint_that_passes_at_the_regular_rate_becomes_and_stays_healthy() {
 
 #[tokio::test(start_paused = true)]
 async fn flaky_endpoint_stays_degraded_until_it_is_repaired() {
-    for (seconds, recovery_ms) in [(60, 110_000), (900, 300_000)] {
+    for (seconds, recovery_ms) in [(200, 50_000), (2_400, 300_000)] {
         let lab = Lab::settled(state(1, 1, Layout::OwnAddresses, HTTP), Fra::Flaky).await;
         assert!(lab.mean_detection_ms(1).await <= 31_000);
         for _ in 0..seconds {
