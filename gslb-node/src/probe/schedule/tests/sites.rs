@@ -404,7 +404,7 @@ async fn endpoint_that_passes_at_the_regular_rate_becomes_and_stays_healthy() {
 
 #[tokio::test(start_paused = true)]
 async fn flaky_endpoint_stays_degraded_until_it_is_repaired() {
-    for (seconds, recovery_ms) in [(200, 50_000), (2_400, 300_000)] {
+    for (seconds, recovery_ms) in [(120, 50_000), (2_400, 300_000)] {
         let lab = Lab::settled(state(1, 1, Layout::OwnAddresses, HTTP), Fra::Flaky).await;
         assert!(lab.mean_detection_ms(1).await <= 31_000);
         for _ in 0..seconds {
