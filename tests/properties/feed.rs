@@ -5,8 +5,10 @@ use crate::agreement::{caller, command, name};
 use crate::configs;
 use crate::tape::{Tape, tape};
 use gslb_model::Config;
+use gslb_state::command::PutConfig;
 use gslb_state::feed::{Assembly, Difference, FeedEvent, Frame, FrameDecoder, Serving, Sum};
 use gslb_state::{Command, Envelope, Generation, ObserverRecord, State};
+use gslb_test_model::promises::notation::played;
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -37,7 +39,9 @@ fn same_answers(voter: &State, observer: &State) -> Result<(), TestCaseError> {
     prop_assert_eq!(voter.revision(), observer.revision());
     prop_assert_eq!(voter.time_ms, observer.time_ms);
     prop_assert_eq!(voter.config_index, observer.config_index);
-    let shown = Config { monitors: Default::default(), ..(*voter.config).clone() };
+    let mut shown = Config { monitors: Default::default(), ..(*voter.config).clone() };
+    // While a new host name has no addresses, observers receive the endpoint's previous target.
+    shown.pools.values_mut().for_each(|pool| *pool = voter.followed_pool(pool).into_owned());
     prop_assert_eq!(&shown, &*observer.config);
     prop_assert_eq!(&voter.serials, &observer.serials);
     for (pool, endpoint) in voter.config.endpoints() {
@@ -51,6 +55,24 @@ fn same_answers(voter: &State, observer: &State) -> Result<(), TestCaseError> {
     }
     prop_assert!(voter.observers.keys().eq(observer.observers.keys()));
     Ok(())
+}
+
+#[test]
+fn observer_receives_the_previous_target_of_an_unresolved_host_name() {
+    let file = |target| {
+        format!(
+            r#"
+pools = [{{ id = "a", flatten = true, endpoints = [{{ id = "e1", region = "fra", {target} }}] }}]
+names = [{{ name = "www.z.example", pool = "a" }}]"#
+        )
+    };
+    let [old, new] =
+        ["address = '192.0.2.1'", "alias = 'h1.cloud.example'"].map(|it| played(&file(it), &[]));
+    let voter = old.committed().dry_run(Command::PutConfig(PutConfig::new(new.config))).unwrap();
+    let observer = send(&mut Assembly::default(), &Serving::from_state(&voter).frames()).unwrap();
+    assert_ne!(observer.config.pools, voter.config.pools);
+    assert_eq!(observer.config.pools, old.config.pools);
+    same_answers(&voter, &observer).unwrap();
 }
 
 proptest! {
