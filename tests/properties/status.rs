@@ -4,17 +4,18 @@ use gslb_node::Fuzzing;
 use gslb_state::command::{AcceptBrake, ClearOverride, Resume};
 use gslb_state::history::RevertTarget;
 use gslb_state::{Command, OverrideTarget, Revert, State};
-use gslb_test_model::promises::check_seeds;
 use gslb_test_model::promises::judge::Promise;
 use gslb_test_model::promises::notation::played;
 use gslb_test_model::promises::plan::Mode;
 use gslb_test_model::promises::run::{Answers, Run, Violation, require};
+use gslb_test_model::promises::{FIRST_DATABASE_SEED, check_seeds};
 use gslb_tests::load::random::seeds;
 use std::ops::Range;
 use std::sync::Arc;
 
 /// The default seeds, which take a few minutes in an unoptimised build.
-const SEEDS: Range<u64> = 0..600;
+const SEEDS: Range<u64> = 0..520;
+const DATABASE_SEEDS: Range<u64> = FIRST_DATABASE_SEED..FIRST_DATABASE_SEED + 80;
 /// Seeds with combinations that occur only once in many thousands.
 const RARE_SEEDS: [u64; 11] =
     [1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081, 38_328];
@@ -23,7 +24,8 @@ const RARE_SEEDS: [u64; 11] =
 fn every_client_gets_the_best_permitted_endpoint() {
     match seeds(SEEDS) {
         chosen if chosen != SEEDS => drop(check_seeds(chosen, check_status)),
-        _ => check_seeds(SEEDS.chain(RARE_SEEDS), check_status).assert_complete(),
+        _ => check_seeds(SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS), check_status)
+            .assert_complete(),
     }
 }
 
@@ -87,12 +89,15 @@ fn check_advice(
 fn parse(state: &State, text: &str) -> Option<Command> {
     let reason = "test".to_owned();
     Some(match *Vec::from_iter(text.split([' ', ')'])) {
-        ["failback", region, "--pool", pool, "--reason", ..] => Command::Resume(Resume {
-            region: region.parse().unwrap(),
-            pool: pool.parse().ok(),
-            app: None,
-            reason,
-        }),
+        ["failback", region, "--pool", pool, flag @ ("--reason" | "--standby"), ..] => {
+            Command::Resume(Resume {
+                as_standby: flag == "--standby",
+                region: region.parse().unwrap(),
+                pool: pool.parse().ok(),
+                app: None,
+                reason,
+            })
+        }
         ["unfreeze", pool, "--reason", ..] => {
             Command::AcceptBrake(AcceptBrake { pool: pool.parse().unwrap(), reason })
         }

@@ -59,6 +59,11 @@ impl Config {
         })
     }
 
+    /// Returns the failover filter of a name, or `None` if the name has no manual failback.
+    pub fn manual_order(&self, name: &SteeredName) -> Option<&crate::Failover> {
+        self.policies.get(name.policy.as_ref()?)?.failover().filter(|it| it.is_manual())
+    }
+
     pub fn endpoint(&self, id: &EndpointId) -> Option<(&Arc<Pool>, &Endpoint)> {
         self.pools.index().get(id)
     }

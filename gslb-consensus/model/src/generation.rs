@@ -144,6 +144,8 @@ generations! {
             confirm a failure, and confirmed failures in a frozen pool switch names with manual failback.",
         Abstentions: "An endpoint that no node can probe is degraded, if its check passes elsewhere.",
         DegradedAddresses: "Single addresses behind a host name can be degraded.",
+        Switchovers: "Names can set `single_site`, and `switchover` changes an active site. `failback` refuses a \
+            region that is forced up while its probes fail.",
     ]
 }
 

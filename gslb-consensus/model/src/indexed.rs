@@ -150,6 +150,8 @@ pub struct PoliciesInUse {
     groups: BTreeMap<PoolId, BTreeSet<Vec<PoolId>>>,
     /// The links between the main pool of a name and its other pools, in both directions, with the name's policy.
     links: BTreeMap<PoolId, BTreeSet<(PoolId, PolicyId)>>,
+    /// The pools of the names with `single_site`.
+    pub single_site: BTreeSet<PoolId>,
 }
 
 impl PoliciesInUse {
@@ -189,7 +191,18 @@ impl<K> Index<K, SteeredName> for PoliciesInUse {
             let policies = pairs.iter().map(|(_, policy)| PolicyId::clone(policy));
             Some((pairs.first()?.0.clone(), policies.collect()))
         });
-        Self { policies: by_pool.collect(), groups: shared_groups(names.values()), links }
+        let single_site = names
+            .values()
+            .filter(|it| it.single_site)
+            .flat_map(|it| it.pool_ids())
+            .cloned()
+            .collect();
+        Self {
+            policies: by_pool.collect(),
+            groups: shared_groups(names.values()),
+            links,
+            single_site,
+        }
     }
 }
 

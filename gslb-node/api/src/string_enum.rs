@@ -111,7 +111,10 @@ mod tests {
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
         assert_released(AnswerState::KNOWN, "servfail, nodata, failing, fallback, degraded, ok");
         assert_released(EmergencyState::KNOWN, "active, expired, superseded, conflicting, dropped");
-        assert_released(crate::SwitchWord::KNOWN, "failure, failback, configuration, upgrade");
+        assert_released(
+            crate::SwitchWord::KNOWN,
+            "failure, failback, configuration, upgrade, switchover",
+        );
         assert_released(crate::LagState::KNOWN, "pending, behind, ahead, key");
         assert_released(crate::LossVerdict::KNOWN, "yes, until, no, unknown");
         assert_released(
@@ -146,7 +149,7 @@ mod tests {
              build_failed, secondary_zone, transfer_held, transfer_loss, steered_hidden, records_hidden, \
              host_names, parent_ds, \
              verdicts_frozen, suspect_change, pool_out, region_out, degraded, degraded_served, names_stay, family_out, \
-             address_down, partial_weight, probe, region_left, tier_short, \
+             address_down, partial_weight, probe, region_left, diverted, tier_short, \
              capacity, balancer_errors, region_unreachable, \
              rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \
              name_server, anycast, freeze, rollback_overdue, drill, \

@@ -53,7 +53,8 @@ RULE is one of the following, where R is a region and S is an anycast site:
       No changes are allowed in this period, such as
       2026-12-20T00:00Z/2027-01-02T06:00Z.
 
-The rules apply to `apply`, `set-weight`, `force`, `drain`, `clear`, `failback`, `anycast` and the start of a drill. \
+The rules apply to `apply`, `set-weight`, `force`, `drain`, `clear`, `failback`, `switchover`, `anycast` and the \
+start of a drill. \
 They never block health checks or the end of a drill. If a rule is already violated, it refuses only changes that \
 make the violation worse. An admin can waive one rule with --accept CODE and a reason.
 

@@ -1,11 +1,15 @@
 //! Describes the active sites of the names with manual failback.
 
 use crate::context::finding::Finding;
+use crate::context::text::{awaits_failback, format_list, without_dot};
 use gslb_api::{ActiveLine, SwitchWord};
+use gslb_data_path::outlook::{Diversion, diverted};
+use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{PoolId, SteeredName};
-use gslb_state::{Command, Outage, State, SwitchCause};
-use std::collections::BTreeMap;
+use gslb_state::{Command, Outage, Resume, State, SwitchCause};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 pub(crate) fn active_line(state: &State, name: &SteeredName) -> Option<ActiveLine> {
     let regions = state.active_regions_of(name)?;
@@ -17,12 +21,14 @@ pub(crate) fn active_line(state: &State, name: &SteeredName) -> Option<ActiveLin
         SwitchCause::Failure => SwitchWord::Failure,
         SwitchCause::Failback => SwitchWord::Failback,
         SwitchCause::Configuration => SwitchWord::Configuration,
+        SwitchCause::Switchover => SwitchWord::Switchover,
         SwitchCause::Upgrade => SwitchWord::Upgrade,
     });
     Some(ActiveLine {
         regions: regions.iter().map(ToString::to_string).collect(),
         since_ms: site.map(|it| it.since_ms),
         cause,
+        single_site: name.single_site,
     })
 }
 
@@ -43,6 +49,9 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
         let pool = state.config.pools.get(id)?;
         let region = site.regions.iter().find(|it| state.has_failed_in(pool, it) && !state.awaits_failback(id, it))?;
         let consequence = match site.outage {
+            None | Some(Outage::Total) if state.is_single_site(id) => {
+                "its names have single_site, and every other site is down, drained or not yet readmitted".to_owned()
+            }
             Some(Outage::Total) => return None,
             Some(Outage::Contested { .. }) => "the switch waits for the nodes that reach the standby".to_owned(),
             Some(Outage::Recovering { until_ms }) => format!(
@@ -52,29 +61,89 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             None => "no other region works in every pool of its names, so clients may use different sites".to_owned(),
         };
         let text = format!("the active site {region} has failed in pool {id}: {consequence}");
-        Some(Finding::about(id, Some(region), text))
+        Some(Finding { is_critical: state.is_single_site(id), ..Finding::about(id, Some(region), text) })
     });
     warnings.collect()
 }
 
-/// Lists every name that a failback switches.
+/// Describes the names that are split between sites, or use a site that awaits failback.
+pub(crate) fn diversions(state: &State) -> Vec<String> {
+    let describe = |(diversion, names): (_, BTreeSet<_>)| {
+        let effect = match diversion {
+            Diversion::Split(regions) => format!(
+                "are split between {}",
+                format_list(&Vec::from_iter(regions), "and", "regions")
+            ),
+            Diversion::ToWaiting(region) => format!("get {region}, which awaits failback"),
+        };
+        let names =
+            format_list(&Vec::from_iter(names.into_iter().map(without_dot)), "and", "names");
+        format!(
+            "despite manual failback, clients of {names} {effect}; for a database, set single_site = true"
+        )
+    };
+    diverted(state).into_iter().map(describe).collect()
+}
+
+/// Describes the diversions after a command, including those in the later steps of a drill that it starts.
+pub(crate) fn diversion_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
+    let (mut state, mut notes) = (after.clone(), BTreeSet::new());
+    for drill in
+        after.drills.running.values().filter(|it| !before.drills.running.contains_key(&it.id))
+    {
+        let ramp = drill.ahead.iter().map(|it| it.keep).find(|it| (1..WHOLE).contains(it));
+        for keep in ramp.into_iter().chain([0]) {
+            Arc::make_mut(&mut state.drills)
+                .running
+                .entry(drill.id)
+                .and_modify(|it| it.keep = keep);
+            notes.extend(diversions(&state));
+        }
+    }
+    if command.moves_traffic() {
+        notes.extend(diversions(after));
+    }
+    Vec::from_iter(notes)
+}
+
+/// Lists every name that a command switches, and the pools with `single_site` that a failback skips.
 pub(crate) fn failback_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
+    let is_switch = matches!(command, Command::Resume(_) | Command::Switchover(_));
+    let may_switch = is_switch || before.active_sites != after.active_sites;
     let mut switches = BTreeMap::<_, Vec<_>>::new();
-    for name in before.config.names.values().take_while(|_| matches!(command, Command::Resume(_))) {
+    for name in before
+        .config
+        .names
+        .values()
+        .take_while(|_| may_switch)
+        .filter(|it| is_switch || it.single_site)
+    {
         if let Some(sites) = before
             .active_regions_of(name)
             .zip(after.active_regions_of(name))
             .filter(|(a, b)| a != b)
         {
-            switches
-                .entry(sites)
-                .or_default()
-                .push(name.name.to_string().trim_end_matches('.').to_owned());
+            switches.entry(sites).or_default().push(without_dot(&name.name));
         }
     }
     let describe = |((from, to), names): ((Vec<_>, Vec<_>), Vec<String>)| {
         let [from, to] = [from, to].map(|regions| abbreviated_list(regions, usize::MAX));
         format!("this switches from {from} to {to}: {}", names.join(", "))
     };
-    switches.into_iter().map(describe).collect()
+    let mut notes = Vec::from_iter(switches.into_iter().map(describe));
+    if let Command::Resume(Resume { region, pool: None, app, .. }) = command {
+        let is_skipped = |id: &&PoolId| {
+            after.awaits_failback(id, region)
+                && (app.is_none() || after.apps.owner_of_pool(id) == app.as_ref())
+        };
+        let skipped =
+            Vec::from_iter(after.config.names.index().single_site.iter().filter(is_skipped));
+        if !skipped.is_empty() {
+            notes.push(format!(
+                "this skips the names with single_site: {region} still {}",
+                awaits_failback(after, region, skipped)
+            ));
+        }
+    }
+    notes
 }

@@ -15,6 +15,7 @@ mod region_records;
 mod risks;
 mod same_endpoints;
 mod since;
+mod single_site;
 mod unmonitored_limits;
 mod whole;
 

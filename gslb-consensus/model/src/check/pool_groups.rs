@@ -2,13 +2,11 @@
 
 use crate::config::Config;
 use crate::error::Faults;
-use crate::filter::Failover;
 use crate::traffic::steered::SteeredName;
 use std::collections::BTreeSet;
 
 pub(super) fn check(config: &Config, name: &SteeredName, errors: &mut Faults) {
-    let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
-    let is_manual = policy.and_then(|policy| policy.failover()).is_some_and(Failover::is_manual);
+    let is_manual = config.manual_order(name).is_some();
     let mut messages = BTreeSet::new();
     for group in name.groups() {
         let clients = match group.sources.first() {

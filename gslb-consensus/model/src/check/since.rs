@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 21] = [
+const FEATURES: [(Feature, Find); 22] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -152,6 +152,12 @@ const FEATURES: [(Feature, Find); 21] = [
                 errors
                     .add(format!("pools[{}].endpoints[{}].enabled", pool.id, endpoint.id), message);
             }
+        }
+    }),
+    (Feature::Switchovers, |config, errors| {
+        for name in config.names.values().filter(|name| name.single_site) {
+            let message = "`single_site` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("names[{}].single_site", name.name), message);
         }
     }),
     (Feature::UncappedDenials, |config, errors| {

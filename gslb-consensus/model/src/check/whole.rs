@@ -2,7 +2,7 @@
 
 use super::{
     equal_regions, families, fences, held_fallbacks, host_names, names, pool_weights,
-    same_endpoints, unmonitored_limits,
+    same_endpoints, single_site, unmonitored_limits,
 };
 use crate::config::Config;
 use crate::error::{Fault, Faults, ObjectKind};
@@ -28,6 +28,7 @@ pub fn check(config: &Config) -> Faults {
     check_endpoint_ids(config, &mut errors);
     check_policies(config, &mut errors);
     names::check(config, config.names.values(), &mut errors);
+    errors.0.extend(single_site::check(config).0);
     let mut prefixes = BTreeSet::new();
     for patch in config.places.iter() {
         if !prefixes.insert(patch.prefix) {
@@ -41,7 +42,11 @@ pub fn check(config: &Config) -> Faults {
 /// same, only the objects that a change can affect are checked.
 pub fn check_next(previous: &Config, next: &Config) -> Faults {
     let Config { zones, regions, monitors, pools, policies, names, places } = next;
-    if zones != &previous.zones || regions != &previous.regions || places != &previous.places {
+    if zones != &previous.zones
+        || regions != &previous.regions
+        || places != &previous.places
+        || !single_site::check(next).0.is_empty()
+    {
         return check(next);
     }
     let changed_pools = BTreeSet::from_iter(differing(&previous.pools, pools));

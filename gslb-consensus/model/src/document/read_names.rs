@@ -26,7 +26,9 @@ pub(super) fn names(
             insert(names, fields, "name", name.map(|name| (name.name.clone(), name)));
             continue;
         }
-        for key in ["pool", "pools", "policy"].into_iter().filter(|key| fields.has(key)) {
+        for key in
+            ["pool", "pools", "policy", "single_site"].into_iter().filter(|key| fields.has(key))
+        {
             fields.error(key, "a name has either this or `same_as`");
         }
         if let (Some(name), Some(other)) = (fields.required("name"), fields.required("same_as"))
@@ -66,8 +68,9 @@ fn read_name(fields: &Fields<'_, '_>, notes: &mut Vec<Fault>) -> Option<SteeredN
     let policy = fields.parsed("policy");
     let (ttl, ttl_min) = ttls(fields);
     let records = region_records::read(fields);
+    let single_site = fields.flag("single_site", false);
     let plain = SteeredName::new(name?, pools.first()?.pool.clone(), policy, ttl);
-    let name = SteeredName { ttl_min, records, ..plain }.with_pools(pools)?;
+    let name = SteeredName { ttl_min, records, single_site, ..plain }.with_pools(pools)?;
     for group in
         name.groups().iter().filter(|it| !it.entries.iter().all(|entry| unweighted.contains(entry)))
     {

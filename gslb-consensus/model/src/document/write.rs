@@ -78,19 +78,7 @@ fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
     config.monitors.values().for_each(|m| monitor(&mut out, m));
     config.pools.values().for_each(|p| pool(&mut out, p));
     config.policies.values().for_each(|p| policy(&mut out, p));
-    for name in config.names.values() {
-        let _ = writeln!(out, "[[names]]\nname = {}", quoted(&name.name));
-        pools_of_name(&mut out, name);
-        if let Some(policy) = &name.policy {
-            let _ = writeln!(out, "policy = {}", quoted(policy));
-        }
-        let _ = writeln!(out, "ttl = {}", name.ttl);
-        if let Some(ttl) = name.ttl_min {
-            let _ = writeln!(out, "ttl_min = {ttl}");
-        }
-        out.push_str(&region_records::write(&name.records));
-        out.push('\n');
-    }
+    config.names.values().for_each(|name| steered_name(&mut out, name));
     config.places.iter().for_each(|p| write_place(&mut out, p));
     out.truncate(out.trim_end().len());
     if !out.is_empty() {
@@ -236,6 +224,23 @@ fn policy(out: &mut String, policy: &Policy) {
         let _ = write!(out, "\n[[policies.filters]]\nkind = {:?}\n", filter.keyword());
         filter.write(out);
     }
+    out.push('\n');
+}
+
+fn steered_name(out: &mut String, name: &crate::SteeredName) {
+    let _ = writeln!(out, "[[names]]\nname = {}", quoted(&name.name));
+    pools_of_name(out, name);
+    if let Some(policy) = &name.policy {
+        let _ = writeln!(out, "policy = {}", quoted(policy));
+    }
+    if name.single_site {
+        out.push_str("single_site = true\n");
+    }
+    let _ = writeln!(out, "ttl = {}", name.ttl);
+    if let Some(ttl) = name.ttl_min {
+        let _ = writeln!(out, "ttl_min = {ttl}");
+    }
+    out.push_str(&region_records::write(&name.records));
     out.push('\n');
 }
 

@@ -28,13 +28,16 @@ pub struct SteeredName {
     /// The pools among which the source of a query and the weights choose. Empty if all clients get `pool`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolEntry>,
+    /// Whether all clients get the active site, which only a failure or an explicit switch changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub single_site: bool,
 }
 
 impl SteeredName {
     /// Creates a name that has one pool and no per-region records.
     pub fn new(name: DnsName, pool: PoolId, policy: Option<PolicyId>, ttl: u32) -> Self {
         let (records, pools) = (RegionRecords::new(), Vec::new());
-        Self { name, pool, policy, ttl, ttl_min: None, records, pools }
+        Self { name, pool, policy, ttl, ttl_min: None, records, pools, single_site: false }
     }
 
     /// Returns the TTL to use while the answer may change soon, in seconds.

@@ -288,9 +288,13 @@ impl Exchange<'_> {
         if age.is_none_or(|age| age > timers.election().max(timers.ping_timeout() * 2)) {
             self.unstable_at = Instant::now();
         }
+        let view = core.emergency_view();
         core.change_failovers(|memory| {
             let has_quorum = age.is_some_and(|age| age <= timers.quorum_timeout());
             memory.serving_since_ms = has_quorum.then(|| memory.serving_since_ms.unwrap_or(now_ms));
+            if !has_quorum {
+                view.remember_failovers(&mut memory.own);
+            }
             // A node without a quorum may lack the configuration that its file refers to.
             memory.own.retain(|failover| !has_quorum || state.is_unsettled(failover));
         });

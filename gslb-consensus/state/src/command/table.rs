@@ -191,6 +191,7 @@ commands! {
     88 = SkipSchedule(drill::SkipSchedule): ADMINISTRATION cluster final silent;
     89 | 112 | 141 | 203 = SetRule(safety::SetRule) custom: ADMINISTRATION cluster undo reason;
     90 = Resume(traffic::Resume): STEERING own final reason;
+    289 = Switchover(traffic::Switchover): STEERING own final reason;
     // Load shedding is driven by demand, so safety rules do not apply.
     100 = SetLoadShedding(traffic::SetLoadShedding): ADMINISTRATION cluster final own;
     111 = Revert(Revert): STEERING own final reason;
@@ -267,6 +268,7 @@ impl Command {
         let of_kind = Generation::of_kind(self.kind());
         match self {
             Self::PutConfig(put) => of_kind.max(required_generation(&put.config)),
+            Self::Resume(resume) if resume.as_standby => Feature::Switchovers.generation(),
             Self::Resume(traffic::Resume { app: Some(_), .. })
             | Self::SetWeight(traffic::SetWeight { app: Some(_), .. })
             | Self::OverrideAddresses(traffic::OverrideAddresses { app: Some(_), .. })

@@ -195,6 +195,7 @@ impl State {
         self.serials = Arc::new(serials);
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
+        self.keep_chosen_sites(before);
         self.reconcile_secondary_zones(&old);
         self.reconcile_shifts(before, is_rollback, by);
         let touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));

@@ -3,10 +3,12 @@
 use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{EmergencyChange, EmergencyId, Outcome};
-use crate::State;
 use crate::served::{LocalChanges, ServedState};
 use crate::sites::LocalFailover;
+use crate::{State, SwitchCause};
 use gslb_model::small_code::OrderBy;
+use gslb_model::{PoolId, differing};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// An uncommitted emergency change, with its effect on this node.
@@ -33,6 +35,10 @@ pub struct EmergencyView {
     /// Whether `state` can differ from the committed state, because of `changes`, a failover without a quorum, or the
     /// expiry of a committed emergency change.
     pub is_overlaid: bool,
+    /// The pools whose active site `changes` may switch.
+    undecided: Vec<PoolId>,
+    /// The failovers that `changes` have caused.
+    caused: Vec<LocalFailover>,
 }
 
 impl EmergencyView {
@@ -71,12 +77,28 @@ impl EmergencyView {
             PendingChange { change: Arc::clone(change), outcome, detail }
         });
         let changes = pending.collect();
-        Self { changes, is_overlaid: true, ..Self::of(Arc::new(state)) }
+        // The committed health may be outdated, so `with_local` makes these decisions again.
+        let undecided = Vec::from_iter(
+            differing(&committed.active_sites, &state.active_sites).into_iter().cloned(),
+        );
+        if !undecided.is_empty() {
+            state.active_sites = Arc::clone(&committed.active_sites);
+            state.awaiting_failback = Arc::clone(&committed.awaiting_failback);
+        }
+        Self { changes, is_overlaid: true, undecided, ..Self::of(Arc::new(state)) }
     }
 
     fn of(state: Arc<State>) -> Self {
         let served = ServedState(Arc::clone(&state));
-        Self { state, served, local: Arc::default(), changes: Vec::new(), is_overlaid: false }
+        Self {
+            state,
+            served,
+            local: Arc::default(),
+            changes: Vec::new(),
+            is_overlaid: false,
+            undecided: Vec::new(),
+            caused: Vec::new(),
+        }
     }
 
     /// Lets the regions of the unsettled `failovers` await failback, and adds the node's `local` changes.
@@ -97,7 +119,31 @@ impl EmergencyView {
         if !self.local.is_empty() {
             self.served = ServedState(Arc::new(local.applied_to(&self.state)));
         }
+        if !self.undecided.is_empty() {
+            self.decide_sites();
+        }
         self
+    }
+
+    fn decide_sites(&mut self) {
+        let before = Arc::clone(&self.served);
+        let time_ms =
+            self.changes.iter().map(|it| it.change.made_ms).fold(before.time_ms + 1, u64::max);
+        let mut after = State { time_ms, ..State::clone(&before) };
+        after.update_active_sites(&self.undecided, SwitchCause::Failure);
+        let new =
+            after.awaiting_failback.keys().filter(|it| !before.awaiting_failback.contains_key(it));
+        self.caused = new
+            .map(|key| LocalFailover { key: key.clone(), at_ms: time_ms })
+            .chain(after.skipped_standbys(&before))
+            .collect();
+        self.served = ServedState(Arc::new(State { time_ms: before.time_ms, ..after }));
+    }
+
+    /// Adds the failovers that must outlast the emergency changes to those that a node remembers as its `own`.
+    pub fn remember_failovers(&self, own: &mut Vec<LocalFailover>) {
+        let known = BTreeSet::from_iter(own.iter().map(|it| it.key.clone()));
+        own.extend(self.caused.iter().filter(|it| !known.contains(&it.key)).cloned());
     }
 
     pub fn pending(&self, id: EmergencyId) -> Option<&PendingChange> {

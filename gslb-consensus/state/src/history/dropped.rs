@@ -55,10 +55,14 @@ impl OtherSettings {
         let sites = awaiting_failback
             .keys()
             .filter_map(|(pool, _)| Some((pool.clone(), before.active_sites.get(pool)?.clone())));
+        let chosen = before
+            .chosen_sites()
+            .into_iter()
+            .filter(|(id, _)| !after.active_sites.contains_key(id));
         Self {
             shifts: shifts.filter(|(name, shift)| !after.shifts_of(name).contains(shift)).collect(),
             drills: drills.cloned().collect(),
-            active_sites: sites.collect_map(),
+            active_sites: sites.chain(chosen).collect_map(),
             awaiting_failback,
             ended_parts: before.ended_parts(after),
         }
@@ -201,11 +205,22 @@ impl State {
             .config
             .names
             .values()
-            .take_while(|_| !dropped.awaiting_failback.is_empty())
+            .take_while(|_| {
+                !(dropped.awaiting_failback.is_empty() && dropped.active_sites.is_empty())
+            })
             .filter(|it| before.has_switched_since(it, ended_ms));
         let switched = BTreeSet::from_iter(
             switched.filter_map(|it| now.config.names.get(&it.name)).flat_map(|it| it.pool_ids()),
         );
+        for (pool, site) in &dropped.active_sites {
+            if site.chosen.is_some()
+                && now.has_manual_failback(pool)
+                && !before.active_sites.contains_key(pool)
+                && !switched.contains(pool)
+            {
+                Arc::make_mut(&mut self.active_sites).insert(pool.clone(), site.clone());
+            }
+        }
         for ((pool, region), at_ms) in dropped.awaiting_failback {
             if self.can_await_failback(&pool, &region) && !switched.contains(&pool) {
                 Arc::make_mut(&mut self.active_sites)

@@ -1,9 +1,9 @@
-//! Keeps the failovers that followed an apply when that apply is undone or rolled back.
+//! Keeps the failovers that followed an apply when that apply is undone or rolled back, and chosen sites always.
 //!
 //! The regions that await failback are stored by pool and region. The restored configuration can have other IDs or
 //! another failover order, under which these entries would let clients return to a site with stale data.
 
-use crate::{Feature, State, SwitchCause};
+use crate::{ActiveSite, Feature, State, SwitchCause};
 use gslb_model::{Endpoint, Failover, Pool, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +30,10 @@ impl State {
         for name in self.config.names.values() {
             let old = before.config.names.get(&name.name).into_iter();
             let old = old.flat_map(|old| before.manual_pools(old));
-            for ((old_pool, old_order), (pool, order)) in old.zip(self.manual_pools(name)) {
+            for ((old_pool, old_order), (pool, order)) in old
+                .zip(self.manual_pools(name))
+                .filter(|((it, _), _)| before.chosen_site(&it.id).is_none())
+            {
                 let awaits = |region: &RegionId| before.awaits_failback(&old_pool.id, region);
                 let active = before.active_regions(old_pool, old_order);
                 let active = counterparts(old_pool, pool, |region| active.contains(&region));
@@ -62,12 +65,42 @@ impl State {
         }
     }
 
+    /// Lets the chosen sites in `before`, and the regions that wait beside them, follow their names to new IDs.
+    pub(crate) fn keep_chosen_sites(&mut self, before: &Self) {
+        let (config, sites) = (Arc::clone(&self.config), before.chosen_sites());
+        for name in config.names.values().take_while(|_| !sites.is_empty()) {
+            let old = before
+                .config
+                .names
+                .get(&name.name)
+                .filter(|it| before.config.manual_order(it).is_some());
+            let old = old.and_then(|it| before.config.pools.get(&it.pool).zip(sites.get(&it.pool)));
+            let Some(((old, site), pool)) = old.zip(config.pools.get(&name.pool)) else { continue };
+            // A name that joins the pool of other names adopts their site.
+            if old == pool || (old.id != pool.id && before.active_sites.contains_key(&pool.id)) {
+                continue;
+            }
+            let renamed = |id: &RegionId| {
+                let all = counterparts(old, pool, |it| it == id);
+                all.get(id)
+                    .or(all.first())
+                    .filter(|it| **it == id || !old.reaches(it))
+                    .copied()
+                    .cloned()
+            };
+            let chosen = site.chosen.as_ref().and_then(renamed);
+            Arc::make_mut(&mut self.active_sites)
+                .insert(pool.id.clone(), ActiveSite { chosen, ..site.clone() });
+            let waiting = keys(old).filter_map(|key| {
+                Some(((pool.id.clone(), renamed(&key.1)?), *before.awaiting_failback.get(&key)?))
+            });
+            Arc::make_mut(&mut self.awaiting_failback).extend(waiting);
+        }
+    }
+
     /// Returns the pool of each group of a name with manual failback. Such a group has only one pool.
     fn manual_pools<'s>(&'s self, name: &'s SteeredName) -> Vec<(&'s Pool, &'s Failover)> {
-        let policy = name.policy.as_ref().and_then(|id| self.config.policies.get(id));
-        let Some(order) = policy.and_then(|it| it.failover()).filter(|it| it.is_manual()) else {
-            return Vec::new();
-        };
+        let Some(order) = self.config.manual_order(name) else { return Vec::new() };
         let ids = name.pools_by_group().into_iter().flatten();
         ids.filter_map(|id| Some((&**self.config.pools.get(id)?, order))).collect()
     }

@@ -54,21 +54,32 @@ impl<'s> Walk<'s> {
         self.is_fenced |= policy.is_some_and(|policy| policy.has_fence());
         // Pools with `sources` must stay invisible, because any client can get the alias.
         let pools = name.public_pools().filter_map(|id| config.pools.get(id));
-        pools.filter_map(|pool| self.visit_pool(pool)).min()
+        pools.filter_map(|pool| self.visit_pool(pool, name.single_site)).min()
     }
 
-    fn visit_pool(&mut self, pool: &'s Pool) -> Option<usize> {
+    fn visit_pool(&mut self, pool: &'s Pool, is_single_site: bool) -> Option<usize> {
         if let Some(position) = self.path.iter().position(|id| **id == pool.id) {
             return Some(position);
         }
         self.path.push(&pool.id);
+        // With a nested name in the pool, these rules would start a new walk.
+        let site = (is_single_site
+            && pool.endpoints.iter().all(|it| self.state.steered_target(it).is_none()))
+        .then(|| self.state.single_site(pool))
+        .flatten();
         let (mut returns_to, mut ranges) = (Vec::new(), Vec::new());
         // `State::regions_if` would start a new walk for each alias, and never end in a loop.
         let mut regions: BTreeMap<&RegionId, (usize, usize)> = BTreeMap::new();
         for endpoint in &pool.endpoints {
             let start = self.leaves.len();
             returns_to.extend(self.visit_endpoint(endpoint));
-            let own = self.state.state_without_nesting(pool, endpoint).0;
+            let own = match site {
+                None => self.state.state_without_nesting(pool, endpoint).0,
+                Some(site) if *site == endpoint.region => {
+                    self.state.state_at_single_site(pool, endpoint)
+                }
+                Some(_) => EndpointState::ForcedDown,
+            };
             let is_up = self.limit(start..self.leaves.len(), own);
             ranges.push(start..self.leaves.len());
             let (up, declared) = regions.entry(&endpoint.region).or_default();

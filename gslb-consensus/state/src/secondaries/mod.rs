@@ -69,10 +69,17 @@ impl Secondary {
 
 impl State {
     /// Returns a copy of the state in which every endpoint is healthy, no region is overloaded and no drill runs. Only
-    /// the settings of operators affect its answers.
+    /// the settings of operators and the sites of names with `single_site` affect its answers.
     pub fn if_all_healthy(&self) -> Self {
         let (Self { weights, shifts, overrides, .. }, none) = (self, Self::default());
-        self.clone().with_traffic(Traffic { weights, shifts, overrides, ..none.traffic() })
+        let active_sites = &Arc::new(self.chosen_sites());
+        self.clone().with_traffic(Traffic {
+            weights,
+            shifts,
+            overrides,
+            active_sites,
+            ..none.traffic()
+        })
     }
 
     /// Returns a copy of the state without short TTLs, ramps and load shedding. A secondary gives one answer to all its

@@ -32,6 +32,7 @@ impl LocalChanges {
                 .and_modify(|own| *own = ActiveSite { outage: own.outage, ..site.clone() });
         }
         let mut changes = Self::between(base, &copy);
+        copy.skipped_standbys(base).iter().for_each(|it| changes.add_failover(it));
         changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
         let expiries = copy.overrides.values().map(|it| it.expires_ms);
         let steps =

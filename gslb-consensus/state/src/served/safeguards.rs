@@ -4,12 +4,13 @@
 //! 2. Only refusals and 5xx select a declared `all_down` (`mark_unproven`).
 //! 3. One site's lookup never removes the last passing address (`with_passing_addresses`).
 //! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`), or because
-//!    of a committed failure that it has not checked (`pools_with_old_failures`).
+//!    of a committed failure that it has not checked (`pools_with_old_failures`). With `single_site`, it also bars the
+//!    standbys that it skips (`skipped_standbys`).
 //! 5. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
 use super::{Contact, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
-use crate::{EndpointState, Feature, Hosts, State, Subject};
+use crate::{EndpointState, Feature, Hosts, OverrideKind, State, Subject};
 use gslb_model::{EndpointId, Pool, PoolId, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -42,11 +43,17 @@ impl Contact {
                 pool.endpoints.iter().any(|it| base.awaits_failback(&pool.id, &it.region))
                     || base.active_regions_in(pool).iter().any(is_lost)
             };
+            let has_operator_left = |id: &&RegionId| match base.is_single_site(&pool.id) {
+                true => base.linked_pools(&pool.id).pools.iter().any(|it| {
+                    !base.has_enough(it, id, &|e| !base.is_forced(it, e, OverrideKind::ForceDown))
+                }),
+                false => base.is_only_taken_out(pool, id),
+            };
             base.has(Feature::RememberedFailovers)
                 && base.has_manual_failback(&pool.id)
                 && (has_majority || (self.hears_leader && !has_failed_over()))
-// The clients have already left a site that an operator has drained.
-&& (self.hears_leader || !base.active_regions_in(pool).iter().all(|id| base.is_only_taken_out(pool, id)))
+                && (self.hears_leader
+                    || !base.active_regions_in(pool).iter().all(has_operator_left))
         };
         base.config.pools.values().filter(is_guarded).map(|pool| &pool.id).collect()
     }

@@ -5,10 +5,12 @@
 //!    `--[all regions fail]--> Total --[another region recovers first]--> Recovering --[time is up]--^
 //! ```
 //!
-//! The answers read the decision from `State::awaiting_failback`, which has the same regions for each linked pool.
+//! The answers read the decision from `State::awaiting_failback`, which has the same regions for each linked pool,
+//! and from the region that a switchover has chosen. `single_site` has stricter rules for a failure.
 //! A node reports a failure of the active site only after it has probed the standbys again.
 
 use super::linked_pools::{LinkedPools, Regions, Waiting, has_region};
+use crate::formats::optional;
 use crate::sites::LocalFailover;
 use crate::{Feature, State};
 use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName};
@@ -25,6 +27,9 @@ pub struct ActiveSite {
     pub cause: SwitchCause,
     /// Set while a switch is impossible or has to wait.
     pub outage: Option<Outage>,
+    /// The region that precedes the failover order since a switchover. With `single_site`, this is the active region.
+    #[serde(with = "optional")]
+    pub chosen: Option<RegionId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +38,7 @@ pub enum SwitchCause {
     Failure,
     Failback,
     Upgrade,
+    Switchover,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,12 +66,7 @@ impl ActiveSite {
 impl State {
     /// Returns the active regions of a name, or `None` if it has no manual failback.
     pub fn active_regions_of(&self, name: &SteeredName) -> Option<Vec<&RegionId>> {
-        let order = self
-            .config
-            .policies
-            .get(name.policy.as_ref()?)?
-            .failover()
-            .filter(|it| it.is_manual())?;
+        let order = self.config.manual_order(name)?;
         Some(self.active_regions(self.config.pools.get(&name.pool)?, order))
     }
 
@@ -77,7 +78,7 @@ impl State {
 
     /// Returns the active regions of a pool. Drains are ignored, because they end.
     pub(crate) fn active_regions<'s>(&'s self, pool: &'s Pool, order: &Failover) -> Regions<'s> {
-        let alone = LinkedPools { state: self, pools: vec![pool] };
+        let alone = LinkedPools::new(self, vec![pool]);
         alone.active(order, &alone.waiting_in(pool)).1
     }
 
@@ -130,6 +131,7 @@ impl State {
             done.extend(linked.pools.iter().map(|it| &it.id));
             if known.regions != regions {
                 let site = ActiveSite {
+                    chosen: known.chosen.clone(),
                     regions,
                     since_ms: *at_ms,
                     cause: SwitchCause::Failure,
@@ -170,21 +172,10 @@ impl State {
         }
         let pools = Vec::from_iter(self.linked_pools(pool).pools.iter().map(|it| it.id.clone()));
         pools.iter().for_each(|id| self.commit_confirmed_failures(id));
-        let linked = self.linked_pools(pool);
+        let mut linked = self.linked_pools(pool);
         let mut waiting = linked.waiting();
         let before = linked.all_active(&waiting);
-        let mut outages =
-            Vec::from_iter(linked.pools.iter().map(|pool| self.outage_of(pool, &before)));
-        if outages.iter().all(Option::is_none) {
-            let mut next = waiting.clone();
-            linked.orders().into_iter().for_each(|order| linked.fail_over(order, &mut next));
-            match linked.contested_until_ms(&before, &linked.all_active(&next)) {
-                Some(until_ms) if next != waiting => {
-                    outages.fill(Some(Outage::Contested { until_ms }))
-                }
-                _ => waiting = next,
-            }
-        }
+        let outages = linked.decide(&before, &mut waiting);
         let regions = linked.all_active(&waiting);
         let same = linked
             .pools
@@ -201,7 +192,13 @@ impl State {
         for (pool, outage) in linked.pools.iter().zip(outages) {
             sites.push((
                 pool.id.clone(),
-                ActiveSite { regions: regions.clone(), since_ms, cause, outage },
+                ActiveSite {
+                    regions: regions.clone(),
+                    since_ms,
+                    cause,
+                    outage,
+                    chosen: linked.chosen.cloned(),
+                },
             ));
             let own = pool.regions().into_iter().filter(|id| self.can_await_failback(&pool.id, id));
             flags.extend(own.map(|id| ((pool.id.clone(), id.clone()), waiting.get(id).copied())));
@@ -244,8 +241,44 @@ impl State {
 }
 
 impl<'s> LinkedPools<'s> {
+    /// Updates the chosen region and the regions that wait. Returns the outage of each pool.
+    fn decide(
+        &mut self,
+        active: &BTreeSet<RegionId>,
+        waiting: &mut Waiting<'s>,
+    ) -> Vec<Option<Outage>> {
+        if self.is_single_site() {
+            self.chosen = self.state.config.regions.keys().find(|id| active.contains(*id));
+            waiting.retain(|id, _| !active.contains(*id));
+        } else if let Some(chosen) = self.chosen.take() {
+            // A switchover ends once the failover order has the same effect.
+            let is_first = |order| self.active(order, &Waiting::new()).1.contains(&chosen);
+            let exists = self.pools.iter().any(|it| has_region(it, chosen));
+            self.chosen =
+                Some(chosen).filter(|_| exists && !self.orders().into_iter().all(is_first));
+        }
+        let mut outages =
+            Vec::from_iter(self.pools.iter().map(|pool| self.state.outage_of(pool, active)));
+        if outages.iter().all(Option::is_none) {
+            let (mut after, mut next) = (self.clone(), waiting.clone());
+            match self.is_single_site() {
+                true => after.replace_failed_site(&mut next),
+                false => {
+                    self.orders().into_iter().for_each(|order| self.fail_over(order, &mut next))
+                }
+            }
+            match self.contested_until_ms(active, &after.all_active(&next)) {
+                Some(until_ms) if next != *waiting => {
+                    outages.fill(Some(Outage::Contested { until_ms }))
+                }
+                _ => (*self, *waiting) = (after, next),
+            }
+        }
+        outages
+    }
+
     /// Returns the regions that wait in any pool. If the pools disagree, the last of their active sites wins.
-    fn waiting(&self) -> Waiting<'s> {
+    pub(super) fn waiting(&self) -> Waiting<'s> {
         let each = BTreeSet::from_iter(self.pools.iter().map(|pool| self.waiting_in(pool)));
         let mut all = Waiting::from_iter(each.iter().flat_map(Waiting::clone));
         for order in self.orders().into_iter().filter(|_| each.len() > 1) {
@@ -316,14 +349,12 @@ impl<'s> LinkedPools<'s> {
             self.works(id)
                 && (active.contains(&id) || !self.pools.iter().any(|pool| stays(pool, id)))
         };
-        let is_turned_off =
-            |id| self.pools.iter().any(|pool| state.has_runtime_weight_0(&pool.id, id));
         let ranked =
             tiers.iter().enumerate().flat_map(|(at, tier)| tier.iter().map(move |id| (at, *id)));
         let options = ranked
             .clone()
             .filter(|(_, id)| takes(id))
-            .map(|(at, id)| (waiting.contains_key(id), is_turned_off(id), at));
+            .map(|(at, id)| (waiting.contains_key(id), self.is_turned_off(id), at));
         let Some((returns, _, next)) =
             options.min().filter(|(returns, ..)| must_switch || !returns)
         else {

@@ -240,14 +240,22 @@ impl State {
         if self.overrides.is_empty() {
             return None;
         }
-        let mut matching = OverrideTarget::covering(pool, endpoint)
-            .filter_map(|(target, source)| Some((self.overrides.get(&target)?, source)))
-            .filter(|(set, _)| {
-                !self.rescued.get(&endpoint.id).is_some_and(|at_ms| set.has_expired(*at_ms))
-            });
+        let mut matching = self.overrides_for(pool, endpoint);
         let first = matching.next()?;
         let takes_out = |(entry, _): &(&Override, StateSource)| entry.kind != OverrideKind::ForceUp;
         if takes_out(&first) { Some(first) } else { matching.find(takes_out).or(Some(first)) }
+    }
+
+    /// Returns all overrides that apply to an endpoint, narrowest first.
+    pub(super) fn overrides_for(
+        &self,
+        pool: &Pool,
+        endpoint: &Endpoint,
+    ) -> impl Iterator<Item = (&Override, StateSource)> + use<'_> {
+        let rescued_ms = self.rescued.get(&endpoint.id);
+        OverrideTarget::covering(pool, endpoint)
+            .filter_map(|(target, source)| Some((self.overrides.get(&target)?, source)))
+            .filter(move |(set, _)| !rescued_ms.is_some_and(|at_ms| set.has_expired(*at_ms)))
     }
 
     pub(crate) fn state_without_drill(

@@ -14,9 +14,12 @@ pub(super) type Waiting<'s> = BTreeMap<&'s RegionId, u64>;
 /// The pools and regions whose manual failover depends on each endpoint.
 pub type ManualSites = BTreeMap<EndpointId, Vec<(PoolId, RegionId)>>;
 
+#[derive(Clone)]
 pub struct LinkedPools<'s> {
     pub(super) state: &'s State,
     pub pools: Vec<&'s Pool>,
+    /// The region whose tier precedes the failover order.
+    pub(super) chosen: Option<&'s RegionId>,
 }
 
 impl State {
@@ -31,10 +34,10 @@ impl State {
             let linked = config.names.index().links_of(id).filter(|(_, policy)| is_manual(policy));
             open.extend(linked.map(|(id, _)| id).filter(|id| found.insert(id)));
         }
-        LinkedPools {
-            state: self,
-            pools: found.into_iter().filter_map(|id| Some(&**config.pools.get(id)?)).collect(),
-        }
+        LinkedPools::new(
+            self,
+            found.into_iter().filter_map(|id| Some(&**config.pools.get(id)?)).collect(),
+        )
     }
 
     /// Returns the endpoints of a region, and those of the steered names behind them.
@@ -61,6 +64,9 @@ impl State {
 
     /// Returns whether a region is down because of a failure, and not because of a later drain or drill.
     pub fn has_failed_in(&self, pool: &Pool, region: &RegionId) -> bool {
+        if self.is_single_site(&pool.id) {
+            return !self.is_site_up(pool, region, &|it| self.is_offline(it));
+        }
         self.is_cut_off(pool, region)
             || (self.is_region_lost(pool, region)
                 && (self.has_lost_site_of(region)
@@ -79,6 +85,9 @@ impl State {
         region: &RegionId,
         has_fault: impl Fn(&Endpoint) -> bool,
     ) -> bool {
+        if self.is_single_site(&pool.id) {
+            return self.can_be_active(pool, region) && !self.is_site_up(pool, region, &has_fault);
+        }
         let works = |(pool, it): (&Pool, &Endpoint)| {
             self.is_forced_up(pool, it)
                 || (self.steered_target(it).is_none()
@@ -162,6 +171,12 @@ pub(super) fn has_region(pool: &Pool, region: &RegionId) -> bool {
 }
 
 impl<'s> LinkedPools<'s> {
+    pub(super) fn new(state: &'s State, pools: Vec<&'s Pool>) -> Self {
+        let sites = pools.iter().filter_map(|it| state.active_sites.get(&it.id));
+        let newest = sites.filter_map(|it| Some((it.since_ms, it.chosen.as_ref()?))).max();
+        Self { state, pools, chosen: newest.map(|(_, region)| region) }
+    }
+
     pub(super) fn orders(&self) -> Vec<&'s Failover> {
         let mut all = Vec::new();
         for order in self.pools.iter().flat_map(|it| manual_failovers(&self.state.config, &it.id)) {
@@ -172,7 +187,7 @@ impl<'s> LinkedPools<'s> {
         all
     }
 
-    /// Returns the regions by failover tier. Regions with a declared weight of 0 follow all others.
+    /// Returns the regions by failover tier. Regions with a declared weight of 0 follow all others, unless chosen.
     pub(super) fn tiers(&self, order: &Failover) -> Vec<Regions<'s>> {
         let has_weight = |id: &&RegionId| {
             self.state.config.regions.get(*id).is_some_and(|it| it.weight > 0)
@@ -182,7 +197,9 @@ impl<'s> LinkedPools<'s> {
                     .any(|pool| has_region(pool, id) && pool.weights.get(*id) != Some(&0))
         };
         let (first, last) = self.pools.iter().flat_map(|it| it.regions()).partition(has_weight);
-        [tiers_of(&first, order), tiers_of(&last, order)].concat()
+        let mut tiers = [tiers_of(&first, order), tiers_of(&last, order)].concat();
+        tiers.order_by_key(|tier| !self.chosen.is_some_and(|id| tier.contains(&id)));
+        tiers
     }
 
     pub(super) fn waiting_in(&self, pool: &'s Pool) -> Waiting<'s> {
@@ -212,11 +229,23 @@ impl<'s> LinkedPools<'s> {
         };
         first(&|id| order.regions().any(|it| it == id) || serves(id))
             .or_else(|| first(&|_| true))
+            // An apply or a partition can leave only regions that wait.
+            .or_else(|| {
+                tiers
+                    .iter()
+                    .cloned()
+                    .enumerate()
+                    .find(|(_, it)| self.is_single_site() && !it.is_empty())
+            })
             .unwrap_or_default()
     }
 
     pub(super) fn has_failed(&self, region: &RegionId) -> bool {
         self.pools.iter().any(|pool| self.state.has_failed_in(pool, region))
+    }
+
+    pub(super) fn is_turned_off(&self, region: &RegionId) -> bool {
+        self.pools.iter().any(|pool| self.state.has_runtime_weight_0(&pool.id, region))
     }
 
     /// Returns whether a region can serve the clients of every pool in which it has endpoints.
@@ -226,6 +255,7 @@ impl<'s> LinkedPools<'s> {
             self.state.can_be_active(pool, region)
                 && !self.state.is_held_up(pool, region)
                 && !self.state.is_cut_off(pool, region)
+                && (!self.is_single_site() || self.state.is_eligible(pool, region))
         })
     }
 }

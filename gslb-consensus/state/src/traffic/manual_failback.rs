@@ -30,6 +30,9 @@ impl State {
     /// Returns whether a region can be the active one of a name with manual failback. The clients of both address
     /// families leave a region whose IPv4 addresses are all out, if another region has a healthy one.
     pub fn can_be_active(&self, pool: &Pool, region: &RegionId) -> bool {
+        if self.is_single_site(&pool.id) {
+            return self.is_site_up(pool, region, &|_| false);
+        }
         let is_up = |region: &RegionId| self.region_in(pool, region).is_up();
         let serves_ipv4 = |endpoint: &Endpoint| {
             self.ipv4_state(pool, endpoint) == Some(EndpointState::Up) && is_up(&endpoint.region)
@@ -37,10 +40,39 @@ impl State {
         is_up(region) && !(self.is_ipv4_out(pool, region) && pool.endpoints.iter().any(serves_ipv4))
     }
 
-    /// Returns whether an operator may fail back to a region. Its IPv4 addresses must not all be failing, even if no
-    /// other region has a healthy one.
-    pub fn has_recovered(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.can_be_active(pool, region) && !self.has_lost_ipv4(pool, region)
+    /// Returns whether a region passes its probes and is in service, so that an operator may make it active.
+    pub fn is_eligible(&self, pool: &Pool, region: &RegionId) -> bool {
+        let is_sound = |pool: &Pool, it: &Endpoint| {
+            self.passes(pool, it) && !self.held.contains_key(&it.id) && !self.is_offline(it)
+        };
+        let mut behind = self.endpoints_behind(pool, region).into_iter();
+        self.has_enough(pool, region, &|it| {
+            is_sound(pool, it) && self.endpoint_state(pool, it).0 == EndpointState::Up
+        }) && behind.any(|(pool, it)| self.steered_target(it).is_none() && is_sound(pool, it))
+    }
+
+    /// Returns whether an endpoint is healthy regardless of its overrides, and has not lost all its IPv4 addresses.
+    pub(super) fn passes(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let excluded = self.excluded_addresses.get(&endpoint.id);
+        let all =
+            self.address_health.get(&endpoint.id).into_iter().flat_map(|it| it.addresses.keys());
+        let are_out = all
+            .filter(|it| it.is_ipv4())
+            .map(|it| excluded.is_some_and(|all| all.contains_key(it)));
+        self.is_healthy(pool, endpoint) && are_out.min() != Some(true)
+    }
+
+    /// Returns whether the endpoints that count meet a region's minimum, and include an IPv4 endpoint if it has any.
+    pub(crate) fn has_enough(
+        &self,
+        pool: &Pool,
+        region: &RegionId,
+        counts: &dyn Fn(&Endpoint) -> bool,
+    ) -> bool {
+        let here = || pool.endpoints.iter().filter(|it| it.region == *region);
+        here().filter(|it| counts(it)).count() >= pool.required_endpoints(here().count())
+            && here().filter(|it| self.ipv4_state(pool, it).is_some()).map(counts).max()
+                != Some(false)
     }
 
     pub fn has_lost_ipv4(&self, pool: &Pool, region: &RegionId) -> bool {
@@ -235,7 +267,10 @@ impl State {
     /// alarm.
     pub(crate) fn cancel_failovers_since(&mut self, pool: &PoolId, since_ms: u64) {
         let is_false = |pool_id: &PoolId, at_ms: u64| pool_id == pool && at_ms >= since_ms;
-        if self.awaiting_failback.iter().any(|((pool_id, _), at_ms)| is_false(pool_id, *at_ms)) {
+        // The new site of a name with `single_site` has accepted writes, whatever caused the switch.
+        if !self.is_single_site(pool)
+            && self.awaiting_failback.iter().any(|((pool_id, _), at_ms)| is_false(pool_id, *at_ms))
+        {
             Arc::make_mut(&mut self.awaiting_failback)
                 .retain(|(pool_id, _), at_ms| !is_false(pool_id, *at_ms));
         }

@@ -67,7 +67,13 @@ impl Bench {
 
 pub(super) fn resume(region: &str, pool: Option<&str>) -> Command {
     let (region, pool) = (region.parse().unwrap(), pool.map(|pool| pool.parse().unwrap()));
-    Command::Resume(Resume { app: None, region, pool, reason: "INC-1".to_owned() })
+    Command::Resume(Resume {
+        as_standby: false,
+        app: None,
+        region,
+        pool,
+        reason: "INC-1".to_owned(),
+    })
 }
 
 #[test]
@@ -339,7 +345,13 @@ fn config_change_drops_obsolete_failback_entries() {
 #[test]
 fn the_bytes_of_the_command_are_golden() {
     let pool = Some("web".parse().unwrap());
-    let resume = Resume { app: None, region: "fra".parse().unwrap(), pool, reason: "x".to_owned() };
+    let resume = Resume {
+        as_standby: false,
+        app: None,
+        region: "fra".parse().unwrap(),
+        pool,
+        reason: "x".to_owned(),
+    };
     let command = Command::Resume(resume);
     assert_eq!(command.generation(), Generation::SECOND);
     golden(command, 90, b"\x03fra\x01\x03web\x01x");

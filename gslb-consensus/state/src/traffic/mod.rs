@@ -22,7 +22,9 @@ mod set_load_shedding;
 mod set_override;
 mod set_weight;
 mod shift_pool;
+mod single_site;
 mod stack;
+mod switchover;
 mod weight_expiry;
 
 #[cfg(test)]
@@ -57,5 +59,6 @@ pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
 pub use stack::RestoreOverrides;
 pub(crate) use stack::{APP_OVERRIDES_MAX, Edit};
+pub use switchover::Switchover;
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

@@ -5,7 +5,7 @@ use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
 use crate::{Feature, Generation, Reply, State, SwitchCause};
 use gslb_model::limits::REASON_LEN_MAX;
-use gslb_model::{AppId, PoolId, RegionId};
+use gslb_model::{AppId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,13 +19,17 @@ pub struct Resume {
     /// Limits the failback to the pools of this app.
     #[serde(with = "optional")]
     pub app: Option<AppId>,
+    /// Whether the region only becomes a standby again. This requires a `pool` with `single_site`.
+    #[serde(with = "optional")]
+    pub as_standby: bool,
 }
 
 impl Change for Resume {
     fn summary(&self, _: Generation) -> String {
         let pool = self.pool.as_ref().map_or(String::new(), |pool| format!(" --pool {pool}"));
         let app = self.app.as_ref().map_or(String::new(), |app| format!(" --app {app}"));
-        format!("resume {}{pool}{app}", self.region)
+        let standby = if self.as_standby { " --standby" } else { "" };
+        format!("resume {}{pool}{app}{standby}", self.region)
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
@@ -49,7 +53,7 @@ impl Change for Resume {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let Self { region, pool, reason, app } = self;
+        let Self { region, pool, reason, app, as_standby } = self;
         if reason.trim().is_empty() || reason.len() > REASON_LEN_MAX {
             refuse!(
                 Invalid,
@@ -62,10 +66,24 @@ impl Change for Resume {
         let is_selected = |(p, r): &(PoolId, RegionId)| {
             r == region && limited.as_ref().is_none_or(|all| all.contains(p))
         };
-        let selected: Vec<_> =
-            state.awaiting_failback.keys().filter(|key| is_selected(key)).cloned().collect();
+        // The failback of a whole region or app must not return a database to stale data.
+        let (skipped, selected): (Vec<_>, Vec<_>) = state
+            .awaiting_failback
+            .keys()
+            .filter(|key| is_selected(key))
+            .cloned()
+            .partition(|(id, _)| pool.is_none() && state.is_single_site(id));
         if !state.config.regions.contains_key(region) {
             refuse!(NotFound, "there is no region {region}");
+        }
+        if let Some((id, _)) = skipped.first().filter(|_| selected.is_empty()) {
+            refuse!(
+                Conflict,
+                "pool {id} has single_site, and {region} may have stale data: once it has caught up, use --pool {id}"
+            );
+        }
+        if *as_standby && !pool.as_ref().is_some_and(|id| state.is_single_site(id)) {
+            refuse!(Invalid, "--standby needs the --pool of a name with single_site");
         }
         if selected.is_empty() {
             let of_app = app.as_ref().map_or(String::new(), |app| format!(" of app {app}"));
@@ -77,35 +95,69 @@ impl Change for Resume {
                 "region {region}{pool_suffix} was not left: see gslbctl status"
             );
         }
-        for (id, _) in &selected {
-            let pool = state.config.pools.get(id).filter(|pool| !state.has_recovered(pool, region));
-            if state.has(Feature::FamilyFailover)
-                && pool.is_some_and(|pool| state.is_only_taken_out(pool, region))
-            {
-                refuse!(
-                    Conflict,
-                    "region {region} is taken out of pool {id}: end its drain, override or drill first"
-                );
-            }
-            if pool.is_some() {
-                refuse!(
-                    Conflict,
-                    state.generation,
-                    "region {region} is still down in pool {id} and would fail over again at once",
-                    "region {region} is down in pool {id} still, and would be left again at once"
-                );
+        for key @ (id, _) in selected.iter().filter(|_| !as_standby) {
+            state
+                .config
+                .pools
+                .get(id)
+                .map_or(Ok(()), |it| state.check_can_take_over(it, region))?;
+            if state.chosen_site(id).is_some() {
+                state.choose_site(key);
             }
         }
-        Arc::make_mut(&mut state.awaiting_failback).retain(|key, _| !is_selected(key));
-        selected.iter().for_each(|key| state.settle_failovers(key, state.time_ms, None));
-        state.update_active_sites(selected.iter().map(|(pool, _)| pool), SwitchCause::Failback);
+        state.readmit(&selected, SwitchCause::Failback);
         let without_policy = pools_without_policy(&state.config);
         for (pool, region) in &selected {
-            if !without_policy.contains(pool) && is_awaited_by_all(&state.config, pool, region) {
+            if !without_policy.contains(pool)
+                && is_awaited_by_all(&state.config, pool, region)
+                && !state.is_single_site(pool)
+            {
                 state.start_slowly(pool, region);
             }
         }
         Ok(None)
+    }
+}
+
+impl State {
+    /// Refuses to make a region active that cannot serve the clients of a pool.
+    pub(super) fn check_can_take_over(
+        &self,
+        pool @ Pool { id, .. }: &Pool,
+        region: &RegionId,
+    ) -> Result<(), Reply> {
+        let is_ready = match self.has(Feature::Switchovers) {
+            true => self.is_eligible(pool, region),
+            false => self.can_be_active(pool, region) && !self.has_lost_ipv4(pool, region),
+        };
+        if is_ready {
+            return Ok(());
+        } else if self.has(Feature::FamilyFailover) && self.is_only_taken_out(pool, region) {
+            refuse!(
+                Conflict,
+                "region {region} is taken out of pool {id}: end its drain, override or drill first"
+            );
+        } else if self.has(Feature::Switchovers) {
+            refuse!(
+                Conflict,
+                "region {region} is still down in pool {id} according to its probes: see gslbctl health"
+            );
+        }
+        refuse!(
+            Conflict,
+            self.generation,
+            "region {region} is still down in pool {id} and would fail over again at once",
+            "region {region} is down in pool {id} still, and would be left again at once"
+        )
+    }
+
+    /// Ends the wait of these regions, also for nodes that remember an earlier failover.
+    pub(super) fn readmit(&mut self, keys: &[(PoolId, RegionId)], cause: SwitchCause) {
+        for key in keys {
+            Arc::make_mut(&mut self.awaiting_failback).remove(key);
+            self.settle_failovers(key, self.time_ms, None);
+        }
+        self.update_active_sites(keys.iter().map(|(pool, _)| pool), cause);
     }
 }
 

@@ -39,7 +39,7 @@ pub use traffic::geoip::PlaceDataRequest;
 pub use traffic::hold_latency::HoldLatencyRequest;
 pub use traffic::override_request::{OverrideRequest, OverrideWord};
 pub use traffic::pause_probes::PauseProbesRequest;
-pub use traffic::resume::ResumeRequest;
+pub use traffic::resume::{ResumeRequest, SwitchoverRequest};
 pub use traffic::shift::ShiftRequest;
 pub use traffic::weight::WeightRequest;
 pub use zones::accept_transfer::AcceptTransferRequest;
@@ -120,6 +120,9 @@ changes! {
         /// Fails back to a recovered region.
         #[at(POST, "/v1/regions/{region}/resume")]
         Resume(ResumeRequest),
+        /// Changes the active site of a name with manual failback.
+        #[at(POST, "/v1/switchovers")]
+        Switchover(SwitchoverRequest),
         /// Applies health check results that the mass-failure brake has frozen.
         #[at(POST, "/v1/brakes/{pool}")]
         Accept(AcceptRequest),

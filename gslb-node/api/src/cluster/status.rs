@@ -359,6 +359,7 @@ string_enum! {
         PartialWeight = "partial_weight",
         Probe = "probe",
         RegionLeft = "region_left",
+        Diverted = "diverted",
         TierShort = "tier_short",
         Capacity = "capacity",
         BalancerErrors = "balancer_errors",

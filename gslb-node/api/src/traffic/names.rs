@@ -117,11 +117,15 @@ impl NameLine {
 /// The active site of a name with manual failback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActiveLine {
-    /// The active regions. A drain, drill or weight can divert their clients.
+    /// The active regions. A drain, drill or weight can divert their clients, unless `single_site` is set.
     pub regions: Vec<String>,
+    /// Whether the name has `single_site`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub single_site: bool,
     /// The time of the last switch, in ms since 1970; null if it is not committed or not recorded.
     pub since_ms: Option<u64>,
-    /// The cause of the last switch: `failure`, `failback`, `configuration` or `upgrade`; null like `since_ms`.
+    /// The cause of the last switch: `failure`, `failback`, `switchover`, `configuration` or `upgrade`; null like
+    /// `since_ms`.
     pub cause: Option<SwitchWord>,
 }
 
@@ -132,6 +136,7 @@ string_enum! {
         Failback = "failback",
         Configuration = "configuration",
         Upgrade = "upgrade",
+        Switchover = "switchover",
     }
 }
 

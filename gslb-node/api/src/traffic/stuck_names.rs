@@ -2,7 +2,7 @@
 
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of names, and of pools, mentioned in one sentence.
 const SENTENCE_ITEMS_MAX: usize = 3;
@@ -39,6 +39,9 @@ pub struct StayingNames {
     /// The locations whose clients cannot move because of a `fence` filter. Absent if no client can move.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fenced: Vec<String>,
+    /// The command that would switch the names. Absent unless they stay because of `single_site`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub switchover: Option<String>,
 }
 
 impl StayingNames {
@@ -51,10 +54,16 @@ impl StayingNames {
     pub fn describe(all: &[Self]) -> Vec<String> {
         let mut groups: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
         for entry in all {
-            let key = (entry.are_answered(), entry.get, &entry.region, !entry.fenced.is_empty());
+            let key = (
+                entry.are_answered(),
+                entry.get,
+                &entry.region,
+                !entry.fenced.is_empty(),
+                entry.switchover.is_some(),
+            );
             groups.entry(key).or_default().push(entry);
         }
-        let sentences = groups.into_iter().map(|((_, get, region, is_fenced), entries)| {
+        let sentences = groups.into_iter().map(|((_, get, region, is_fenced, _), entries)| {
             let pools = abbreviated_list(
                 entries.iter().map(|entry| entry.describe_pool()),
                 entries.len(),
@@ -71,7 +80,13 @@ impl StayingNames {
                     format!("clients of {pools} get SERVFAIL while {region} is out")
                 }
             };
+            let commands = entries.iter().filter_map(|it| it.switchover.as_deref());
+            let commands =
+                Vec::from_iter(BTreeSet::from_iter(commands.take(SENTENCE_ITEMS_MAX))).join("; ");
             match is_fenced {
+                _ if !commands.is_empty() => {
+                    format!("{outcome} because of single_site; to switch: {commands}")
+                }
                 true => format!("fenced {outcome}: no other region in their fence can take them"),
                 false => format!("{outcome}: no other region can take them"),
             }
@@ -116,6 +131,7 @@ mod tests {
 
     fn staying(pool: &str, get: StillGet, names: usize, more: usize) -> StayingNames {
         StayingNames {
+            switchover: None,
             region: "fra".parse().unwrap(),
             pool: pool.parse().unwrap(),
             get,

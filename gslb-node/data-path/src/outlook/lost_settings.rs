@@ -14,6 +14,8 @@ pub struct LostSettings {
     pub returning: BTreeMap<Target, DnsName>,
     /// The names with manual failback that would switch, each with its new region.
     pub switching: BTreeMap<DnsName, RegionId>,
+    /// The names that would lose `single_site`.
+    pub unpinned: Vec<DnsName>,
 }
 
 pub fn lost_settings(old: &State, new: &State) -> LostSettings {
@@ -52,6 +54,13 @@ pub fn lost_settings(old: &State, new: &State) -> LostSettings {
             .values()
             .filter_map(|name| Some((name.name.clone(), new_site(old, new, name)?))),
     );
+    let single = old
+        .config
+        .names
+        .values()
+        .filter(|it| it.single_site)
+        .filter_map(|it| new.config.names.get(&it.name));
+    found.unpinned.extend(single.filter(|it| !it.single_site).map(|it| it.name.clone()));
     found
 }
 

@@ -5,9 +5,10 @@
 //! measured or sample client --> ranks -----------------'--> Answer per address family: endpoints, shares, health
 //! ```
 //!
-//! The files here derive reports from these answers: clients that have `moved` or are `stuck`, a `shortage` of regions,
-//! and the `lost_settings` of a new configuration.
+//! The files here derive reports from these answers: clients that have `moved`, are `stuck` or `diverted`, a `shortage`
+//! of regions, and the `lost_settings` of a new configuration.
 
+mod diverted;
 mod lost_settings;
 mod moved;
 mod new_rules;
@@ -17,6 +18,7 @@ mod stuck;
 
 pub use crate::compile::prediction::{Answer, AnswerQuality, Outlook, SampleClient, Shares};
 pub(crate) use crate::compile::prediction::{Outlooks, join_ranks, share_of};
+pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};
 pub(crate) use moved::baseline_state;
 pub use moved::{Moved, moved};

@@ -1,4 +1,4 @@
-//! Finds the names whose clients stay on a region that was taken out, because no other region can serve them.
+//! Finds the names whose clients stay on a region that was taken out, because no other region may serve them.
 
 use super::{Answer, Outlook, SampleClient};
 use crate::compile::pool_view::Kind;
@@ -6,7 +6,7 @@ use crate::compile::{AllDownAnswer, Group, names_by_group};
 use crate::steer::Ranks;
 use gslb_api::{StayingNames, StillGet};
 use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
-use gslb_state::{EndpointState, State, StateSource};
+use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -14,8 +14,11 @@ use std::sync::Arc;
 const LISTED_NAMES_MAX: usize = 100;
 
 pub fn stuck_names(state: &State) -> Vec<StayingNames> {
-    let has_zero = state.weights.iter().any(|(_, set)| set.weight == 0);
-    if state.overrides.is_empty() && state.drills.running.is_empty() && !has_zero {
+    let is_reduced = match state.config.names.index().single_site.is_empty() {
+        true => state.weights.iter().any(|(_, set)| set.weight == 0),
+        false => state.weights.iter().next().is_some() || !state.load_shedding.is_empty(),
+    };
+    if state.overrides.is_empty() && state.drills.running.is_empty() && !is_reduced {
         return Vec::new();
     }
     // Judge a drill by its full effect, also during its ramps.
@@ -23,6 +26,15 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
     Arc::make_mut(&mut state.drills).running.values_mut().for_each(|drill| drill.keep = 0);
     let mut found: BTreeMap<_, Vec<&SteeredName>> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
+        if names.iter().any(|it| it.single_site) {
+            if let Some(region) = reduced_single_site(&state, group) {
+                found
+                    .entry((Vec::new(), region.clone(), group.pool.clone(), StillGet::Region, true))
+                    .or_default()
+                    .extend(names);
+            }
+            continue;
+        }
         let is_touched = |pool: &&Arc<Pool>| {
             pool.endpoints.iter().any(|it| taken_out(&state, pool, it).is_some())
         };
@@ -45,15 +57,40 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
         }
         for ((region, get), fenced) in fences {
             let pool = group.pool_in(&state, [region]);
-            found.entry((fenced, region.clone(), pool.clone(), get)).or_default().extend(&names);
+            found
+                .entry((fenced, region.clone(), pool.clone(), get, false))
+                .or_default()
+                .extend(&names);
         }
     }
-    let line = |((fenced, region, pool, get), names): (_, Vec<&SteeredName>)| {
+    let line = |((fenced, region, pool, get, is_single_site), names): (_, Vec<&SteeredName>)| {
+        let switchover = names.first().filter(|_| is_single_site).map(|it| {
+            let (name, next) =
+                (it.name.to_string(), state.next_site(&it.pool).map_or("REGION", RegionId::as_str));
+            format!(
+                "gslbctl switchover {} {next} --reason \"...\"",
+                name.trim_end_matches('.').replace('*', "\\*")
+            )
+        });
         let more = names.len().saturating_sub(LISTED_NAMES_MAX);
         let names = names.iter().take(LISTED_NAMES_MAX).map(|it| it.name.to_string()).collect();
-        StayingNames { region, pool, get, names, more, fenced }
+        StayingNames { region, pool, get, names, more, fenced, switchover }
     };
     found.into_iter().map(line).collect()
+}
+
+/// Returns the working single site of a group, if other names would leave it in whole or in part.
+fn reduced_single_site<'s>(state: &'s State, group: Group<'_>) -> Option<&'s RegionId> {
+    let pool = state.config.pools.get(group.pool)?;
+    let site = state.single_site(pool).filter(|it| !state.has_failed_in(pool, it))?;
+    let usual = state.region_in(pool, site);
+    let out = pool
+        .endpoints
+        .iter()
+        .filter(|it| it.region == *site)
+        .find_map(|it| taken_out(state, pool, it));
+    let is_reduced = usual.dial < Dial::WHOLE || state.load_shedding.contains_key(site);
+    out.filter(|_| !state.is_eligible(pool, site)).or(is_reduced.then_some(site))
 }
 
 fn stuck_regions<'o>(

@@ -35,6 +35,8 @@ pub struct RegionStatus {
     pub is_refuge: bool,
     /// Whether a runtime weight of 0 puts the region behind those with a declared weight of 0.
     pub is_turned_off: bool,
+    /// Whether the region precedes the failover order of a name with manual failback.
+    pub is_chosen: bool,
 }
 
 impl RegionStatus {

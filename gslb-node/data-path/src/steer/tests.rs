@@ -9,6 +9,7 @@ pub(super) const UP: RegionStatus = RegionStatus {
     passes: false,
     is_refuge: true,
     is_turned_off: false,
+    is_chosen: false,
     up: true,
     servable: true,
     endpoints: (1, 1),

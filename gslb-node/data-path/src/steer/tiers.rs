@@ -85,6 +85,10 @@ impl Tiers {
                 self.close();
             }
             (_, Some(_)) if self.is_closed => {}
+            (Filter::Failover(order), Some(ranks)) if order.is_manual() => self.split(|at| {
+                let rank = ranks.get(at).filter(|_| !status.get(at).is_some_and(|it| it.is_chosen));
+                rank.map_or(0, |rank| rank.saturating_add(1))
+            }),
             (_, Some(ranks)) => self.split(|region| ranks.get(region).copied().unwrap_or(u8::MAX)),
             (_, None) => self.close(),
         }

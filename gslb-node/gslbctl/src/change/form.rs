@@ -5,9 +5,9 @@ use crate::traffic::shift::per_mille;
 use gslb_api::{AcceptRequest, PauseProbesRequest};
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
-    ResumeRequest, ShiftRequest, WeightRequest,
+    ResumeRequest, ShiftRequest, SwitchoverRequest, WeightRequest,
 };
-use gslb_model::RegionId;
+use gslb_model::{DnsName, RegionId};
 use serde::Deserialize;
 use std::fmt::Display;
 use std::str::FromStr;
@@ -52,6 +52,8 @@ pub(crate) struct ChangeForm {
 
 /// The action that shifts a pool of a name instead of changing a region.
 const SHIFT: &str = "shift";
+/// The action that makes the region the active site of a name.
+const SWITCHOVER: &str = "switchover";
 
 /// The actions on a region, as pairs of URL parameter value and label.
 pub(crate) const ACTIONS: [(&str, &str); 10] = [
@@ -77,11 +79,22 @@ pub(crate) const TIMES: [&str; 6] = ["30m", "1h", "2h", "4h", "24h", "72h"];
 impl ChangeForm {
     /// Returns whether the action can be an emergency change.
     pub(crate) fn allows_emergency(&self) -> bool {
-        !matches!(self.action.as_str(), "resume" | "drill" | "unfreeze" | "unpause" | SHIFT)
+        !matches!(
+            self.action.as_str(),
+            "resume" | "drill" | "unfreeze" | "unpause" | SHIFT | SWITCHOVER
+        )
     }
 
     pub(crate) fn is_shift(&self) -> bool {
         self.action == SHIFT
+    }
+
+    pub(crate) fn is_switchover(&self) -> bool {
+        self.action == SWITCHOVER
+    }
+
+    fn parse_name(&self) -> Result<DnsName, String> {
+        self.name.parse().map_err(|error| format!("name {:?}: {error}", self.name))
     }
 
     /// Returns the endpoint or else the region. The browser also submits the hidden fields of other actions.
@@ -94,7 +107,7 @@ impl ChangeForm {
     fn limit(&self) -> Option<(&'static str, String)> {
         let pool = non_blank(&self.pool).filter(|_| self.action != "unpause");
         let limit = pool.map(|id| ("pool", id)).or_else(|| Some(("app", non_blank(&self.app)?)));
-        limit.filter(|_| !self.is_shift())
+        limit.filter(|_| !self.is_shift() && !self.is_switchover())
     }
 
     fn limited_to<Id: FromStr<Err: Display>>(&self, kind: &str) -> Result<Option<Id>, String> {
@@ -122,7 +135,7 @@ impl ChangeForm {
     fn shift_request(&self) -> Result<ChangeRequest, String> {
         let share = non_blank(&self.weight).map(|percent| per_mille(&format!("{percent}%")));
         Ok(ChangeRequest::Shift(ShiftRequest {
-            name: self.name.parse().map_err(|error| format!("name {:?}: {error}", self.name))?,
+            name: self.parse_name()?,
             pool: self.pool.parse().map_err(|error| format!("pool {:?}: {error}", self.pool))?,
             lasts: non_blank(&self.lasts).filter(|_| share.is_some()),
             per_mille: share.transpose()?,
@@ -180,9 +193,20 @@ impl ChangeForm {
             "unpause" => {
                 ChangeRequest::PauseProbes(PauseProbesRequest { region, app, lasts: None, reason })
             }
-            "resume" => {
-                ChangeRequest::Resume(ResumeRequest { region, app, pool, reason, override_safety })
-            }
+            "resume" => ChangeRequest::Resume(ResumeRequest {
+                region,
+                app,
+                pool,
+                standby: false,
+                reason,
+                override_safety,
+            }),
+            SWITCHOVER => ChangeRequest::Switchover(SwitchoverRequest {
+                name: self.parse_name()?,
+                region,
+                reason,
+                override_safety,
+            }),
             "drill" => ChangeRequest::Drill(DrillRequest {
                 region,
                 pool,
@@ -231,6 +255,7 @@ impl ChangeForm {
             "unweight" => format!("Clear the weight of {region}"),
             "unfreeze" => format!("Release the brake of pool {}", self.pool),
             "unpause" => format!("Resume the probes of {region}"),
+            SWITCHOVER => format!("Switch {} to {region}", self.name),
             "resume" => format!("Fail back to {region}"),
             "drill" => format!("Start a drill on {region} for {}", self.lasts),
             _ => format!("{action} {region} for {}", self.lasts),
@@ -243,7 +268,9 @@ impl ChangeForm {
         let (all, moved) = (plan.forecast.queries, plan.forecast.moved.values().sum::<f64>());
         match () {
             () if is_refused => format!("{title}: this would be refused."),
-            () if self.is_shift() || plan.settings.is_some() => format!("{title}."),
+            () if self.is_shift() || self.is_switchover() || plan.settings.is_some() => {
+                format!("{title}.")
+            }
             () if all <= 0.0 => format!("{title}: no recent queries, so the effect is unknown."),
             () if plan.answers.is_some() => {
                 format!("{title}: clients stay in their regions, but some answers change.")
@@ -288,6 +315,7 @@ impl ChangeForm {
             "unweight" => format!("set-weight {region} --clear"),
             "unfreeze" => format!("unfreeze {}", quoted(&self.pool)),
             "unpause" => format!("pause-probes {region} --clear"),
+            SWITCHOVER => format!("switchover {} {region}", quoted(&self.name)),
             "resume" => format!("failback {region}"),
             "drill" => {
                 let ramp = non_blank(&self.ramp).map(|ramp| format!(" --ramp {}", quoted(&ramp)));

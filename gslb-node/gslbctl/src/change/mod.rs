@@ -197,6 +197,7 @@ mod tests {
     fn outcome_names_failback_and_reports_no_commit_for_an_empty_clear() {
         let applied = |change: &str| Applied::new("1.42".parse().unwrap(), change.to_owned());
         let failback = ChangeRequest::Resume(ResumeRequest {
+            standby: false,
             app: None,
             region: "dub".parse().unwrap(),
             pool: None,

@@ -130,6 +130,7 @@ commands! {
         Api(Api),
         Unfreeze(unfreeze::Unfreeze),
         Failback(failback::Failback),
+        Switchover(failback::Switchover),
         PauseProbes(pause_probes::PauseProbes),
         #[command(subcommand)]
         Record(RecordCommand),

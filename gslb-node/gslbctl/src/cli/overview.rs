@@ -23,9 +23,9 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "Traffic control",
         &[
-            ("drain, force", "Drain or force a region, endpoint or address"),
+            ("drain, force, clear", "Set or end a drain or a forced state"),
             ("set-weight, shift", "Change the share of a region, or of a name's pool"),
-            ("clear, failback", "End a drain or forced state; fail back to a region"),
+            ("failback, switchover", "Fail back to a region; change a name's active site"),
             ("overrides, weights", "List drains and forced states; list runtime weights"),
             ("pause-probes, unfreeze", "Pause health checks; release the mass-failure brake"),
             ("drill, emergency", "Rehearse a region's loss; list emergency changes"),

@@ -104,7 +104,13 @@ impl Start {
                     shares(&started.projected)
                 ));
             }
-            print_notes(&StayingNames::describe(&started.stays), &started.stays, output);
+            // Nodes before 0.7 send no notes.
+            let notes = if started.notes.is_empty() {
+                &StayingNames::describe(&started.stays)
+            } else {
+                &started.notes
+            };
+            print_notes(notes, &started.stays, output);
         }
         let waited = how.wait.until_served(&client, started.revision).await?;
         output.show(&started, |o| print_wait(waited.as_ref(), o))?;

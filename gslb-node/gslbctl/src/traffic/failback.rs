@@ -1,11 +1,11 @@
-//! The `gslbctl failback` command.
+//! The `gslbctl failback` and `gslbctl switchover` commands.
 
 use super::active_settings::{active_settings, with_hints};
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, ResumeRequest};
-use gslb_model::{AppId, PoolId, RegionId};
+use gslb_api::{ChangeRequest, ResumeRequest, SwitchoverRequest};
+use gslb_model::{AppId, DnsName, PoolId, RegionId};
 
 /// Send traffic back to a region that has recovered (manual failback).
 #[derive(Debug, Args)]
@@ -13,12 +13,13 @@ use gslb_model::{AppId, PoolId, RegionId};
     visible_alias = "resume",
     after_help = "\
 If a failover filter has resume = \"manual\", a region gets no traffic after a failover until you run this command, \
-even if it has recovered. The exception is when no other region is up. The command is refused while the region is \
-down.
+even if it has recovered. The exception is when no other region is up. The command is refused while the region \
+fails its probes. Names with single_site fail back only with --pool.
 
 Examples:
-  gslbctl failback fra --reason \"INC-12: the database has caught up\" --wait
-  gslbctl failback fra --pool web --reason \"INC-12\""
+  gslbctl failback fra --reason \"INC-12: the site is repaired\" --wait
+  gslbctl failback fra --pool web --reason \"INC-12\"
+  gslbctl failback fra --pool db --standby --reason \"INC-12: the replica has caught up\""
 )]
 pub struct Failback {
     /// The region.
@@ -29,6 +30,9 @@ pub struct Failback {
     /// Fail back only in the pools of this app.
     #[arg(long, conflicts_with = "pool")]
     app: Option<AppId>,
+    /// Only readmit the region as a standby of names with single_site, without moving clients.
+    #[arg(long, requires = "pool")]
+    standby: bool,
     /// The reason, for the audit trail.
     #[arg(long)]
     reason: String,
@@ -41,15 +45,54 @@ pub struct Failback {
 
 impl Failback {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { region, pool, app, reason, override_safety, how } = self;
+        let Self { region, pool, app, standby, reason, override_safety, how } = self;
         let target = region.to_string();
-        let change =
-            ChangeRequest::Resume(ResumeRequest { region, pool, app, reason, override_safety });
+        let change = ChangeRequest::Resume(ResumeRequest {
+            region,
+            pool,
+            app,
+            standby,
+            reason,
+            override_safety,
+        });
         match session.change(&change, &how).await {
             Err(error) if error.is_not_found() => {
                 Err(with_hints(error, &active_settings(&session.client()?, &target).await))
             }
             done => done,
         }
+    }
+}
+
+/// Make a region the active site of a name with manual failback.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Other names with manual failback move too if they share a pool with the name. The previous site becomes a standby. The \
+command is refused if the region fails its probes, is drained, or must first be readmitted for a name with single_site. \
+It changes only DNS answers, so promote a database first.
+
+Examples:
+  gslbctl switchover db.shop.example iad --reason CHG-7 --plan
+  gslbctl switchover db.shop.example iad --reason CHG-7 --wait")]
+pub struct Switchover {
+    /// The steered name.
+    name: DnsName,
+    /// The new active region.
+    region: RegionId,
+    /// The reason, for the audit trail.
+    #[arg(long)]
+    reason: String,
+    /// Ignore safety rules and capacity limits (admins only).
+    #[arg(long)]
+    override_safety: bool,
+    #[command(flatten)]
+    how: PlanOrWait,
+}
+
+impl Switchover {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let Self { name, region, reason, override_safety, how } = self;
+        let request = SwitchoverRequest { name, region, reason, override_safety };
+        session.change(&ChangeRequest::Switchover(request), &how).await
     }
 }

@@ -174,7 +174,7 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
     let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
         return Ok(());
     };
-    let LostSettings { returning, mut switching } =
+    let LostSettings { returning, mut switching, unpinned } =
         case.compute(move || lost_settings(&before, &after)).await?;
     if let Some(applied_ms) = undone_newest_apply(case) {
         // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
@@ -192,6 +192,12 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
              region or pool"
         );
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
+    }
+    if !unpinned.is_empty() {
+        let names = first_and_more(unpinned.iter().map(plain));
+        let problem =
+            format!("this removes single_site, so clients could get another site: {names}");
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, "");
     }
     if !switching.is_empty() {
         let names =

@@ -17,7 +17,7 @@ pub(crate) async fn start(
 ) -> Result<Json<DrillStarted>> {
     let start = request.to_start_drill()?;
     let before = changes.context.cluster.state();
-    let Json(Applied { id, revision, change, stays, .. }) =
+    let Json(Applied { id, revision, change, stays, notes, .. }) =
         change(&changes, operator, &ChangeRequest::Drill(request)).await?;
     let after = with_region_out(&before, start.effect(&before));
     let projection = timeout(summaries::TIMEOUT, changes.features.capacity.project(after))
@@ -26,5 +26,13 @@ pub(crate) async fn start(
         .and_then(Result::ok);
     let Projection { shares: projected, is_measured: measured } = projection.unwrap_or_default();
 
-    Ok(Json(DrillStarted { id: id.unwrap_or(0), revision, change, projected, measured, stays }))
+    Ok(Json(DrillStarted {
+        id: id.unwrap_or(0),
+        revision,
+        change,
+        projected,
+        measured,
+        stays,
+        notes,
+    }))
 }

@@ -148,6 +148,7 @@ pub(crate) fn affected_region(state: &State, command: &Command) -> Option<Region
     match command {
         Command::SetWeight(set) => Some(set.region.clone()),
         Command::Resume(resume) => Some(resume.region.clone()),
+        Command::Switchover(switch) => Some(switch.region.clone()),
         Command::StartDrill(start) => Some(start.region.clone()),
         Command::SetOverride(set) => target_region(&set.target),
         Command::ClearOverride(clear) => target_region(&clear.target),
@@ -391,6 +392,9 @@ fn no_effect_reason(
     if pools().next().is_none() {
         return format!("no pool has endpoints in {region}");
     }
+    if matches!(command, Command::Resume(it) if it.as_standby) {
+        return format!("{region} is a standby again");
+    }
     if let Command::SetWeight(set) = command {
         let pool = set.parts(before).pop().and_then(|it| it.pool);
         let weight = |state: &State| match &pool {
@@ -404,6 +408,11 @@ fn no_effect_reason(
             return format!("the weight of {region} is already {}", weight(after).0);
         }
     }
+    if matches!(command, Command::Switchover(_))
+        || pools().all(|it| after.single_site(it) == Some(region))
+    {
+        return format!("{region} is the active site");
+    }
     if !pools().any(|pool| is_up(before, pool) || is_up(after, pool)) {
         return outage_reason(
             if command.clears_overrides() { after } else { before },
@@ -414,7 +423,7 @@ fn no_effect_reason(
     let recovered = |pool: &Arc<Pool>| {
         let mut waiting =
             pool.regions().into_iter().filter(|id| after.awaits_failback(&pool.id, id));
-        waiting.find(|id| *id != region && after.has_recovered(pool, id)).cloned()
+        waiting.find(|id| *id != region && after.is_eligible(pool, id)).cloned()
     };
     match shares.get(region) {
         Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => match pools().find_map(recovered) {

@@ -19,7 +19,7 @@ use crate::emergency::caveats;
 use crate::emergency::caveats::unreachable_members;
 use crate::emergency::submit::{api_error, delivery, has_quorum, is_quorum_failure};
 use crate::geoip::routes::repaired_rollout;
-use crate::health::active_sites::failback_notes;
+use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::takeover::overview::split_note;
 use axum::Json;
 use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
@@ -186,8 +186,9 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
 pub(crate) fn notes(state: &State, after: Option<&State>, command: &Command) -> Vec<String> {
     // A command without a result is refused or repeated, so it ends no override.
     let after = after.unwrap_or(state);
-    let of_overrides = [override_notes, address_notes, failback_notes, shift_notes]
-        .map(|notes| notes(state, after, command));
+    let of_overrides =
+        [override_notes, address_notes, failback_notes, diversion_notes, shift_notes]
+            .map(|notes| notes(state, after, command));
     let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
     of_overrides.into_iter().chain(others.map(|notes| notes(state, command))).flatten().collect()
 }

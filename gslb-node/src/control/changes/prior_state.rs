@@ -52,7 +52,10 @@ fn steer_alike(one: &State, other: &State) -> bool {
             Vec::from_iter(state.overrides.iter().map(|(target, set)| (target, set.kind))),
             Vec::from_iter(state.weights.iter().map(|(key, set)| (key, set.weight))),
             Vec::from_iter(state.drills.running.values().map(|drill| (&drill.region, drill.keep))),
-            Vec::from_iter(state.awaiting_failback.keys()),
+            (
+                Vec::from_iter(state.awaiting_failback.keys()),
+                Vec::from_iter(state.active_sites.values().map(|it| &it.chosen)),
+            ),
         )
     });
     let mut endpoints = one.config.endpoints().map(|(_, endpoint)| &endpoint.id);

@@ -98,6 +98,7 @@ fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> Arc<
     };
     let mut state = Arc::unwrap_or_clone(state);
     Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), assumed);
+    state.update_single_sites();
     Arc::new(state)
 }
 

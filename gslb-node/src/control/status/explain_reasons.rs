@@ -41,6 +41,16 @@ fn region_reason(
                 awaits_failback(state, &region.id, state.config.pools.get(pool).map(|it| &it.id))
             )
         }
+        Some((Filter::Failover(order), reason))
+            if order.is_manual()
+                && state
+                    .config
+                    .pools
+                    .get(pool)
+                    .is_some_and(|it| state.chosen_tier(it, order).contains(&region.id)) =>
+        {
+            format!("{reason}; comes first as the active site")
+        }
         Some((_, reason)) => reason,
         None => {
             let weight = weight_reason(state, pool, explained.weight, region);

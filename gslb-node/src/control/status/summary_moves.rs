@@ -66,7 +66,7 @@ impl SummaryInputs<'_> {
         let can_fail_back =
             || {
                 state.linked_pools(&pool.id).pools.iter().all(|it| {
-                    !state.awaits_failback(&it.id, region) || state.has_recovered(it, region)
+                    !state.awaits_failback(&it.id, region) || state.is_eligible(it, region)
                 })
             };
         Some(match reason {

@@ -9,6 +9,7 @@ mod gslbctl;
 mod lost_answers;
 mod rights;
 mod rollback;
+mod single_site;
 mod temporary_weights;
 pub(crate) mod test_node;
 mod token_guessing;

@@ -40,7 +40,8 @@ use std::collections::BTreeMap;
 use suspects::Suspects;
 
 /// The findings that the status of one app has. They follow from the names and pools in the state.
-const ABOUT_AN_APP: [WarningCode; 15] = [
+const ABOUT_AN_APP: [WarningCode; 16] = [
+    WarningCode::Diverted,
     WarningCode::SecondaryAnswers,
     WarningCode::SuspectChange,
     WarningCode::AllDown,
@@ -150,7 +151,7 @@ impl ClusterView<'_> {
             group(WarningCode::RegionOut, regions::region_warnings(regions, self.app)),
             group(WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             group(WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
-            group(WarningCode::NamesStay, StayingNames::describe(self.stays)),
+            group(WarningCode::NamesStay, self.staying(false)),
             group(WarningCode::FamilyOut, pools::family_warnings(state)),
             group(WarningCode::AddressDown, health::addresses::warnings(state)),
             group(
@@ -171,6 +172,12 @@ impl ClusterView<'_> {
             groups.into_iter().chain(self.minor_warnings(features, hidden.record_warnings()));
         let groups = groups.filter(|(code, _)| self.includes(code));
         (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
+    }
+
+    /// Describes either the names that stay because their owner has set `single_site`, or all others that stay.
+    fn staying(&self, by_choice: bool) -> Vec<String> {
+        let stays = self.stays.iter().filter(|it| it.switchover.is_some() == by_choice);
+        StayingNames::describe(&Vec::from_iter(stays.cloned()))
     }
 
     fn includes(&self, code: &WarningCode) -> bool {
@@ -213,6 +220,8 @@ impl ClusterView<'_> {
             ),
             group(WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
             group(WarningCode::PoolOut, pools::bypassed_findings(self.state, true)),
+            group(WarningCode::NamesStay, self.staying(true)),
+            group(WarningCode::Diverted, health::active_sites::diversions(self.state)),
             group(WarningCode::References, site_warnings::reference_notes(self.state, self.nodes)),
             group(
                 WarningCode::SiteLoss,

@@ -94,7 +94,9 @@ pub(crate) fn all_down_warnings(state: &State) -> Vec<Finding> {
         );
         let names = format_names(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
         let (pool, answer) = (down.pool, down.effect);
-        let text = format!("no region of pool {pool} is up; for {names} {answer} ({policy_text})");
+        let kind =
+            if down.names.iter().any(|it| it.single_site) { "eligible site" } else { "region" };
+        let text = format!("no {kind} of pool {pool} is up; for {names} {answer} ({policy_text})");
         Finding::about(pool, None, text)
     });
     warnings.collect()
@@ -126,9 +128,12 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             format!("region {region} of pool {pool} failed over {since} ago{linked}{active}");
         let is_down_in = |id: &&PoolId| {
             state.awaits_failback(id, region)
-                && state.config.pools.get(*id).is_some_and(|it| !state.has_recovered(it, region))
+                && state.config.pools.get(*id).is_some_and(|it| !state.is_eligible(it, region))
         };
-        let advice = match state.has_recovered(declared, region) {
+        let advice = match state.is_eligible(declared, region) {
+            _ if state.is_single_site(pool) => {
+                "may have stale data, so it is no standby; once it has caught up, readmit it with"
+            }
             true if state.pools_linked_to(pool).iter().any(is_down_in) => {
                 "is still out in a linked pool; after it returns, fail back with"
             }
@@ -138,7 +143,7 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             }
             false => "is still down; after it recovers, fail back with",
         };
-        let text = format!("{prefix} and {advice} {}", failback_command(region, pool.as_str()));
+        let text = format!("{prefix} and {advice} {}", failback_command(state, region, pool));
         Some(Finding::about(pool, Some(region), text))
     });
     warnings.chain(active_sites::warnings(state, now_ms)).collect()

@@ -85,6 +85,9 @@ impl Lab {
         self.cluster.write("traffic.toml", traffic.to_string());
         self.gslbctl("validate -f traffic.toml");
         for monitor in traffic["monitors"].as_array_mut().unwrap() {
+            if monitor["kind"].as_str() == Some("tcp") {
+                monitor.as_table_mut().unwrap().insert("path".to_owned(), "/health".into());
+            }
             monitor.as_table_mut().unwrap().extend(MOCK_MONITOR.parse::<Table>().unwrap());
         }
         let pools = traffic["pools"].as_array_mut().unwrap();

@@ -38,6 +38,7 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     data_residency(&mut lab);
     latency(&mut lab);
     apex_load_balancer(&mut lab);
+    database(&mut lab);
     for path in tree::files("docs/recipes", ".md").iter().map(|path| tree::relative_path(path)) {
         assert!(path.ends_with("README.md") || lab.followed.contains(&path), "{path} has no test");
     }
@@ -150,4 +151,17 @@ fn apex_load_balancer(lab: &mut Lab) {
     lab.follow("docs/recipes/apex-load-balancer.md");
     lab.set_down(&["fra"]);
     lab.expect(&Query::new("example.com.", "A"), IAD);
+}
+
+fn database(lab: &mut Lab) {
+    lab.follow("docs/recipes/database.md");
+    let query = Query::new("db.gslb.example.com.", "A");
+    let what_if = lab.gslbctl("explain db.gslb.example.com --client DE --without iad").out;
+    assert!(what_if.contains("is sent to fra"), "{what_if}");
+    lab.set_down(&["iad"]);
+    lab.expect(&query, FRA);
+    lab.set_down(&[]);
+    lab.gslbctl("failback iad --pool db --standby --reason INC-7 --wait");
+    lab.gslbctl("drain fra --for 1h --reason CHG-8 --wait");
+    assert_eq!(lab.answer(&query), [FRA]);
 }

@@ -18,7 +18,7 @@ pub(super) fn sites(world: &World) -> Sites {
 }
 
 /// Returns the servers of a region, for each of the name's pools that has any.
-fn servers_in<'w>(
+pub(super) fn servers_in<'w>(
     (world, settings): (&'w World, &'w State),
     name: &'w SteeredName,
     region: &RegionId,
@@ -45,7 +45,7 @@ pub(super) fn broken_rule(world: &World, before: &Sites, event: &Event) -> Optio
                 || active.iter().any(|it| state.awaits_failback(id, it))
         }) {
             return Some(format!("the pools of {name} disagree about {active:?}"));
-        } else if matches!(event, Event::Failback) {
+        } else if steered.single_site || matches!(event, Event::Failback | Event::Switchover(_)) {
             continue;
         }
         let linked = || {

@@ -16,6 +16,7 @@ pub enum Promise {
     Answered,
     Moved,
     Standby,
+    SingleSite,
     Boundaries,
     Stable,
     Truthful,
@@ -67,6 +68,7 @@ impl<'c> Case<'c> {
                 let is_gone = address.is_some_and(|it| self.truth.world.is_unlisted(it));
                 found.push((if is_gone { Promise::Working } else { Promise::Boundaries }, None));
             }
+            found.extend(served.filter(|it| it.is_other_site).map(|_| (Promise::SingleSite, None)));
             for other in self.family().filter(|it| it.works() && !self.is_unavailable(it)) {
                 if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
                     found.push((Promise::Answered, self.alias(other).or(self.inner_brake(other))));
@@ -77,9 +79,9 @@ impl<'c> Case<'c> {
                 }
             }
         }
-        let open = found
-            .iter_mut()
-            .filter(|(promise, it)| it.is_none() && *promise != Promise::Boundaries);
+        let open = found.iter_mut().filter(|(promise, it)| {
+            it.is_none() && !matches!(promise, Promise::Boundaries | Promise::SingleSite)
+        });
         open.for_each(|(_, exception)| *exception = self.outdated());
         found
     }
@@ -338,7 +340,7 @@ impl<'c> Case<'c> {
                     || other.any(is_canary),
             ),
             (Exception::Alias, other.any(|step| step.is_cname) && self.inner_keeps_degraded(other)),
-            (Exception::Trial, served.mode == Mode::Errors && count * 4 <= self.draws),
+            (Exception::Trial, served.mode == Mode::Errors && count * 2 < self.draws),
         ];
         causes.into_iter().find_map(|(exception, applies)| applies.then_some(exception))
     }

@@ -6,6 +6,7 @@
 //! ```
 //!
 //! `survival` compares a node without a quorum with a cluster that has one.
+//! `single_site` turns the names into databases, and follows their active sites.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
 //!
 //! A failing plan is shrunk and printed as an example (`notation`).
@@ -22,6 +23,7 @@ pub mod notation;
 pub mod plan;
 pub mod run;
 pub mod servers;
+mod single_site;
 mod survival;
 #[cfg(test)]
 mod teams;
@@ -35,6 +37,9 @@ use run::{FurtherCheck, Run, Violation};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
+/// The plans from this seed on have `single_site` and switchovers.
+pub const FIRST_DATABASE_SEED: u64 = 1_000_000;
+
 /// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
 #[test]
 fn promises_are_kept() {
@@ -47,7 +52,10 @@ pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> C
         (Coverage::default(), 0, BTreeMap::<Promise, Vec<u64>>::new());
     for seed in seeds {
         let mut random = Random::new(seed);
-        let mut plans = std::iter::repeat_with(|| Plan::generate(&mut random, 6));
+        let mut plans = std::iter::repeat_with(|| match seed {
+            ..FIRST_DATABASE_SEED => Plan::generate(&mut random, 6),
+            _ => Plan::generate(&mut random, 6).with_databases(&mut random),
+        });
         let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap();
         if let Err(violation) = run.play(&plan.events, further) {
             let is_first = broken.is_empty();

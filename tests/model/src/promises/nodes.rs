@@ -300,6 +300,7 @@ impl Nodes {
 
     /// Does the work of the daemon's task for its own probes.
     fn advance(&mut self) {
+        self.view().remember_failovers(&mut self.failovers);
         let (base, now_ms) = (self.view().state, self.fixture.now_ms);
         if self.survivor.hand_over(&base, &self.facts.contact, now_ms) {
             return;

@@ -39,6 +39,8 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("delete-addresses", Event::DeleteAddresses(scope.clone())),
         ("unfreeze", Event::Unfreeze),
         ("failback", Event::Failback),
+        ("readmit", Event::Readmit),
+        ("switchover", Event::Switchover(scope.clone())),
         ("undo", Event::Undo),
         ("lose-quorum", Event::LoseQuorum),
         ("regain-quorum", Event::RegainQuorum),
@@ -63,6 +65,7 @@ impl Event {
             | Self::Pause(scope)
             | Self::Renumber(scope)
             | Self::Blind(scope)
+            | Self::Switchover(scope)
             | Self::DeleteAddresses(scope) => (scope, None),
             Self::Weight(scope, number) => (scope, number),
             Self::Shed(scope, number) | Self::Shift(scope, number) => (scope, Some(number)),

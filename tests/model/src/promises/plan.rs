@@ -51,6 +51,10 @@ pub enum Event {
     DeleteAddresses(Scope),
     Unfreeze,
     Failback,
+    /// Lets the regions that await failback become standbys again.
+    Readmit,
+    /// Switches the names with manual failback to a site.
+    Switchover(Scope),
     Undo,
     /// Pauses the probes of a site for a minute.
     Pause(Scope),

@@ -39,6 +39,8 @@ pub struct Run {
     pub(super) twin: Option<World>,
     pub(super) compared_names: usize,
     expectations: usize,
+    /// The sites that names with `single_site` have left through a failure.
+    pub(super) stale: active_site::Sites,
     pub exceptions: BTreeSet<Exception>,
     pub reasons: BTreeSet<Reason>,
     compiler: Compiler,
@@ -75,6 +77,7 @@ impl Run {
             twin: None,
             compared_names: 0,
             expectations: 0,
+            stale: BTreeMap::new(),
             exceptions: BTreeSet::new(),
             reasons: BTreeSet::new(),
             compiler,
@@ -110,7 +113,9 @@ impl Run {
                 }
                 let broken = active_site::broken_rule(&self.world, &before, event);
                 require(broken.is_none(), Promise::Standby, || broken.unwrap_or_default())?;
+                self.check_single_sites(&before, if has_started { &Event::Wait } else { event })?;
             }
+            self.check_failovers()?;
             let answers = self.check(false)?;
             self.compare_with_quorum(&answers)?;
         }

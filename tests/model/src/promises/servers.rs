@@ -40,7 +40,11 @@ pub struct Server<'w> {
     pub is_offline: bool,
     pub is_forced_up: bool,
     pub fails_outer_check: bool,
+    /// Whether the server is drained or forced down.
     pub is_drained: bool,
+    pub is_forced_down: bool,
+    /// Whether `single_site` keeps the clients at another site.
+    pub is_other_site: bool,
     /// Whether a drain stays beyond its end, because there is no quorum. The server is then a last resort.
     pub has_expired_drain: bool,
     pub is_paused: bool,
@@ -66,6 +70,8 @@ impl<'w> Server<'w> {
             is_forced_up: false,
             fails_outer_check: false,
             is_drained: false,
+            is_forced_down: false,
+            is_other_site: false,
             has_expired_drain: false,
             is_paused: false,
             is_drilled: false,
@@ -87,7 +93,11 @@ impl<'w> Server<'w> {
 
     /// Returns whether the server works, and nobody has taken it out.
     pub fn works(&self) -> bool {
-        !(self.is_dead() || self.is_drained || self.is_drilled || self.is_deleted)
+        !(self.is_dead()
+            || self.is_drained
+            || self.is_drilled
+            || self.is_deleted
+            || self.is_other_site)
     }
 
     /// Returns whether the server works in a region that is up, and is no fallback.
@@ -164,10 +174,15 @@ impl<'w> Truth<'w> {
                         let is_cname = !is_flattened && servers(endpoint).is_empty();
                         Step { name, policy, pool, endpoint, is_fallback, is_cname }
                     };
-                    found.extend(in_region(
-                        pool,
-                        endpoints.into_iter().map(|it| self.behind(step(it))).collect(),
-                    ));
+                    let behind = endpoints.into_iter().map(|it| self.behind(step(it))).collect();
+                    found.extend(match name.single_site && !is_fallback {
+                        true => at_site(
+                            pool,
+                            behind,
+                            self.settings.active_sites[&pool.id].regions.contains(region),
+                        ),
+                        false => in_region(pool, behind),
+                    });
                 }
             }
         }
@@ -222,11 +237,14 @@ impl<'w> Truth<'w> {
             state.load_shedding.get(region).copied(),
             slow_start,
         ];
+        let has = |kind| overrides.iter().any(|it| it.kind == kind);
         let server = |address| Server {
             path: vec![step],
             mode: world.mode(address),
             is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
-            is_forced_up: !overrides.is_empty() && lasts.is_none(),
+            is_forced_up: has(OverrideKind::ForceUp)
+                && (lasts.is_none() || (step.name.single_site && !step.is_fallback)),
+            is_forced_down: has(OverrideKind::ForceDown),
             is_drained: lasts == Some(true),
             has_expired_drain: lasts == Some(false),
             is_paused: world
@@ -243,6 +261,26 @@ impl<'w> Truth<'w> {
         };
         world.listed_servers(endpoint).into_iter().map(server).collect()
     }
+}
+
+/// Like `in_region`, but for a name with `single_site`. Drains apply only if the active site can do without the servers.
+fn at_site<'w>(
+    pool: &Pool,
+    mut endpoints: Vec<Vec<Server<'w>>>,
+    is_active: bool,
+) -> Vec<Server<'w>> {
+    let is_needed = !in_region(pool, endpoints.clone())
+        .iter()
+        .any(|it| it.is_regular() && it.address.is_ipv4() && it.mode < Mode::Missing);
+    for it in endpoints.iter_mut().flatten().filter(|_| is_active) {
+        (it.is_drilled, it.is_turned_off, it.kept) =
+            (false, it.has_expired_drain && (it.is_forced_down || !is_needed), 1_000);
+        it.is_drained &= it.is_forced_down || !is_needed;
+    }
+    in_region(pool, endpoints)
+        .into_iter()
+        .map(|it| Server { is_other_site: !is_active, ..it })
+        .collect()
 }
 
 /// Applies `min_healthy` to the servers behind each endpoint of one region.

@@ -6,7 +6,7 @@ use crate::states::fillers;
 use gslb_model::{Config, DnsName, Endpoint, EndpointId, Pool, Target, document};
 use gslb_state::command::{
     AcceptBrake, ClearOverride, PutConfig, Resume, SetLoadShedding, SetOverride, SetWeight,
-    ShiftPool, ShiftTo,
+    ShiftPool, ShiftTo, Switchover,
 };
 use gslb_state::drill::{StartDrill, StopDrill};
 use gslb_state::health::PauseProbes;
@@ -209,21 +209,45 @@ impl World {
                     }));
                 }
             }
-            Event::Failback => {
-                for (pool, region) in
-                    BTreeMap::clone(&self.committed().awaiting_failback).into_keys()
-                {
-                    self.send(Command::Resume(Resume {
-                        app: None,
-                        region,
-                        pool: Some(pool),
-                        reason: reason.clone(),
-                    }));
-                }
-            }
+            Event::Failback | Event::Readmit => self.fail_back(*event == Event::Readmit),
+            Event::Switchover(scope) => self.switch_over(scope),
             other => return self.setting(other),
         }
         None
+    }
+
+    fn fail_back(&mut self, as_standby: bool) {
+        for (pool, region) in BTreeMap::clone(&self.committed().awaiting_failback).into_keys() {
+            self.send(Command::Resume(Resume {
+                app: None,
+                region,
+                pool: Some(pool),
+                as_standby,
+                reason: reason(),
+            }));
+        }
+    }
+
+    /// Switches to the site of a scope. Without a site, returns the names with a chosen site to their first region.
+    fn switch_over(&mut self, scope: &Scope) {
+        let fresh = self.committed().clone().with_traffic(State::default().traffic());
+        for name in fresh
+            .config
+            .names
+            .values()
+            .filter(|it| id(&scope.pool).is_none_or(|pool| it.uses_pool(&pool)))
+        {
+            let first = fresh
+                .active_regions_of(name)
+                .filter(|_| self.committed().chosen_sites().contains_key(&name.pool));
+            if let Some(region) = id(&scope.site).or_else(|| first?.pop().cloned()) {
+                self.send(Command::Switchover(Switchover {
+                    name: name.name.clone(),
+                    region,
+                    reason: reason(),
+                }));
+            }
+        }
     }
 
     fn set_mode(&mut self, scope: &Scope, mode: Mode) {
@@ -335,7 +359,8 @@ impl World {
                 earlier: Vec::new(),
             }));
         }
-        self.command_for(&Event::Failback);
+        self.fail_back(false);
+        self.switch_over(&Scope::default());
         self.nodes.pass(HOUR_MS);
     }
 

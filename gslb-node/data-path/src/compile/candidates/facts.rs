@@ -5,7 +5,9 @@ use crate::compile::pool::rulings::Grade;
 use crate::steer::Avoidance;
 use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
 use gslb_state::health::HeldFailure;
-use gslb_state::{Degradation, Dial, EndpointState, Feature, Health, State, StateSource};
+use gslb_state::{
+    Degradation, Dial, EndpointState, Feature, Health, OverrideKind, State, StateSource,
+};
 use std::net::IpAddr;
 
 /// The conditions under which a name uses a working candidate, from best to worst.
@@ -78,6 +80,21 @@ impl Candidate<'_> {
     /// Returns whether the brake keeps the failed candidate in the answers.
     pub(super) fn is_held(&self) -> bool {
         self.grade.state == EndpointState::Up && matches!(self.doubt, Some(Doubt::Brake(_)))
+    }
+
+    /// Drops the drains, drills and weights of a candidate at a single site.
+    pub(super) fn ignore_planned_work(&mut self, state: &State) {
+        let Self { pool, entry, .. } = *self;
+        self.entry_state = state.state_at_single_site(pool, entry);
+        (self.grade.state, self.is_turned_off) = (self.entry_state, false);
+        self.role =
+            if state.can_be_active(pool, &entry.region) { Role::Regular } else { Role::Short };
+        self.withdrawal.take_if(|(source, _)| *source != StateSource::Deleted);
+        self.setting
+            .take_if(|_| self.entry_state <= EndpointState::Sick && self.withdrawal.is_none());
+        if state.is_forced(pool, entry, OverrideKind::ForceUp) {
+            (self.doubt, self.hides_failure) = (None, !state.health.is_up(&entry.id));
+        }
     }
 
     /// Returns whether the candidate can take the clients of another one.

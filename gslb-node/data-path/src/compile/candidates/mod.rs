@@ -22,14 +22,14 @@ use super::pool::rulings::Rulings;
 use super::pool_view::PoolView;
 use super::{AnswerSource, Group};
 use facts::Candidate;
-use gslb_model::{DnsName, Failover, Policy, Pool, PoolId};
+use gslb_model::{DnsName, Failover, Policy, Pool, PoolId, RegionId};
 use gslb_state::State;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The views that names share, by pool, by whether aliases are resolved, and by rulings.
+/// The views that names share, by pool, by whether aliases are resolved, by rulings, and by chosen regions.
 #[derive(Default)]
-pub(in crate::compile) struct Views(HashMap<(PoolId, bool, Rulings), Arc<PoolView>>);
+pub(in crate::compile) struct Views(HashMap<(PoolId, bool, Rulings, Vec<RegionId>), Arc<PoolView>>);
 
 /// The work on one queried name, including the names behind its aliases.
 struct Decision<'s, 'v> {
@@ -99,22 +99,27 @@ impl<'s, 'v> Decision<'s, 'v> {
         );
         let candidates = self.judged(&pools, policy.map(AsRef::as_ref), flattens);
 
-        let mut view = |pool: &Arc<Pool>| {
+        let mut view = |pool: &Arc<Pool>, order: Option<&Failover>| {
             let key = (
                 pool.id.clone(),
                 group.is_resolved,
                 judge::rulings(&candidates, pool, group.is_resolved),
+                order.map(|it| state.chosen_tier(pool, it)).unwrap_or_default(),
             );
-            let new = |(_, is_resolved, rulings): &_| {
-                Arc::new(PoolView::with_rulings(state, pool, *is_resolved, rulings))
+            let new = |(_, is_resolved, rulings, chosen): &(_, _, _, Vec<_>)| {
+                Arc::new(
+                    PoolView::with_rulings(state, pool, *is_resolved, rulings)
+                        .preferring(state, chosen),
+                )
             };
             Arc::clone(self.views.0.entry(key).or_insert_with_key(new))
         };
-        let fallback = fallback.map(&mut view);
+        let fallback = fallback.map(|pool| view(pool, None));
+        let order = policy.and_then(|it| it.failover()).filter(|it| it.is_manual());
         let pools = members.into_iter().map(|(pool, share, is_canary)| {
             let source = AnswerSource {
                 policy: policy.cloned(),
-                view: view(pool),
+                view: view(pool, order),
                 fallback: fallback.clone(),
             };
             (source, share, is_canary)
@@ -130,9 +135,13 @@ impl<'s, 'v> Decision<'s, 'v> {
         policy: Option<&Policy>,
         flattens: bool,
     ) -> Vec<Candidate<'s>> {
-        let mut candidates = Vec::new();
+        // The standbys of a single site are no alternative, so they are not judged.
+        let (mut candidates, mut standbys) = (Vec::new(), Vec::new());
         let is_manual = policy.and_then(Policy::failover).is_some_and(Failover::is_manual);
+        let site =
+            pools.first().filter(|_| is_manual).and_then(|(pool, ..)| self.state.single_site(pool));
         if self.needs_causes
+            || site.is_some()
             || !self.path.is_empty()
             || pools
                 .iter()
@@ -146,7 +155,13 @@ impl<'s, 'v> Decision<'s, 'v> {
                     if self.needs_causes {
                         own.setting = cause::own_cause(self.state, &own, is_manual);
                     }
-                    candidates.extend(self.addresses(own, flattens));
+                    let site = site.filter(|_| role == facts::Role::Regular);
+                    if site == Some(&own.entry.region) {
+                        own.ignore_planned_work(self.state);
+                    }
+                    let is_standby = site.is_some_and(|it| *it != own.entry.region);
+                    let list = if is_standby { &mut standbys } else { &mut candidates };
+                    list.extend(self.addresses(own, flattens));
                 }
             }
             judge::judge(&mut candidates, policy, self.state);
@@ -154,6 +169,7 @@ impl<'s, 'v> Decision<'s, 'v> {
                 judge::hold_back_standbys(&mut candidates, self.state);
             }
         }
+        candidates.append(&mut standbys);
         candidates
     }
 }

@@ -148,6 +148,9 @@ fn reduction_reason(
 ) -> Option<String> {
     let (pool, status) = (&view.pool, view.status.get(position)?);
     let region = &view.regions.get(position)?.id;
+    if view.is_standby(position) {
+        return Some("is not the active site (single_site)".to_owned());
+    }
     let nested =
         causes.get(&(&pool.id, region)).and_then(BTreeSet::first).filter(|it| *it.pool != pool.id);
     let is_reduced = !status.takes_all() || status.avoidance != Avoidance::None;
@@ -259,7 +262,8 @@ pub(super) fn regions(
         ExplainedRegion {
             id: region.id.to_string(),
             weight: status.weight,
-            up: status.up,
+            up: status.up
+                || (view.is_standby(n) && state.region_in(&view.pool, &region.id).is_up()),
             drained: here().all(|e| state_in_name(state, view, e).0 == EndpointState::Drained),
             share: shares.get(&n).copied().unwrap_or(0.0),
             left: status.awaits_failback,

@@ -150,6 +150,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         load_shedding,
         manual_shares,
         overrides,
+        active_sites,
         // `pending_change` keeps these four fields, also for changed objects.
         weights: _,
         health: _,
@@ -165,7 +166,6 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         degraded_addresses: _,
         held: _,
         unproven: _,
-        active_sites: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.slow_starts, slow_starts, is_removed);
@@ -179,6 +179,15 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         }
     }
     keep(&mut state.awaiting_failback, awaiting_failback, is_removed);
+    for (id, site) in active_sites.iter().filter(|(_, it)| it.chosen.is_some()) {
+        let latest = state.active_sites.get(id);
+        if latest.is_none_or(|it| {
+            it.regions == site.regions
+                || !it.regions.iter().any(|new| active.config.pool_reaches(id, new))
+        }) {
+            Arc::make_mut(&mut state.active_sites).insert(id.clone(), site.clone());
+        }
+    }
     keep(&mut state.load_shedding, load_shedding, |id| !pending.regions.contains_key(id));
     keep(&mut state.manual_shares, manual_shares, |id| !pending.regions.contains_key(id));
     keep(&mut state.overrides, overrides, |target| !target.exists(pending));

@@ -91,12 +91,14 @@ impl PoolView {
 
     pub(in crate::compile) fn passes(&self, region: usize, kind: Kind) -> bool {
         let mut of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
-        of_kind.any(|(it, state)| state == EndpointState::Up || self.rulings.grade(it).is_reserve)
+        !self.is_standby(region)
+            && of_kind
+                .any(|(it, state)| state == EndpointState::Up || self.rulings.grade(it).is_reserve)
     }
 
     fn best_state(&self, region: usize, kind: Kind) -> Option<EndpointState> {
         let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
-        of_kind.map(|(_, state)| state).min()
+        of_kind.map(|(_, state)| state).min().filter(|_| !self.is_standby(region))
     }
 
     pub(in crate::compile) fn has_healthy(&self, region: usize, kind: Kind) -> bool {

@@ -5,9 +5,10 @@ use super::degraded::group_avoidance;
 use super::partial_weight::Capacity;
 use super::rulings::{Grade, Rulings};
 use crate::compile::candidates::rulings_of_pool;
+use crate::steer::blend::WHOLE;
 use crate::steer::classifier::regions_of;
 use crate::steer::{Avoidance, Basis, RegionStatus};
-use gslb_model::{Endpoint, EndpointMonitor, Pool, Region, Target};
+use gslb_model::{Endpoint, EndpointMonitor, Pool, Region, RegionId, Target};
 use gslb_state::{Dial, EndpointState, Feature, RegionInPool, State};
 use std::sync::Arc;
 
@@ -34,6 +35,8 @@ pub struct PoolView {
     pub(super) passes_traffic_on: bool,
     /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up.
     pub last_good: Option<Arc<Self>>,
+    /// Whether only the chosen region serves clients.
+    pub is_single_site: bool,
 }
 
 impl PoolView {
@@ -108,7 +111,31 @@ impl PoolView {
             denies_failed_ipv6: state.steers_with(Feature::FamilyFailover),
             passes_traffic_on: state.steers_with(Feature::WholeNames),
             last_good: None,
+            is_single_site: false,
         }
+    }
+
+    /// Puts the `chosen` regions first. A single site keeps all its traffic, and the other regions count as down.
+    pub(in crate::compile) fn preferring(mut self, state: &State, chosen: &[RegionId]) -> Self {
+        self.is_single_site = !chosen.is_empty() && state.is_single_site(&self.pool.id);
+        for (region, it) in self.regions.iter().zip(&mut self.status) {
+            it.is_chosen = chosen.contains(&region.id);
+            if self.is_single_site {
+                (it.up, it.passes, it.servable) =
+                    (it.up && it.is_chosen, it.passes && it.is_chosen, it.is_chosen);
+                (it.dial, it.capacity, it.kept_per_mille, it.is_turned_off) =
+                    (Dial::WHOLE, Dial::WHOLE, WHOLE, false);
+            }
+            it.weight = it.weight.max((it.is_chosen && !it.is_turned_off).into());
+        }
+        self.last_good =
+            self.last_good.map(|it| Arc::new(Arc::unwrap_or_clone(it).preferring(state, chosen)));
+        self
+    }
+
+    /// Returns whether `single_site` keeps all clients from the region at this index.
+    pub(crate) fn is_standby(&self, region: usize) -> bool {
+        self.is_single_site && !self.status.get(region).is_some_and(|it| it.is_chosen)
     }
 
     /// Replaces the alias endpoints with their addresses. The status of the regions still counts whole endpoints,
@@ -251,6 +278,7 @@ fn region_status<'p>(
         awaits_failback: summary.awaits_failback,
         avoidance,
         is_refuge,
+        is_chosen: false,
         is_turned_off: is_off && state.steers_with(Feature::WholeNames),
     }
 }

@@ -108,7 +108,7 @@ impl<'s> Cases<'s> {
             let (pool, region) = (service.group.pool.to_string(), region.to_string());
             self.single_region_pools.push(SingleRegionPool { pool, region });
         }
-        let is_alone = service.group.split.is_none();
+        let is_alone = service.group.split.is_none() && !source.view.is_single_site;
         let survivors = Survivors::new(source, &self.regions).filter(|_| is_alone);
         let last_regions = [AddressFamily::Ipv4, AddressFamily::Ipv6].map(|family| {
             (last_region_of(service.outlook, &family).and_then(|id| self.index(id)), family)
@@ -227,6 +227,7 @@ fn without_region(state: &State, region: &RegionId) -> State {
     let down = Override::anonymous(OverrideKind::ForceDown);
     let mut state = state.clone();
     Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), down);
+    state.update_single_sites();
     state
 }
 
