@@ -165,10 +165,16 @@ fn overrides_take_precedence_over_probes_for_failback() {
     bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
     bench.votes(&[("f1", false)]);
     assert!(bench.waiting().is_empty());
-    // If a region fails over first and is forced up afterwards, an operator can fail back to it.
+    // If a region fails over first and is forced up afterwards, only older formats allow a failback to it.
     let mut bench = all_up();
     bench.votes(&[("f1", false)]);
     bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
+    bench.refused_because(
+        resume("fra", None),
+        crate::RefusalCode::Conflict,
+        "according to its probes",
+    );
+    bench.state.generation = Generation::SEVENTEENTH;
     bench.done(resume("fra", None));
     // A region that is rebooted while drained does not await failback.
     bench.done(set_override(region("iad"), OverrideKind::Drain, None));

@@ -141,7 +141,7 @@ async fn switchover_survives_renames_and_undos() {
         (file().replace("iad", "nyc"), Some("nyc")),
         (file().split("[[names]]\nname = \"copy").next().unwrap().to_owned(), None),
     ] {
-        let accepted = if expected.is_some() { "" } else { "removes-names" };
+        let accepted = if expected.is_some() { "" } else { "removal" };
         let (status, reply) = node.accepting(accepted, "PUT", "/v1/config?reason=x", &text).await;
         assert!(status == 200 && expected.is_none_or(|it| it == site(&node)), "{reply}");
         node.request_ok("POST", "/v1/history/newest/undo", "").await;
