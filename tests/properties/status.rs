@@ -226,3 +226,13 @@ fn forced_alias_does_not_hide_the_failure_behind_it() {
             [0];
     assert!(line.contains("www.z.example get endpoints that fail"), "{line}");
 }
+
+#[test]
+fn failure_of_a_drained_single_site_opens_an_incident() {
+    let manual =
+        ALIAS.replace(r#""proximity""#, r#""failover", order = ["fra", "iad"], resume = "manual""#);
+    let single = manual.replace(r#"pool = "a""#, r#"pool = "a", single_site = true"#);
+    let incidents =
+        |file: String| diagnose(&file, &["drain site=fra", "refusing site=fra"]).0.len();
+    assert_eq!([manual, single].map(incidents), [0, 1]);
+}

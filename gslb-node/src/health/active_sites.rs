@@ -11,6 +11,9 @@ use gslb_state::{Command, Outage, Resume, State, SwitchCause};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// Maximum number of pools for which a reply notes that their single site has no replacement.
+const FAILED_SITES_MAX: usize = 3;
+
 pub(crate) fn active_line(state: &State, name: &SteeredName) -> Option<ActiveLine> {
     let regions = state.active_regions_of(name)?;
     let site = state
@@ -123,14 +126,29 @@ pub(crate) fn failback_notes(before: &State, after: &State, command: &Command) -
             .zip(after.active_regions_of(name))
             .filter(|(a, b)| a != b)
         {
-            switches.entry(sites).or_default().push(without_dot(&name.name));
+            let is_barred =
+                name.single_site && sites.0.iter().any(|it| after.awaits_failback(&name.pool, it));
+            switches.entry((sites, is_barred)).or_default().push(without_dot(&name.name));
         }
     }
-    let describe = |((from, to), names): ((Vec<_>, Vec<_>), Vec<String>)| {
+    let describe = |(((from, to), is_barred), names): (((Vec<_>, Vec<_>), bool), Vec<String>)| {
         let [from, to] = [from, to].map(|regions| abbreviated_list(regions, usize::MAX));
-        format!("this switches from {from} to {to}: {}", names.join(", "))
+        let bar =
+            if is_barred { &format!("; {from} then stays out until you readmit it") } else { "" };
+        format!("this switches from {from} to {to}: {}{bar}", names.join(", "))
     };
     let mut notes = Vec::from_iter(switches.into_iter().map(describe));
+    if command.changes_overrides() && !after.config.names.index().single_site.is_empty() {
+        let critical = |state| {
+            BTreeSet::from_iter(
+                warnings(state, after.time_ms)
+                    .into_iter()
+                    .filter(|it| it.is_critical)
+                    .map(|it| it.text),
+            )
+        };
+        notes.extend(critical(after).difference(&critical(before)).take(FAILED_SITES_MAX).cloned());
+    }
     if let Command::Resume(Resume { region, pool: None, app, .. }) = command {
         let is_skipped = |id: &&PoolId| {
             after.awaits_failback(id, region)

@@ -15,7 +15,7 @@ use gslb_model::EndpointId;
 use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
 use gslb_state::webhooks::Cause;
-use gslb_state::{Checks, State, StateSource};
+use gslb_state::{Checks, OverrideKind, State, StateSource};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -280,7 +280,13 @@ fn failures(
                 .iter()
                 .all(|(_, it)| it.state.is_healthy() || !it.own_regions.contains(&endpoint.region))
         };
-        let kind = match taken_out_since(state, pool, endpoint).filter(|_| is_harmless()) {
+        // A drain moves no clients of a single site, so its failover was not planned.
+        let has_failed_over = state.is_single_site(&pool.id)
+            && state.awaits_failback(&pool.id, &endpoint.region)
+            && !state.is_forced(pool, endpoint, OverrideKind::ForceDown);
+        let kind = match taken_out_since(state, pool, endpoint)
+            .filter(|_| !has_failed_over && is_harmless())
+        {
             Some(drained_ms) if is_down && since_ms(&origin) <= Some(drained_ms) => {
                 FailureKind::Drained
             }

@@ -79,7 +79,8 @@ impl Change for Resume {
         if let Some((id, _)) = skipped.first().filter(|_| selected.is_empty()) {
             refuse!(
                 Conflict,
-                "pool {id} has single_site, and {region} may have stale data: once it has caught up, use --pool {id}"
+                "pool {id} has single_site, and {region} may have stale data: once it has caught up, use --pool {id} \
+                 --standby to readmit it, or --pool {id} to return the clients"
             );
         }
         if *as_standby && !pool.as_ref().is_some_and(|id| state.is_single_site(id)) {

@@ -19,7 +19,7 @@ fails its probes. Names with single_site fail back only with --pool.
 Examples:
   gslbctl failback fra --reason \"INC-12: the site is repaired\" --wait
   gslbctl failback fra --pool web --reason \"INC-12\"
-  gslbctl failback fra --pool db --standby --reason \"INC-12: the replica has caught up\""
+  gslbctl failback fra --pool db --standby --reason \"INC-12: in sync\""
 )]
 pub struct Failback {
     /// The region.
@@ -69,7 +69,7 @@ impl Failback {
 #[command(after_help = "\
 Other names with manual failback move too if they share a pool with the name. The previous site becomes a standby. The \
 command is refused if the region fails its probes, is drained, or must first be readmitted for a name with single_site. \
-It changes only DNS answers, so promote a database first.
+It changes only DNS answers: afterwards, stop the old primary of a database, and then promote the new one.
 
 Examples:
   gslbctl switchover db.shop.example iad --reason CHG-7 --plan

@@ -180,7 +180,9 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
         // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
         let (state, names) = (&case.before, &case.before.config.names);
         switching.retain(|name, _| {
-            names.get(name).is_some_and(|it| state.has_switched_since(it, applied_ms))
+            let restored = case.put().and_then(|put| put.config.names.get(name));
+            restored.is_some_and(|it| it.single_site)
+                || names.get(name).is_some_and(|it| state.has_switched_since(it, applied_ms))
         });
     }
     let plain = |name: &DnsName| format_names(&[name]);

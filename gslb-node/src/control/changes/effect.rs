@@ -95,7 +95,7 @@ impl Changes {
         if matches!(command, Command::StartDrill(_)) {
             return Summary { stays, ..Summary::default() };
         }
-        let keeps_clients = stays.iter().any(StayingNames::are_answered);
+        let keeps_clients = stays.iter().any(|it| it.are_answered() && it.switchover.is_none());
         let uniform = Arc::clone(&self.features.capacity.uniform_demand);
         let work = move || {
             let cells = measured.clone().unwrap_or_else(|| uniform.cells(&now));
@@ -409,7 +409,7 @@ fn no_effect_reason(
         }
     }
     if matches!(command, Command::Switchover(_))
-        || pools().all(|it| after.single_site(it) == Some(region))
+        || pools().any(|it| after.single_site(it) == Some(region))
     {
         return format!("{region} is the active site");
     }

@@ -16,6 +16,7 @@ use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::staying::staying_after;
 use crate::control::changes::summaries::OMITTED;
 use crate::control::changes::{Changes, plan};
+use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
 use crate::health::site_warnings::site_loss_notes;
 use crate::trial::witnesses::memory_notes;
@@ -274,7 +275,8 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
     let (before, after, command) =
         (Arc::clone(&case.before), case.after.clone(), case.command.clone());
     let (actor, exported) = (case.operator.principal.name.clone(), case.params.exported.clone());
-    let (mut reply, app) = (case.report.clone(), case.params.app.clone());
+    let (mut reply, app, has_plan) =
+        (case.report.clone(), case.params.app.clone(), case.params.plan);
     move || {
         let after = after.or_else(|| before.dry_run_as(&actor, &command).ok());
         let after = after.as_ref().unwrap_or(&before);
@@ -282,6 +284,13 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
             let (old, new) = command.before_and_after(&before, after);
             let (path, lines) = (command.summary(), vec![format!("- {old}"), format!("+ {new}")]);
             reply.changes.push(ObjectChange { change: ChangeKind::Changed, path, lines });
+            if !has_plan {
+                reply.notes.extend(
+                    [failback_notes, diversion_notes]
+                        .iter()
+                        .flat_map(|notes| notes(&before, after, &command)),
+                );
+            }
         }
         reply.stays = staying_after(&before, after, affected_region(&before, &command).as_ref());
         reply.notes.extend(StayingNames::describe(&reply.stays));

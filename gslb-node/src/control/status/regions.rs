@@ -14,8 +14,8 @@ use gslb_model::small_code::CollectMap;
 use gslb_model::{AppId, Endpoint, Pool, Region, RegionId};
 use gslb_state::webhooks::Cause;
 use gslb_state::{
-    CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State,
-    StateSource, WeightKey,
+    CheckResult, Drill, EndpointState, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight,
+    State, StateSource, WeightKey,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -212,12 +212,18 @@ fn full_drill<'s>(state: &'s State, region: &RegionId) -> Option<&'s Drill> {
 
 /// Builds the status of a region in a pool. The caller fills in the counts of health check results.
 fn region_pool(state: &State, pool: &Pool, region: &RegionId, counts: RegionInPool) -> RegionPool {
+    // A single site stays in use during its drain.
+    let here = pool.endpoints.iter().filter(|it| it.region == *region);
+    let up = match state.single_site(pool) == Some(region) && !state.has_failed_in(pool, region) {
+        true => here.filter(|it| state.state_at_single_site(pool, it) == EndpointState::Up).count(),
+        false => counts.up,
+    };
     RegionPool {
         degraded: 0,
         pool: pool.id.to_string(),
         weight: counts.weight,
         runtime: runtime_weight_line(state, &(Some(pool.id.clone()), region.clone())),
-        up: counts.up,
+        up,
         sound: 0,
         failing: 0,
         unknown: 0,

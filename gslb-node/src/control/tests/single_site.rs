@@ -141,10 +141,25 @@ async fn switchover_survives_renames_and_undos() {
         (file().replace("iad", "nyc"), Some("nyc")),
         (file().split("[[names]]\nname = \"copy").next().unwrap().to_owned(), None),
     ] {
-        let accepted = if expected.is_some() { "" } else { "removal" };
+        let accepted = if expected.is_some() { "" } else { "removal=2" };
         let (status, reply) = node.accepting(accepted, "PUT", "/v1/config?reason=x", &text).await;
         assert!(status == 200 && expected.is_none_or(|it| it == site(&node)), "{reply}");
         node.request_ok("POST", "/v1/history/newest/undo", "").await;
         assert_eq!(site(&node), "iad");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_and_force_report_their_effect_on_the_site() {
+    let node = start().await;
+    change(&node, set_override("drain", "i"), &["drain"]).await;
+    let drain = node.cluster.state().overrides.values().next().unwrap().changed;
+    node.report_down(&["f"]).await;
+    let reply = node.request_ok("POST", &format!("/v1/history/{drain}/undo"), "").await;
+    assert!(reply.to_string().contains("fra then stays out until you readmit it"), "{reply}");
+    node.report_down(&[]).await;
+    change(&node, set_override("drain", "iad"), &["stay on iad"]).await;
+    let status = node.request_ok("GET", "/v1/status", "").await;
+    assert_eq!([0, 1].map(|at| &status["regions"][1]["pools"][at]["up"]), [1, 0], "{status}");
+    change(&node, set_override("force_down", "i"), &["not yet readmitted"]).await;
 }

@@ -3,7 +3,7 @@
 
 use crate::context::finding::Finding;
 use crate::context::text::{attribution, first_and_more, format_span};
-use gslb_model::AppId;
+use gslb_model::{AppId, PoolId};
 use gslb_state::{Feature, Override, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,9 +81,13 @@ pub(crate) fn forced_warnings(state: &State, app: Option<&AppId>) -> Vec<Finding
             true => format!("To end the override: gslbctl clear {}", clear_arguments(target)),
             false => "To list the overrides: gslbctl overrides".to_owned(),
         };
+        let is_standby = |id: &&PoolId| {
+            state.active_sites.get(*id).is_some_and(|it| !it.regions.contains(region))
+        };
+        let verb = if pools.iter().all(is_standby) { "may be" } else { "are still" };
         let text = format!(
             "{count} {endpoints} of region {region} {are} forced up despite failing health checks: \
-             clients of pool {} are still sent there{}. {advice}",
+             clients of pool {} {verb} sent there{}. {advice}",
             first_and_more(pools),
             attribution(&entry.owner, &entry.reason)
         );

@@ -41,6 +41,9 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
         let Some(Serving { healthy, up, .. }) = view.serving(kind) else { continue };
         let instead = match healthy.is_empty() {
+            _ if state.is_single_site(&pool.id) => {
+                "of names with single_site use only the active site"
+            }
             true if view.denies_failed_ipv6 && kind == Kind::V6 => {
                 "are empty (NODATA), so clients use IPv4"
             }
