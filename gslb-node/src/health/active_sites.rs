@@ -56,6 +56,7 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
                 "its names have single_site, and every other site is down, drained or not yet readmitted".to_owned()
             }
             Some(Outage::Total) => return None,
+            Some(Outage::Unverified { .. }) => "the switch waits for current probe results".to_owned(),
             Some(Outage::Contested { .. }) => "the switch waits for the nodes that reach the standby".to_owned(),
             Some(Outage::Recovering { until_ms }) => format!(
                 "all regions had failed, so it has {} s to recover; to switch now, force an endpoint of the standby up",

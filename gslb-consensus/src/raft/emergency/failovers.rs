@@ -378,7 +378,13 @@ impl Exchange<'_> {
             .iter()
             .map(|pool| state.region_in(pool, &failover.key.1))
             .filter(|it| it.declared > 0);
+        // The majority will accept a `force down` as a failure too.
+        let view = self.core.emergency_view();
+        let is_forced = pools.iter().any(|it| {
+            state.is_single_site(&it.id) && view.state.has_failed_in(it, &failover.key.1)
+        });
         regions.map(|it| it.healthy).min() > Some(0)
+            && !is_forced
             && peers.chain([own]).any(|(id, since_ms)| {
                 state.site_of(id) != state.site_of(origin)
                     && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)

@@ -4,10 +4,14 @@ use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{DroppedChange, EmergencyChange, Outcome};
 use crate::command::change::{Change, Sender};
-use crate::{AuditEntry, Generation, Reply, State};
+use crate::{AuditEntry, Feature, Generation, Reply, State};
 use gslb_model::moment::utc;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+
+/// The age in ms from which a change has probably waited for a quorum, so that the committed health is outdated. By then,
+/// the nodes remember the failovers that it has caused.
+const LATE_MS: u64 = 30_000;
 
 /// Settles an emergency change: applies it or drops it, and audits it under its original author. The leader sends this
 /// command, which does nothing for a change that is already settled.
@@ -34,6 +38,10 @@ impl Change for CommitEmergency {
         let at = Moment { now_ms: state.time_ms, revision: state.revision() };
         let verdict = state.merge_emergency(change, at);
         state.reconcile_after_command(&before, &proposal.command);
+        if state.has(Feature::Switchovers) && at.now_ms.saturating_sub(change.made_ms) > LATE_MS {
+            state.reconcile_outer_pools();
+            state.postpone_switches(&before);
+        }
         if verdict.outcome == Outcome::Applied {
             state.record_inverse(&before, &proposal, &change.author);
         }

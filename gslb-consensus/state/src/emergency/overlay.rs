@@ -6,8 +6,8 @@ use super::{EmergencyChange, EmergencyId, Outcome};
 use crate::served::{LocalChanges, ServedState};
 use crate::sites::LocalFailover;
 use crate::{State, SwitchCause};
+use gslb_model::PoolId;
 use gslb_model::small_code::OrderBy;
-use gslb_model::{PoolId, differing};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -78,13 +78,7 @@ impl EmergencyView {
         });
         let changes = pending.collect();
         // The committed health may be outdated, so `with_local` makes these decisions again.
-        let undecided = Vec::from_iter(
-            differing(&committed.active_sites, &state.active_sites).into_iter().cloned(),
-        );
-        if !undecided.is_empty() {
-            state.active_sites = Arc::clone(&committed.active_sites);
-            state.awaiting_failback = Arc::clone(&committed.awaiting_failback);
-        }
+        let undecided = state.revert_switches(committed);
         Self { changes, is_overlaid: true, undecided, ..Self::of(Arc::new(state)) }
     }
 

@@ -13,7 +13,7 @@ use super::linked_pools::{LinkedPools, Regions, Waiting, has_region};
 use crate::formats::optional;
 use crate::sites::LocalFailover;
 use crate::{Feature, State};
-use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName};
+use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,13 +52,19 @@ pub enum Outage {
     Contested {
         until_ms: u64,
     },
+    /// The committed health may be outdated, and causes no switch before this cluster time.
+    Unverified {
+        until_ms: u64,
+    },
 }
 
 impl ActiveSite {
     pub fn recovery_ends_ms(&self) -> Option<u64> {
         match self.outage? {
             Outage::Total => None,
-            Outage::Recovering { until_ms } | Outage::Contested { until_ms } => Some(until_ms),
+            Outage::Recovering { until_ms }
+            | Outage::Contested { until_ms }
+            | Outage::Unverified { until_ms } => Some(until_ms),
         }
     }
 }
@@ -91,7 +97,9 @@ impl State {
 
     /// Returns whether a region gets no clients of names with manual failback, while their active site may recover.
     pub fn is_held_back(&self, pool: &PoolId, region: &RegionId) -> bool {
-        let site = self.active_sites.get(pool).filter(|site| site.recovery_ends_ms().is_some());
+        let site = self.active_sites.get(pool).filter(|site| {
+            matches!(site.outage, Some(Outage::Recovering { .. } | Outage::Contested { .. }))
+        });
         site.is_some_and(|site| !site.regions.contains(region))
     }
 
@@ -142,6 +150,33 @@ impl State {
             }
         }
         self.active_sites = sites;
+    }
+
+    /// Reverts the decisions about active sites since `before`, and returns their pools.
+    pub(crate) fn revert_switches(&mut self, before: &Self) -> Vec<PoolId> {
+        let pools = Vec::from_iter(
+            differing(&before.active_sites, &self.active_sites).into_iter().cloned(),
+        );
+        if !pools.is_empty() {
+            self.active_sites = Arc::clone(&before.active_sites);
+            self.awaiting_failback = Arc::clone(&before.awaiting_failback);
+        }
+        pools
+    }
+
+    /// Delays the decisions since `before` until the nodes have had time to report.
+    pub(crate) fn postpone_switches(&mut self, before: &Self) {
+        let pools = self.revert_switches(before);
+        for pool in pools.iter().filter_map(|id| before.config.pools.get(id)) {
+            let behind =
+                pool.regions().into_iter().flat_map(|id| before.endpoints_behind(pool, id));
+            let until_ms =
+                self.time_ms + behind.map(|(it, _)| before.recovery_ms(it)).max().unwrap_or(0);
+            Arc::make_mut(&mut self.active_sites)
+                .entry(pool.id.clone())
+                .and_modify(|it| it.outage = Some(Outage::Unverified { until_ms }));
+        }
+        self.update_active_sites(&pools, SwitchCause::Failure);
     }
 
     pub(crate) fn finish_recoveries(&mut self) {
@@ -227,6 +262,9 @@ impl State {
         }
         let until_ms = match self.active_sites.get(&pool.id)?.outage? {
             Outage::Contested { .. } => return None,
+            wait @ Outage::Unverified { until_ms } => {
+                return (until_ms > self.time_ms).then_some(wait);
+            }
             Outage::Recovering { until_ms } => until_ms,
             Outage::Total => {
                 let behind = active.iter().flat_map(|id| self.endpoints_behind(pool, id));

@@ -96,14 +96,14 @@ impl Change for Resume {
                 "region {region}{pool_suffix} was not left: see gslbctl status"
             );
         }
-        for key @ (id, _) in selected.iter().filter(|_| !as_standby) {
+        for (id, _) in selected.iter().filter(|_| !as_standby) {
             state
                 .config
                 .pools
                 .get(id)
                 .map_or(Ok(()), |it| state.check_can_take_over(it, region))?;
             if state.chosen_site(id).is_some() {
-                state.choose_site(key);
+                state.choose_site(id, Some(region));
             }
         }
         state.readmit(&selected, SwitchCause::Failback);

@@ -68,7 +68,11 @@ impl Change for Switchover {
             state.check_can_take_over(pool, region)?;
             keys.push((id.clone(), region.clone()));
         }
-        keys.iter().for_each(|key| state.choose_site(key));
+        // A return to the first tier also gives linked names their own orders back.
+        let usual = LinkedPools { chosen: None, ..state.linked_pools(&steered.pool) };
+        let is_usual =
+            !usual.is_single_site() && usual.active(order, &BTreeMap::new()).1.contains(&region);
+        keys.iter().for_each(|(pool, _)| state.choose_site(pool, (!is_usual).then_some(region)));
         state.readmit(&keys, SwitchCause::Switchover);
         Ok(None)
     }
@@ -92,9 +96,9 @@ impl State {
         self.active_sites.get(pool)?.chosen.as_ref()
     }
 
-    pub(super) fn choose_site(&mut self, (pool, region): &(PoolId, RegionId)) {
+    pub(super) fn choose_site(&mut self, pool: &PoolId, region: Option<&RegionId>) {
         if let Some(site) = Arc::make_mut(&mut self.active_sites).get_mut(pool) {
-            (site.chosen, site.outage) = (Some(region.clone()), None);
+            (site.chosen, site.outage) = (region.cloned(), None);
         }
     }
 

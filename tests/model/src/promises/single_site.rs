@@ -90,13 +90,8 @@ impl Run {
             // Without the field, the servers show their drains.
             let plain = &gslb_model::SteeredName { single_site: false, ..(**steered).clone() };
             let servers = |id| servers_in((world, state), plain, id);
-            // An emergency `force down` is committed before the cluster has detected the failure of the standby.
-            let is_undetected = matches!(event, Event::TakeOver | Event::RegainQuorum)
-                && servers(old).concat().iter().any(|it| it.is_forced_down);
             let takes = |it: &Server<'_>| {
-                !it.is_drained
-                    && !it.is_drilled
-                    && (it.mode < Mode::Missing || it.is_paused || is_undetected)
+                !it.is_drained && !it.is_drilled && (it.mode < Mode::Missing || it.is_paused)
             };
             check(servers(new).iter().all(|pool| pool.iter().any(takes)), "the new site is out")?;
             if matches!(event, Event::Failback | Event::Switchover(_)) {

@@ -73,15 +73,6 @@ impl Run {
     }
 
     fn check_transition(&mut self, before: &State) -> Result<(), Violation> {
-        // A single site that is forced down counts as failed, although its servers work.
-        let is_forced = |it: &Server<'_>| {
-            it.is_forced_down && !it.is_other_site && it.any(|step| step.name.single_site)
-        };
-        let forced = Vec::from_iter(
-            self.names()
-                .map(|it| it.name.clone())
-                .filter(|it| self.servers(before, it).iter().any(is_forced)),
-        );
         // A takeover changes the random draws.
         let history = self.world.committed().draw_history();
         let before = self.answers_in(&State { history, ..before.clone() });
@@ -92,7 +83,7 @@ impl Run {
                 all.keys()
                     .any(|it| it.map_or(question.2, |it| self.world.mode(it) >= Mode::Missing))
             });
-            require(failed || !fails || forced.contains(&question.0), Promise::Stable, || {
+            require(failed || !fails, Promise::Stable, || {
                 format!("{question:?} got {before:?}, and now gets {after:?}")
             })?;
         }
