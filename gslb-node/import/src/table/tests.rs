@@ -53,13 +53,14 @@ shop.example.com;fra;192.0.2.9;;;\"continent EU;South Africa\";none;;
 #[test]
 fn bad_rows_are_reported_and_skipped() {
     let text = "name\taddress\tweight\tcolour\n\nwww.example.com\t192.0.2.300\t\tred\nwww\t192.0.2.1\n\
-                a.example.com\t192.0.2.1\t1,000\nb.example.com\t192.0.2.1\n";
+                a.example.com\t192.0.2.1\t1,000\nb.example.com\t192.0.2.1\n/]c.example.com\t192.0.2.1\n";
     let imported = import("table", &[("t.tsv", text)]);
     imported.assert_left_out(&[
         "column \"colour\" (t.tsv:1): not one of name, region",
         "(t.tsv:3): this row: \"192.0.2.300\" is not an IP address",
         "(t.tsv:4): this row: the name is not fully qualified",
         "(t.tsv:5): this row: the weight 1,000 can be read in two ways",
+        "(t.tsv:7): the whole name: expected one host name",
     ]);
     assert_eq!(imported.config.names.len(), 1);
     let headless = try_import("table", &["t"], &[("t", "www.example.com,192.0.2.1\n")]);

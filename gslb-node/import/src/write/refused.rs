@@ -15,7 +15,13 @@ pub(super) fn remove_rejected(draft: &mut Draft, users: &Users, errors: &[Fault]
     let mut changed = HashSet::new();
     let mut has_changed_zone = false;
     for error in errors {
-        let Some((object, field)) = error.path.split_once(']') else { continue };
+        // A steered name can contain `]`, but ends with a dot.
+        let name_end = error.path.rfind(".]").filter(|_| error.path.starts_with("names["));
+        let Some(end) = name_end.map(|at| at + 1).or_else(|| error.path.find(']')) else {
+            continue;
+        };
+        let (object, rest) = error.path.split_at(end);
+        let field = rest.trim_start_matches(']');
         if let Some(apex) = object.strip_prefix("zones[") {
             has_changed_zone |= remove_records(draft, apex, field, &error.message).is_some();
             continue;
