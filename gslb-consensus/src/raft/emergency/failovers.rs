@@ -117,7 +117,7 @@ impl Memory {
             return self.saved.clone();
         }
         let (own, local) = (self.own.clone(), &self.local);
-        if state.has(Feature::LocalChanges) && !local.is_empty() {
+        if state.has(Feature::LocalChanges) && !(local.is_empty() && own.is_empty()) {
             return Stored::V2 { own, changes: encode_message(local) };
         }
         let verdicts = Vec::from_iter(local.verdicts_with_alternatives(state));
@@ -148,9 +148,11 @@ impl Cluster {
     /// Serves and stores the node's local changes. `hears_leader` is the value under which they were made.
     pub fn set_local_changes(&self, changes: Arc<LocalChanges>, hears_leader: bool) {
         let remembers = !hears_leader && self.state().has(Feature::RememberedFailovers);
+        let knows_returns = self.state().has(Feature::LocalChanges);
         self.core.change_failovers(|memory| {
             if remembers {
                 changes.update_failovers(&mut memory.own);
+                memory.own.retain(|it| knows_returns || !it.is_return);
             }
             (memory.local, memory.is_loaded) = (changes, false);
         });
@@ -239,10 +241,8 @@ pub(in crate::raft) async fn report(core: axum::extract::State<Arc<Core>>) -> Js
         (memory.own.clone(), memory.serving_since_ms)
     };
     let state = core.view.state();
-    let committed = state
-        .awaiting_failback
-        .iter()
-        .map(|(key, at_ms)| LocalFailover { key: key.clone(), at_ms: *at_ms });
+    let committed =
+        state.awaiting_failback.iter().map(|(key, at_ms)| LocalFailover::new(key.clone(), *at_ms));
     Json(Report {
         revision: state.revision(),
         serving_since_ms,

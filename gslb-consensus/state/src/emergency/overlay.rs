@@ -8,7 +8,6 @@ use crate::sites::LocalFailover;
 use crate::{State, SwitchCause};
 use gslb_model::PoolId;
 use gslb_model::small_code::OrderBy;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// An uncommitted emergency change, with its effect on this node.
@@ -101,8 +100,7 @@ impl EmergencyView {
         self.local = Arc::clone(local);
         for failover in failovers {
             if self.state.is_unsettled(failover) {
-                let awaiting = Arc::make_mut(&mut Arc::make_mut(&mut self.state).awaiting_failback);
-                awaiting.insert(failover.key.clone(), failover.at_ms);
+                failover.write(Arc::make_mut(&mut self.state), failover.at_ms);
                 Arc::make_mut(&mut self.local).add_failover(failover);
                 self.is_overlaid = true;
             }
@@ -128,7 +126,7 @@ impl EmergencyView {
         let new =
             after.awaiting_failback.keys().filter(|it| !before.awaiting_failback.contains_key(it));
         self.caused = new
-            .map(|key| LocalFailover { key: key.clone(), at_ms: time_ms })
+            .map(|key| LocalFailover::new(key.clone(), time_ms))
             .chain(after.skipped_standbys(&before))
             .collect();
         self.served = ServedState(Arc::new(State { time_ms: before.time_ms, ..after }));
@@ -136,8 +134,7 @@ impl EmergencyView {
 
     /// Adds the failovers that must outlast the emergency changes to those that a node remembers as its `own`.
     pub fn remember_failovers(&self, own: &mut Vec<LocalFailover>) {
-        let known = BTreeSet::from_iter(own.iter().map(|it| it.key.clone()));
-        own.extend(self.caused.iter().filter(|it| !known.contains(&it.key)).cloned());
+        LocalFailover::remember(own, self.caused.iter().cloned());
     }
 
     pub fn pending(&self, id: EmergencyId) -> Option<&PendingChange> {

@@ -153,19 +153,19 @@ impl LocalChanges {
 
     /// Updates the manual failovers that a node remembers as its `own`.
     pub fn update_failovers(&self, own: &mut Vec<LocalFailover>) {
-        own.retain(|it| self.awaiting_failback.get(&it.key) != Some(&None));
-        // A later time for the same failover would let a quorum that has only just formed overrule it.
-        let known = BTreeSet::from_iter(own.iter().map(|it| it.key.clone()));
-        let new = self.awaiting_failback.iter().filter(|(key, _)| !known.contains(key));
-        own.extend(
-            new.filter_map(|(key, at_ms)| {
-                Some(LocalFailover { key: key.clone(), at_ms: (*at_ms)? })
-            }),
-        );
+        let new = self.awaiting_failback.iter().map(|(key, left_ms)| {
+            let switched_ms = || Some(self.active_sites.get(&key.0)?.as_ref()?.since_ms);
+            LocalFailover {
+                key: key.clone(),
+                at_ms: left_ms.or_else(switched_ms).unwrap_or(0),
+                is_return: left_ms.is_none(),
+            }
+        });
+        LocalFailover::remember(own, new);
     }
 
-    pub fn add_failover(&mut self, LocalFailover { key, at_ms }: &LocalFailover) {
-        self.awaiting_failback.entry(key.clone()).or_insert(Some(*at_ms));
+    pub fn add_failover(&mut self, LocalFailover { key, at_ms, is_return }: &LocalFailover) {
+        self.awaiting_failback.entry(key.clone()).or_insert((!is_return).then_some(*at_ms));
     }
 
     /// Returns the part of another member's changes that a starting node adopts. Manual failovers are adopted by their

@@ -13,6 +13,40 @@ pub struct LocalFailover {
     pub key: (PoolId, RegionId),
     /// The time on the node's clock, in ms since 1970.
     pub at_ms: u64,
+    /// Whether the clients have instead returned to the region, because its replacement has failed too.
+    #[serde(
+        default,
+        skip_serializing_if = "std::ops::Not::not",
+        with = "crate::formats::optional"
+    )]
+    pub is_return: bool,
+}
+
+impl LocalFailover {
+    pub fn new(key: (PoolId, RegionId), at_ms: u64) -> Self {
+        Self { key, at_ms, is_return: false }
+    }
+
+    /// Adds failovers to those that a node remembers as its `own`. A return replaces a failover, and the reverse.
+    pub(crate) fn remember(own: &mut Vec<Self>, new: impl Iterator<Item = Self>) {
+        let mut all = BTreeMap::from_iter(own.drain(..).map(|it| (it.key.clone(), it)));
+        for it in new {
+            // A later time for the same failover would let a quorum that has only just formed overrule it.
+            if all.get(&it.key).is_none_or(|known| known.is_return != it.is_return) {
+                all.insert(it.key.clone(), it);
+            }
+        }
+        own.extend(all.into_values());
+    }
+
+    pub(crate) fn write(&self, state: &mut State, at_ms: u64) {
+        let all = Arc::make_mut(&mut state.awaiting_failback);
+        _ = if self.is_return {
+            all.remove(&self.key)
+        } else {
+            all.insert(self.key.clone(), at_ms)
+        };
+    }
 }
 
 /// The last decision about the failovers from a region. A node that returns later cannot reopen it.
@@ -44,16 +78,14 @@ impl Change for RecordFailovers {
     }
 
     fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        let regions = |all: &[LocalFailover]| {
-            Vec::from_iter(BTreeSet::from_iter(all.iter().map(|it| it.key.1.as_str()))).join(", ")
+        let regions = |waits: bool| {
+            let kept = self.kept.iter().filter(|it| it.is_return != waits);
+            let all = kept.chain(self.overruled.iter().filter(|it| it.is_return == waits));
+            Vec::from_iter(BTreeSet::from_iter(all.map(|it| it.key.1.as_str()))).join(", ")
         };
         (
             String::new(),
-            format!(
-                "awaiting failback: [{}]; serving again: [{}]",
-                regions(&self.kept),
-                regions(&self.overruled)
-            ),
+            format!("awaiting failback: [{}]; serving again: [{}]", regions(true), regions(false)),
         )
     }
 
@@ -66,9 +98,9 @@ impl Change for RecordFailovers {
                 continue;
             }
             if overruled.is_none() {
-                Arc::make_mut(&mut state.awaiting_failback)
-                    .insert(failover.key.clone(), failover.at_ms.min(state.time_ms));
+                failover.write(state, failover.at_ms.min(state.time_ms));
             }
+            let overruled = overruled.filter(|_| !failover.is_return);
             state.settle_failovers(&failover.key, failover.at_ms.max(state.time_ms), overruled);
         }
         state.update_active_sites(self.kept.iter().map(|it| &it.key.0), SwitchCause::Failure);
@@ -79,8 +111,8 @@ impl Change for RecordFailovers {
 
 impl State {
     /// Returns whether this state has yet to accept or reverse a failover.
-    pub fn is_unsettled(&self, LocalFailover { key, at_ms }: &LocalFailover) -> bool {
-        !self.awaiting_failback.contains_key(key)
+    pub fn is_unsettled(&self, LocalFailover { key, at_ms, is_return }: &LocalFailover) -> bool {
+        self.awaiting_failback.get(key).map_or(!is_return, |left_ms| *is_return && left_ms <= at_ms)
             && self.settled_failovers.get(key).is_none_or(|settled| settled.at_ms < *at_ms)
             && self.can_await_failback(&key.0, &key.1)
     }

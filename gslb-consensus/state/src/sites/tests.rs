@@ -109,7 +109,7 @@ fn region_fails_with_its_uplink_unless_it_is_the_last() {
 fn settled_failover_is_not_reopened() {
     let mut bench = two_and_one(Generation::NEWEST, TRAFFIC);
     let at =
-        |at_ms| vec![LocalFailover { key: ("db".parse().unwrap(), "fra".parse().unwrap()), at_ms }];
+        |at_ms| vec![LocalFailover::new(("db".parse().unwrap(), "fra".parse().unwrap()), at_ms)];
     let mut awaits_after = |kept, overruled| {
         bench.done(Command::RecordFailovers(RecordFailovers { node: 3, kept, overruled }));
         !bench.state.awaiting_failback.is_empty()

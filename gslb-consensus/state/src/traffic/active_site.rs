@@ -132,7 +132,7 @@ impl State {
     /// Records the sites that uncommitted failovers have made active. Health is ignored, because it may be outdated.
     pub(crate) fn follow_failovers(&mut self, failovers: &[LocalFailover]) {
         let (mut done, mut sites) = (BTreeSet::new(), Arc::clone(&self.active_sites));
-        for LocalFailover { key: (pool, _), at_ms } in failovers {
+        for LocalFailover { key: (pool, _), at_ms, .. } in failovers {
             let Some(known) = sites.get(pool).filter(|_| !done.contains(pool)) else { continue };
             let linked = self.linked_pools(pool);
             let regions = linked.all_active(&linked.waiting());

@@ -96,10 +96,9 @@ impl State {
                     .into_iter()
                     .take_while(|it| !site.regions.contains(*it));
                 let new = passed.filter(|it| !self.awaits_failback(id, it));
-                found.extend(new.map(|it| LocalFailover {
-                    key: (id.clone(), it.clone()),
-                    at_ms: site.since_ms,
-                }));
+                found.extend(
+                    new.map(|it| LocalFailover::new((id.clone(), it.clone()), site.since_ms)),
+                );
             }
         }
         found

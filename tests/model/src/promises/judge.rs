@@ -167,7 +167,13 @@ impl<'c> Case<'c> {
         if served.is_drained || served.is_drilled || served.is_deleted {
             Some((Promise::Moved, general))
         } else if served.is_turned_off {
-            (!other.any(is_standby)).then_some((Promise::Moved, general.or(waiting)))
+            // An expired drain that a nested name has given up has ended, as it would have with a quorum.
+            let has_ended = served.has_expired_drain
+                && served.path.len() > 1
+                && self
+                    .behind_same_alias(served)
+                    .all(|it| it.has_expired_drain || !it.is_regular());
+            (!other.any(is_standby) && !has_ended).then_some((Promise::Moved, general.or(waiting)))
         } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
             None
         } else if served.is_degraded() {

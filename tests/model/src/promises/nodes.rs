@@ -265,6 +265,7 @@ impl Nodes {
         let (mut confirmed, mut degraded) = (BTreeSet::new(), BTreeMap::new());
         for (Subject { endpoint, address }, result) in results.take_while(|_| !self.is_alone()) {
             let up = result.failure.is_none();
+            let is_confirmed = result.failure.is_some_and(|it| it != Failure::Doubtful);
             if let Some(address) = address {
                 addresses.push(AddressReport {
                     endpoint,
@@ -275,10 +276,19 @@ impl Nodes {
                 });
                 continue;
             }
+            // Like a real node, report only changes. A repeated vote would make the rules run again.
+            let vote = self
+                .fixture
+                .state
+                .votes_and_abstentions(&endpoint)
+                .find(|(id, it)| *id == node && !it.is_old);
+            if vote.is_some_and(|(_, it)| {
+                (it.up, it.degraded, it.is_confirmed) == (up, result.degraded, is_confirmed)
+            }) {
+                continue;
+            }
             degraded.extend(result.degraded.map(|cause| (endpoint.clone(), cause)));
-            confirmed.extend(
-                result.failure.filter(|it| *it != Failure::Doubtful).map(|_| endpoint.clone()),
-            );
+            confirmed.extend(is_confirmed.then(|| endpoint.clone()));
             changes.push((endpoint, up, reason()));
         }
         let state = &self.fixture.state;
