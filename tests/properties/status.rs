@@ -8,7 +8,7 @@ use gslb_test_model::promises::judge::Promise;
 use gslb_test_model::promises::notation::played;
 use gslb_test_model::promises::plan::Mode;
 use gslb_test_model::promises::run::{Answers, Run, Violation, require};
-use gslb_test_model::promises::{FIRST_DATABASE_SEED, check_seeds};
+use gslb_test_model::promises::{FIRST_DATABASE_SEED, FIRST_SLOW_SEED, check_seeds};
 use gslb_tests::load::random::seeds;
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 /// The default seeds, which take a few minutes in an unoptimised build.
 const SEEDS: Range<u64> = 0..520;
 const DATABASE_SEEDS: Range<u64> = FIRST_DATABASE_SEED..FIRST_DATABASE_SEED + 80;
+const SLOW_SEEDS: Range<u64> = FIRST_SLOW_SEED..FIRST_SLOW_SEED + 60;
 /// Seeds with combinations that occur only once in many thousands.
 const RARE_SEEDS: [u64; 11] =
     [1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081, 38_328];
@@ -24,8 +25,11 @@ const RARE_SEEDS: [u64; 11] =
 fn every_client_gets_the_best_permitted_endpoint() {
     match seeds(SEEDS) {
         chosen if chosen != SEEDS => drop(check_seeds(chosen, check_status)),
-        _ => check_seeds(SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS), check_status)
-            .assert_complete(),
+        _ => check_seeds(
+            SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS),
+            check_status,
+        )
+        .assert_complete(),
     }
 }
 

@@ -146,6 +146,8 @@ generations! {
         DegradedAddresses: "Single addresses behind a host name can be degraded.",
         Switchovers: "Names can set `single_site`, and `switchover` changes an active site. `failback` refuses a \
             region that is forced up while its probes fail.",
+        AutoDegrade: "Monitors can set `degrade = \"auto\"`. Slow endpoints rank above failing ones, and get their \
+            clients back if the move has spread the problem.",
     ]
 }
 

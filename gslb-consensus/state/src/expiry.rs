@@ -53,6 +53,7 @@ impl State {
         self.next_slow_start_step_ms()
             .into_iter()
             .chain(self.next_release_ms())
+            .chain(self.next_move_retry_ms())
             .chain(self.active_sites.values().filter_map(|site| site.recovery_ends_ms()))
             .chain(self.settling.values().copied().min())
             .chain(self.next_kept_address_expiry())
@@ -63,6 +64,7 @@ impl State {
     pub(crate) fn advance_health(&mut self) {
         self.advance_slow_starts();
         self.release_brakes();
+        self.retry_moves();
         self.finish_recoveries();
         self.finish_settling();
         if self.release_kept_addresses() {

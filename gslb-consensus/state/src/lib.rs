@@ -92,7 +92,7 @@ pub use gslb_model::{Feature, Generation};
 pub use health::{
     AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, Health,
     HealthTable, HealthTransition, HealthTransitions, ProbePause, ProbingNode, ProbingNodes,
-    Report, Unsettled, Vote,
+    Report, Severity, UndoneMove, Unsettled, Vote,
 };
 pub use history::Revert;
 pub use hosts::Hosts;
@@ -107,10 +107,10 @@ pub use safety::SafetyRule;
 pub use served::ServedState;
 pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
-    ActiveSite, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, LinkedPools,
-    ManualSites, Outage, Override, OverrideKind, OverrideTarget, RegionInPool, Resume,
-    RuntimeWeight, SetLoadShedding, Shift, Shifts, SlowStart, StateSource, SwitchCause, WeightKey,
-    Weights, shifted_groups,
+    ActiveSite, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, ErrorShare,
+    ErrorStep, LinkedPools, ManualSites, Outage, Override, OverrideKind, OverrideTarget,
+    RegionInPool, Resume, RuntimeWeight, SetLoadShedding, ShedErrors, Shift, Shifts, SlowStart,
+    StateSource, SwitchCause, WeightKey, Weights, shifted_groups,
 };
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ use crate::{
     HealthTable, HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
+use crate::{ErrorShare, UndoneMove};
 use gslb_model::AppId;
 use gslb_model::{Config, DnsName, EndpointId, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,7 @@ use std::sync::Arc;
 // If answers depend on only part of a field, a closure compares that part.
 //
 // A new control field needs only its line here. For a field that affects answers, the compiler then reports the two
-// other places: `feed/object.rs`, and `compile/pool/changed_pools.rs` in the data path.
+// other places: `feed/changed_fields.rs`, and `compile/pool/changed_pools.rs` in the data path.
 state! {
     structure {
         1 config: Arc<Config>, keep;
@@ -103,6 +104,8 @@ state! {
         92 unproven: Arc<BTreeMap<EndpointId, u64>>, derived;
         /// The active site of each pool with manual failback, from format generation 17 on.
         89 active_sites: Arc<BTreeMap<PoolId, ActiveSite>>, keep;
+        95 undone_moves: Arc<BTreeMap<PoolId, UndoneMove>>, derived;
+        96 error_shares: Arc<BTreeMap<(PoolId, RegionId), ErrorShare>>, derived;
     }
     control {
         23 history: u32, keep;
@@ -172,6 +175,8 @@ state! {
         63 uplinks: Arc<BTreeMap<u64, bool>>, derived;
         /// The node whose vote is enough by itself. Always `None` in the committed state.
         93 lone_voter: Option<u64>, derived;
+        /// The time at which each slow or recently slow region lost its clients.
+        97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, derived;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, derived;

@@ -134,7 +134,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
 }
 
 /// Returns the newest error rate that the nodes have read from one load balancer, with the first change they saw.
-fn newest_errors(loads: &[BalancerLoad]) -> Option<LatestErrors> {
+pub(super) fn newest_errors(loads: &[BalancerLoad]) -> Option<LatestErrors> {
     let all = || loads.iter().filter_map(|load| load.latest_errors);
     // A node that has just started has no rate yet.
     let newest = all().min_by_key(|errors| (errors.permille.is_none(), errors.age_ms))?;
@@ -174,7 +174,7 @@ fn combined(loads: &[BalancerLoad]) -> BalancerLoad {
 }
 
 /// Combines the latest error rates of several load balancers. Idle balancers count only if all are idle.
-fn combined_errors(loads: &[BalancerLoad]) -> Option<LatestErrors> {
+pub(super) fn combined_errors(loads: &[BalancerLoad]) -> Option<LatestErrors> {
     let all = loads.iter().filter_map(|load| Some((load.latest_errors?, load.requests_per_second)));
     let is_idle = all.clone().map(|(errors, _)| errors.is_idle).min()?;
     let (mut sum, mut total, mut weights) = (LatestErrors::default(), 0.0, 0.0);

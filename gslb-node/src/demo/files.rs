@@ -117,6 +117,7 @@ fall = 2
 rise = 2
 cooldown = \"1s\"
 hold = \"1s\"
+degrade = \"auto\"
 
 [[pools]]
 id = \"web\"

@@ -3,6 +3,9 @@
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
+use gslb_model::percent::format_per_mille;
+use gslb_state::ErrorShare;
+use gslb_state::Severity;
 
 use gslb_data_path::compile::{Group, Lineup, names_by_group};
 use gslb_data_path::outlook::Outlook;
@@ -72,20 +75,47 @@ pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> Stri
     let vote = own
         .chain(addresses.flat_map(|it| it.votes.values()))
         .find(|vote| vote.degraded == Some(cause));
-    vote.map_or_else(|| cause.to_string(), |vote| vote.reason.clone())
+    let finding = vote.map_or_else(|| cause.to_string(), |vote| vote.reason.clone());
+    match state.config.endpoint(id).and_then(|(pool, _)| state.undone_move(&pool.id, cause)) {
+        Some(undone) => format!("{finding}; {undone}"),
+        None => finding,
+    }
 }
 
-/// Returns the pools with an endpoint that is degraded for another reason than its cooldown.
+/// Returns the pools that shed failing requests, or have an endpoint that is degraded beyond a cooldown.
 pub(crate) fn ailing_pools(state: &State) -> impl Iterator<Item = &Pool> {
     let all = state.health.agreed.iter();
     let ailing = all
         .filter(|(_, health)| health.degraded.is_some_and(|it| it.cause != Degradation::Cooldown));
-    ailing.filter_map(|(id, _)| -> Option<&Pool> { Some(state.config.endpoint(id)?.0) })
+    ailing
+        .filter_map(|(id, _)| -> Option<&Pool> { Some(state.config.endpoint(id)?.0) })
+        .chain(shedding(state).map(|(pool, ..)| pool))
+}
+
+fn shedding(state: &State) -> impl Iterator<Item = (&Pool, &RegionId, ErrorShare)> {
+    state.error_shares.keys().filter_map(|(id, region)| {
+        Some((&**state.config.pools.get(id)?, region, state.error_share(id, region)?))
+    })
+}
+
+/// Returns a warning for each region in which pools shed failing requests. It has the figures of the worst pool.
+pub(crate) fn shedding_warnings(state: &State) -> Vec<Finding> {
+    let mut all = Vec::from_iter(shedding(state));
+    all.sort_by_key(|(_, region, share)| (*region, share.kept));
+    let warnings = all.chunk_by(|a, b| a.1 == b.1).filter_map(|same| {
+        let (pool, region, share) = same.first()?;
+        let (kept, pools) = (format_per_mille(share.kept), first_and_more(same.iter().map(|it| &it.0.id)));
+        let text = format!("{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once the errors stop");
+        Some(Finding::about(&pool.id, Some(region), text))
+    });
+    warnings.collect()
 }
 
 /// The effect of a degraded endpoint on clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Effect {
+    Undone,
+    OthersAreWorse,
     MostAreDegraded,
     NoHealthyRegion,
     ManualFailback,
@@ -104,7 +134,19 @@ impl Effect {
         let healthy =
             regions.filter(|(_, it)| it.up && it.is_refuge && it.avoidance == Avoidance::None);
         let has_region = healthy.clone().any(|(_, it)| it.dial.millionths() > 0);
+        let cause = state.degraded(pool, endpoint)?.cause;
+        let avoids_any = || {
+            lineup
+                .pools
+                .iter()
+                .map(|it| &it.source.view)
+                .any(|view| view.pool.endpoints.iter().any(|it| view.avoids(it)))
+        };
         Some(match () {
+            () if state.undone_move(&pool.id, cause).is_some() => Self::Undone,
+            () if cause.is_mild() && !avoids(lineup, endpoint) && avoids_any() => {
+                Self::OthersAreWorse
+            }
             () if !avoids(lineup, endpoint) => Self::MostAreDegraded,
             () if healthy.clone().any(|(it, _)| it.id == endpoint.region) => Self::EndpointAvoided,
             () if !has_region && others.iter().any(|it| it.is_refuge()) => Self::PoolAvoided,
@@ -116,6 +158,8 @@ impl Effect {
 
     fn describe(self) -> &'static str {
         match self {
+            Self::Undone => "Clients stay",
+            Self::OthersAreWorse => "Clients get it because the other endpoints are worse",
             Self::MostAreDegraded => "Most of the pool is degraded, so no traffic moves",
             Self::NoHealthyRegion => "No healthy region can take the clients",
             Self::ManualFailback => "Names with manual failback do not switch",
@@ -184,9 +228,15 @@ impl<'s> DegradedGroups<'s> {
                     lineups.of(pool).filter_map(|it| Effect::in_name(state, it, pool, endpoint));
                 let effect = effects
                     .min()
-                    .filter(|_| used.contains(&endpoint.region))
+                    .filter(|it| used.contains(&endpoint.region) || *it == Effect::OthersAreWorse)
                     .unwrap_or(Effect::IdleRegion);
-                let group = groups.entry((effect, &endpoint.region, degraded.cause)).or_default();
+                // The measured times of slow endpoints differ.
+                let cause = if degraded.cause.severity() == Severity::Slow {
+                    Degradation::SlowProbes
+                } else {
+                    degraded.cause
+                };
+                let group = groups.entry((effect, &endpoint.region, cause)).or_default();
                 group.push(&endpoint.id);
             }
         }
@@ -198,14 +248,17 @@ impl<'s> DegradedGroups<'s> {
         self.texts(Some(code))
     }
 
-    /// Returns the endpoints whose clients have moved to other regions or pools. A cooldown does not count, because it
-    /// follows a failure that is over.
+    /// Returns the endpoints whose clients have moved to other regions or pools, even if that was undone. A cooldown does
+    /// not count, because it follows a failure that is over.
     pub(crate) fn abandoned(self) -> BTreeSet<&'s EndpointId> {
         let groups = self.groups.into_iter().filter(|((effect, _, cause), _)| {
-            matches!(effect, Effect::PoolAvoided | Effect::RegionAvoided)
+            matches!(effect, Effect::PoolAvoided | Effect::RegionAvoided | Effect::Undone)
                 && *cause != Degradation::Cooldown
         });
-        groups.flat_map(|(_, ids)| ids).collect()
+        let shed = shedding(self.state).flat_map(|(pool, region, _)| {
+            pool.endpoints.iter().filter(move |it| it.region == *region)
+        });
+        groups.flat_map(|(_, ids)| ids).chain(shed.map(|it| &it.id)).collect()
     }
 
     /// Returns notes on the endpoints that no client needs.
@@ -226,10 +279,10 @@ impl<'s> DegradedGroups<'s> {
             let verb = if ids.len() == 1 { "is" } else { "are" };
             let (pool, endpoint) = self.state.config.endpoint(first)?;
             let advice = match effect {
-                Effect::ManualFailback => format!("; to move those of pool {0}: gslbctl drain {region} --pool {0} --for 1h --reason \"...\"", pool.id),
+                Effect::ManualFailback | Effect::Undone => format!("; to move those of pool {0}: gslbctl drain {region} --pool {0} --for 1h --reason \"...\"", pool.id),
                 _ => String::new(),
             };
-            let (reason, effect) = (reason(self.state, first, cause), effect.describe());
+            let (reason, effect) = (reason(self.state, first, self.state.degraded(pool, endpoint)?.cause), effect.describe());
             let text = format!("{} in {region} {verb} degraded: {reason}. {effect}{advice}", first_and_more(ids));
             Some(Finding::about(&pool.id, Some(endpoint.physical_region()), text))
         });

@@ -74,6 +74,7 @@ impl Probes {
             rtt_us_ewma: stats.rtt_us_ewma,
             rtt_us_p50: stats.rtt_us_p50,
             rtt_us_p99: stats.rtt_us_p99,
+            slow_above_ms: stats.slow_above_ms,
             errors_permille: stats.errors_permille,
             lapses_permille: stats.lapses_permille,
             reason: stats.reason,

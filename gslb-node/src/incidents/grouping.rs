@@ -249,6 +249,16 @@ fn group(
 /// A failed endpoint with its pool, which may belong to a nested name.
 type Origin<'s> = (&'s Pool, &'s Endpoint);
 
+/// Returns the time at which the problem of an endpoint began.
+fn start_ms(state: &State, (pool, endpoint): &Origin<'_>) -> Option<u64> {
+    let health = state.health.agreed.get(&endpoint.id);
+    let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
+    failed_ms
+        .or(state.brakes.since(&pool.id))
+        .or(health.and_then(|it| Some(it.degraded?.since_ms)))
+        .or_else(|| Some(state.error_share(&pool.id, &endpoint.region)?.since_ms))
+}
+
 /// Returns the failures of a pool. An alias to a steered name fails at the sites of the failed endpoints behind it.
 ///
 /// A failure that began during a drain is planned, unless clients still get its region and suffer.
@@ -259,13 +269,7 @@ fn failures(
     abandoned: &BTreeSet<&EndpointId>,
     names: &[(&DnsName, &Condition)],
 ) -> Vec<Failure> {
-    let since_ms = |&(pool, endpoint): &(&Pool, &Endpoint)| {
-        let health = state.health.agreed.get(&endpoint.id);
-        let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
-        failed_ms
-            .or(state.brakes.since(&pool.id))
-            .or(health.and_then(|it| Some(it.degraded?.since_ms)))
-    };
+    let since_ms = |origin: &Origin<'_>| start_ms(state, origin);
     let (regions, mut by_site) = (failed_regions(state, checks, pool), BTreeMap::new());
     let is_down =
         |it: &Endpoint| regions.contains(&&it.region) && is_failing(state, checks, pool, it);
@@ -367,7 +371,17 @@ pub(super) fn error_of(state: &State, endpoint: &Endpoint) -> String {
             "its uplink is down".to_owned()
         }
         None => {
-            degraded.map(|it| degraded::reason(state, &endpoint.id, it.cause)).unwrap_or_default()
+            let shed = || {
+                Some(
+                    state
+                        .error_share(&state.config.endpoint(&endpoint.id)?.0.id, &endpoint.region)?
+                        .to_string(),
+                )
+            };
+            degraded
+                .map(|it| degraded::reason(state, &endpoint.id, it.cause))
+                .or_else(shed)
+                .unwrap_or_default()
         }
     }
 }

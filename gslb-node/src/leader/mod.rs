@@ -39,6 +39,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,
+            () = capacity::leader::pool_errors::watch(capacity) => return,
             () = anycast::leader::record_observers(context) => return,
             () = geoip::leader::run(&reports) => return,
             () = zones::secondary::leader::run(zones, capacity) => return,

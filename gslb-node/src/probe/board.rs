@@ -84,7 +84,7 @@ impl Rule {
         let causes = probes.values().filter_map(|verdict| verdict.degraded);
         let needs_degraded =
             up && !self.invert && decides(ups - causes.clone().count()) == Some(false);
-        let degraded = causes.max().filter(|_| needs_degraded);
+        let degraded = causes.max_by_key(Degradation::rank).filter(|_| needs_degraded);
         let downs: Vec<String> = probes
             .iter()
             .filter(|(_, verdict)| !verdict.up || verdict.degraded.is_some())

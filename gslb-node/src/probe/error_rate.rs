@@ -126,6 +126,13 @@ impl ErrorHistory {
     }
 }
 
+/// Returns whether at least 8 more recent requests have failed than `limit` allows, which is per mille. All nodes read
+/// the same counters, so their quorum is no protection against chance.
+pub(crate) fn clearly_exceeds_limit(errors: &LatestErrors, limit: u16) -> bool {
+    let excess = errors.permille.unwrap_or(0).saturating_sub(limit);
+    !errors.is_idle && u64::from(excess).saturating_mul(errors.requests) >= 8_000
+}
+
 /// Returns an error rate as it is reported `age` after its probe.
 pub(crate) fn aged(errors: LatestErrors, age: Duration) -> LatestErrors {
     let age_ms = age.as_millis() as u64;

@@ -31,6 +31,7 @@ pub struct Measured {
     pub rtt_us_p50: u32,
     /// 99th percentile of the response time of the recent successful probes, in µs.
     pub rtt_us_p99: u32,
+    pub slow_above_ms: Option<u32>,
     /// Share of failures among the recent results, in thousandths.
     pub errors_permille: u16,
     /// Share of the last 32 results that failed outside an outage, in thousandths.
@@ -155,8 +156,13 @@ impl Measures {
         observation: &Observation,
         phase: Phase,
         flaps: u32,
+        slow_above_ms: Option<u32>,
     ) {
-        self.with(|targets| targets.entry(target).or_default().record(observation, phase, flaps));
+        self.with(|targets| {
+            let window = targets.entry(target).or_default();
+            window.record(observation, phase, flaps);
+            window.known.slow_above_ms = slow_above_ms;
+        });
     }
 
     /// Notes that the last probe of a healthy target failed, was slow or reported failed requests.
@@ -203,6 +209,19 @@ impl Measures {
         })
     }
 
+    /// Returns the highest current error rate among some load balancers, or `None` if this node cannot read them all.
+    pub(crate) fn highest_error_rate(
+        &self,
+        mut balancers: impl Iterator<Item = TaskId>,
+    ) -> Option<u16> {
+        self.with(|targets| {
+            balancers.try_fold(0, |highest, id| {
+                let errors = targets.get(&id)?.known.load?.latest_errors.filter(|it| !it.is_idle);
+                Some(errors.and_then(|it| it.permille).unwrap_or(0).max(highest))
+            })
+        })
+    }
+
     /// Returns the time at which the probes of each failing or degraded endpoint became bad, in ms since 1970.
     pub(crate) fn first_failures(&self) -> BTreeMap<EndpointId, u64> {
         let since = |((id, _), window): (&TaskId, &Window)| {
@@ -240,7 +259,7 @@ mod tests {
         let measures = Measures::default();
         let passed = |us| Observation::passed(Passed::with_reason("ok"), Duration::from_micros(us));
         for us in 1..=100 {
-            measures.record(task(), &passed(us), Phase::Up, 0);
+            measures.record(task(), &passed(us), Phase::Up, 0, None);
         }
         let now = &measures.all()[&target()];
         // The last 64 probes took 37 to 100 µs.
@@ -248,7 +267,7 @@ mod tests {
         assert!((80..=100).contains(&now.rtt_us_ewma), "{now:?}");
         for _ in 0..16 {
             let failed = Observation::failed("HTTP 500", Duration::from_secs(1));
-            measures.record(task(), &failed, Phase::Down, 3);
+            measures.record(task(), &failed, Phase::Down, 3, None);
         }
         let now = &measures.all()[&target()];
         assert_eq!((now.errors_permille, now.probes, now.flaps), (250, 116, 3));
@@ -281,11 +300,11 @@ mod tests {
     fn first_bad_probe_is_kept_until_enough_good_ones_follow() {
         let measures = Measures::default();
         let passed = Observation::passed(Passed::with_reason("ok"), Duration::ZERO);
-        measures.record(task(), &passed, Phase::Up, 0);
+        measures.record(task(), &passed, Phase::Up, 0, None);
         measures.record_symptom(&task());
         for _ in 0..=SERIES_GAP {
             assert_eq!(measures.first_failures().len(), 1);
-            measures.record(task(), &passed, Phase::Up, 0);
+            measures.record(task(), &passed, Phase::Up, 0, None);
         }
         assert!(measures.first_failures().is_empty());
     }

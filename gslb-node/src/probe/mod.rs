@@ -41,9 +41,12 @@ mod symptoms;
 mod target;
 mod tls;
 mod unreported;
+mod usual_time;
 mod verdict;
 #[cfg(test)]
 mod verdict_tests;
+#[cfg(test)]
+mod week_tests;
 
 pub use board::{Board, Rule};
 pub use check::{Checker, Prober, query_soa};

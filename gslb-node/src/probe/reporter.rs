@@ -377,13 +377,7 @@ fn unconfirmed_failures<'o>(
 
 /// Returns the degradation that a vote can carry. A verdict may outlive a switch to a cluster of an older generation.
 fn degradation(state: &State, verdict: &OwnVerdict) -> Option<Degradation> {
-    verdict.degraded.filter(|it| {
-        state.has(if *it == Degradation::NoVerdict {
-            Feature::Abstentions
-        } else {
-            Feature::DegradedState
-        })
-    })
+    verdict.degraded.filter(|it| state.has(it.feature()))
 }
 
 /// Returns a predicate for whether a verdict equals the committed vote of this start of the node.

@@ -35,7 +35,7 @@ pub(super) async fn within<T>(
     slow: Option<Duration>,
     mut work: Pin<&mut impl Future<Output = T>>,
 ) -> (Option<T>, Duration) {
-    let tick = |took| slow.filter(|slow| took <= *slow).unwrap_or(limit) / TICKS;
+    let tick = |took| slow.filter(|slow| took <= *slow).unwrap_or(limit).min(limit) / TICKS;
     let (mut last, mut took) = (Instant::now(), Duration::ZERO);
     let mut timer = pin!(sleep_until(last + tick(took)));
     poll_fn(|context| {

@@ -1,26 +1,34 @@
 //! Detects partial failures of an endpoint that is up: failed or slow probes, and a load balancer's failed requests.
 
-use super::error_rate::{IDLE_AFTER, has_just_changed};
+use super::error_rate::{IDLE_AFTER, clearly_exceeds_limit, has_just_changed};
 use super::failure::Evidence;
 use super::observation::Observation;
+use super::usual_time::{UsualTime, millis};
 use gslb_api::LatestErrors;
 use gslb_model::document::units::format_ms;
 use gslb_model::percent::format_per_mille;
-use gslb_model::{Check, Monitor, Share};
+use gslb_model::{Check, DegradeLimits, Monitor, Share};
 use gslb_state::Degradation;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Number of recent probes that are judged.
 const WINDOW: u32 = 30;
-/// Number of failed requests beyond `max_errors` that degrade an endpoint. All nodes read the same counters, so their
-/// quorum is no protection against chance.
-const EXCESS_ERRORS: u64 = 8;
+/// Number of extra probes after a single slow one, with a learned limit. Healthy endpoints have such outliers.
+const OUTLIER_PROBES: u32 = 5;
+/// Number of separate errors among the last 128 probes that degrade an endpoint with `"auto"`.
+const RARE_ERRORS: u32 = 6;
+/// The `max_errors` of a load balancer with `"auto"`, per mille. Load hardly explains such a rate, so the endpoint is
+/// degraded, which also works without a quorum. Pools shed lower rates.
+const BROKEN_PER_MILLE: u16 = 800;
 
 /// The symptoms of one target.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Symptoms {
     probes: RecentProbes,
+    rare: RareErrors,
     requests: RecentRequests,
+    /// Whether the load balancer has just begun to fail so many requests that its pools may shed traffic.
+    has_new_errors: bool,
     /// Whether the error rate of the load balancer is changing, which the limits of its region must follow too.
     pub(super) is_changing: bool,
 }
@@ -34,10 +42,26 @@ impl Symptoms {
         match cause {
             _ if monitor.check == Check::Push => {}
             Degradation::FailedProbes if limits.bad_probes.is_some() => {
-                symptoms.probes = RecentProbes { failed: bad, slow: 0, degradation, reason }
+                symptoms.probes =
+                    RecentProbes { failed: bad, degradation, reason, ..symptoms.probes }
             }
             Degradation::SlowProbes if limits.response_time_ms.is_some() => {
-                symptoms.probes = RecentProbes { failed: 0, slow: bad, degradation, reason }
+                symptoms.probes = RecentProbes { slow: bad, degradation, reason, ..symptoms.probes }
+            }
+            Degradation::SlowerThanUsual { usual_ms, .. } if is_measured_by(cause, monitor) => {
+                let usual = Some(Box::new(UsualTime::starting_at(usual_ms)));
+                symptoms.probes = RecentProbes {
+                    slow: bad,
+                    degradation,
+                    reason: cause.to_string(),
+                    usual,
+                    ..symptoms.probes
+                }
+            }
+            Degradation::RareErrors => {
+                // Assume an error in every 20th probe.
+                let errors = (0..RARE_ERRORS).map(|at| 1 << (20 * at)).sum();
+                symptoms.rare = RareErrors { errors, reason: Some(reason) };
             }
             Degradation::RequestErrors => {
                 symptoms.requests.reason = Some(reason);
@@ -54,13 +78,39 @@ impl Symptoms {
     }
 
     pub(super) fn is_growing(&self) -> bool {
-        self.was_slow() || (self.requests.bad_readings > 0 && self.requests.last.1)
+        self.was_slow()
+            || self.has_new_errors
+            || (self.requests.bad_readings > 0 && self.requests.last.1)
     }
 
-    pub(super) fn record(&mut self, probe: &Observation, monitor: &Monitor) {
-        self.probes.record(probe, monitor);
+    /// Returns the response time above which a probe is slow, in ms.
+    pub(super) fn slow_above_ms(&self, monitor: &Monitor) -> Option<u32> {
+        self.probes.limit_ms(monitor)
+    }
+
+    /// Records a probe. `keeps_clients` is set if the endpoint's slowness moves no clients.
+    pub(super) fn record(
+        &mut self,
+        probe: &Observation,
+        monitor: &Monitor,
+        keeps_clients: bool,
+        now: Instant,
+    ) {
+        // A heartbeat that is a little late, like a rate limit, shows no failure of the service.
+        if monitor.check != Check::Push && (probe.ok || probe.evidence != Evidence::TooSoon) {
+            self.rare.record(probe, monitor, self.probes.failed & 1 == 1);
+            self.probes.record(probe, monitor, now);
+            self.probes.learn(probe, monitor, keeps_clients, now);
+        }
+        let latest = probe.load.and_then(|load| load.latest_errors);
         self.is_changing = probe.load.as_ref().is_some_and(has_just_changed);
-        match (monitor.degrade.errors_per_mille, probe.load.and_then(|load| load.latest_errors)) {
+        self.has_new_errors = self.is_changing
+            && monitor.sheds_errors()
+            && latest.is_some_and(|it| it.permille > Some(DegradeLimits::AUTO_ERRORS_PER_MILLE));
+        match (
+            monitor.degrade.errors_per_mille.or(monitor.sheds_errors().then_some(BROKEN_PER_MILLE)),
+            latest,
+        ) {
             (Some(limit), Some(latest)) => self.requests.record(latest, limit, monitor.fall),
             (Some(_), None) if !probe.ok => {}
             _ => self.requests = RecentRequests::default(),
@@ -68,27 +118,53 @@ impl Symptoms {
     }
 
     pub(super) fn degradation(&self) -> Option<Degradation> {
-        self.probes.degradation.or(self
-            .requests
-            .reason
-            .as_ref()
-            .map(|_| Degradation::RequestErrors))
+        self.worst().map(|(cause, _)| cause)
     }
 
     /// Describes the degradation, if there is one.
     pub(super) fn reason(&self) -> Option<&String> {
-        self.probes.degradation.map(|_| &self.probes.reason).or(self.requests.reason.as_ref())
+        self.worst().map(|(_, reason)| reason)
+    }
+
+    fn worst(&self) -> Option<(Degradation, &String)> {
+        let all = [
+            self.probes.degradation.zip(Some(&self.probes.reason)),
+            Some(Degradation::RareErrors).zip(self.rare.reason.as_ref()),
+            Some(Degradation::RequestErrors).zip(self.requests.reason.as_ref()),
+        ];
+        all.into_iter().flatten().max_by_key(|(cause, _)| cause.rank())
+    }
+
+    /// Returns whether recent probes degrade the endpoint, which extra probes could prolong.
+    pub(super) fn has_bad_probes(&self) -> bool {
+        self.probes.degradation.is_some()
     }
 
     /// Returns whether more results could soon change the degradation.
     pub(super) fn is_suspect(&self) -> bool {
-        let RecentProbes { failed, slow, degradation, .. } = self.probes;
+        let RecentProbes { failed, slow, degradation, ref usual, .. } = self.probes;
         let bad = failed | slow;
+        let was_outlier = usual.is_some()
+            && failed == 0
+            && slow.count_ones() == 1
+            && slow.trailing_zeros() >= OUTLIER_PROBES;
         // While the probes of a degraded endpoint stay bad, extra probes would only add to its load.
-        (bad != 0 && (degradation.is_none() || bad & 1 == 0))
-            || self.is_changing
-            || self.requests.is_suspect()
+        let is_open = match degradation {
+            Some(_) => bad & 1 == 0,
+            None => !was_outlier && self.rare.reason.is_none(),
+        };
+        (bad != 0 && is_open) || self.is_changing || self.requests.is_suspect()
     }
+}
+
+fn checksum(monitor: &Monitor) -> u16 {
+    crc32fast::hash(monitor.id.as_str().as_bytes()) as u16
+}
+
+/// Returns whether a degradation carries the usual response time of this monitor.
+pub(super) fn is_measured_by(cause: Degradation, own: &Monitor) -> bool {
+    matches!(cause, Degradation::SlowerThanUsual { monitor, .. } if monitor == checksum(own))
+        && own.learns_response_time()
 }
 
 /// The last [`WINDOW`] probes, as bit sets whose lowest bit is the newest probe.
@@ -96,35 +172,122 @@ impl Symptoms {
 struct RecentProbes {
     failed: u32,
     slow: u32,
+    /// The time of the first probe in the current series of bad ones.
+    bad_since: Option<Instant>,
+    last_slow_ms: u16,
+    usual: Option<Box<UsualTime>>,
     degradation: Option<Degradation>,
     reason: String,
 }
 
 impl RecentProbes {
-    fn record(&mut self, probe: &Observation, monitor: &Monitor) {
-        // A heartbeat that is a little late, like a rate limit, shows no failure of the service.
-        if monitor.check == Check::Push || (!probe.ok && probe.evidence == Evidence::TooSoon) {
-            return;
-        }
-        let limits = monitor.degrade;
-        let max_time = limits.response_time_ms.map(|ms| Duration::from_millis(ms.into()));
-        let has_failed = !probe.ok && limits.bad_probes.is_some();
+    fn limit_ms(&self, monitor: &Monitor) -> Option<u32> {
+        monitor.degrade.response_time_ms.or_else(|| self.usual.as_ref()?.limit_ms())
+    }
+
+    fn record(&mut self, probe: &Observation, monitor: &Monitor, now: Instant) {
+        let max_time = self.limit_ms(monitor).map(|ms| Duration::from_millis(ms.into()));
+        let has_failed = !probe.ok && monitor.degrade.bad_probes.is_some();
         let is_slow = probe.ok && max_time.is_some_and(|max| probe.took > max);
+        if is_slow {
+            self.last_slow_ms = millis(probe.took);
+        }
+        let earlier = self.failed | self.slow;
+        if earlier.count_ones() <= 1 && earlier.trailing_zeros() >= OUTLIER_PROBES {
+            self.bad_since = Some(now);
+        }
         let push = |bits: u32, is_set: bool| (bits << 1 | u32::from(is_set)) & ((1 << WINDOW) - 1);
         (self.failed, self.slow) = (push(self.failed, has_failed), push(self.slow, is_slow));
 
         let needed = bad_needed(monitor);
         let (failed, slow) = (self.failed.count_ones(), self.slow.count_ones());
+        let span = Duration::from_millis(monitor.slow_span_ms());
+        let has_lasted =
+            (is_slow || has_failed) && self.bad_since.is_none_or(|at| at + span <= now);
+        let has_new_cause = match self.degradation {
+            None => failed >= needed || (failed + slow >= needed && has_lasted),
+            Some(Degradation::FailedProbes) => failed <= needed / 4 && slow >= needed,
+            Some(_) => failed >= needed,
+        };
         if failed + slow <= needed / 4 {
             self.degradation = None;
-        } else if failed + slow >= needed && self.degradation.is_none() {
-            let (cause, problem) = match slow > failed {
-                true => (Degradation::SlowProbes, describe_slow(limits.response_time_ms, failed)),
-                false if slow > 0 => (Degradation::FailedProbes, "failed or were slow".to_owned()),
-                false => (Degradation::FailedProbes, format!("failed ({})", probe.reason)),
+        } else if has_new_cause {
+            let recent =
+                |problem: &str| format!("{} of the last {WINDOW} probes {problem}", failed + slow);
+            let (cause, reason) = match self.usual.as_ref().and_then(|it| it.usual_ms()) {
+                _ if slow == 0 => {
+                    (Degradation::FailedProbes, recent(&format!("failed ({})", probe.reason)))
+                }
+                _ if failed >= slow.min(needed) => {
+                    (Degradation::FailedProbes, recent("failed or were slow"))
+                }
+                Some(usual_ms) => {
+                    let cause = Degradation::SlowerThanUsual {
+                        usual_ms,
+                        took_ms: self.last_slow_ms,
+                        monitor: checksum(monitor),
+                    };
+                    (cause, cause.to_string())
+                }
+                None => (
+                    Degradation::SlowProbes,
+                    recent(&describe_slow(monitor.degrade.response_time_ms, failed)),
+                ),
             };
-            self.degradation = Some(cause);
-            self.reason = format!("{} of the last {WINDOW} probes {problem}", failed + slow);
+            (self.degradation, self.reason) = (Some(cause), reason);
+        }
+    }
+
+    /// Updates the usual response time with the probe that was just recorded.
+    fn learn(&mut self, probe: &Observation, monitor: &Monitor, keeps_clients: bool, now: Instant) {
+        if !monitor.learns_response_time() {
+            self.usual = None;
+        } else if probe.ok {
+            let (usual, is_slow) = (self.usual.get_or_insert_default(), self.slow & 1 == 1);
+            match self.degradation {
+                Some(_) if is_slow => usual.record_slowness(probe.took, keeps_clients, now),
+                None if self.slow.count_ones() < 3 => {
+                    usual.record_recovery();
+                    usual.learn(
+                        probe.took,
+                        is_slow,
+                        Duration::from_millis(monitor.interval_ms),
+                        now,
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The error replies among the last 128 probes, as a bit set whose lowest bit is the newest probe.
+#[derive(Clone, Debug, Default)]
+struct RareErrors {
+    errors: u128,
+    /// Set while the endpoint is degraded.
+    reason: Option<String>,
+}
+
+impl RareErrors {
+    /// Records a probe. Consecutive errors are one short outage, and timeouts often come from this node's path.
+    fn record(&mut self, probe: &Observation, monitor: &Monitor, follows_failure: bool) {
+        let is_error = !probe.ok
+            && !follows_failure
+            && matches!(probe.evidence, Evidence::Refusal | Evidence::Doubtful);
+        self.errors = self.errors << 1 | u128::from(is_error);
+        let (count, passes) = (self.errors.count_ones(), self.errors.trailing_zeros());
+        // Frequent errors are over once the earlier rate would have caused six more.
+        let span = (u128::BITS - self.errors.leading_zeros()).saturating_sub(passes);
+        let has_ended =
+            count <= 1 || (passes >= WINDOW - 1 && passes * (count - 1) >= RARE_ERRORS * span);
+        if !monitor.degrade.is_auto || (self.reason.is_some() && has_ended) {
+            *self = Self::default();
+        } else if count >= RARE_ERRORS && self.reason.is_none() {
+            self.reason = Some(format!(
+                "occasional errors: {count} of the last {span} probes failed ({})",
+                probe.reason
+            ));
         }
     }
 }
@@ -168,11 +331,10 @@ impl RecentRequests {
         self.last = (latest.permille, is_rising);
         // A standby gets no requests that could show its recovery, so it is tried again after its cooldown.
         let rate = latest.permille.filter(|_| !latest.is_idle).unwrap_or(0);
-        let excess = u64::from(rate.saturating_sub(limit)).saturating_mul(latest.requests) / 1_000;
         // A falling rate is high only because of earlier requests.
-        self.bad_readings = match excess < EXCESS_ERRORS {
-            true => 0,
-            false => self.bad_readings.saturating_add(is_rising.into()),
+        self.bad_readings = match clearly_exceeds_limit(&latest, limit) {
+            true => self.bad_readings.saturating_add(is_rising.into()),
+            false => 0,
         };
         if rate.saturating_mul(2) <= limit {
             self.reason = None;

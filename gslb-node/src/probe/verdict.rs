@@ -51,6 +51,8 @@ pub(super) struct Surroundings {
     pub(super) can_degrade: bool,
     /// Whether the endpoint is down, and its region has been up without it.
     pub(super) has_region_stayed_up: bool,
+    /// Whether the endpoint is slow, and clients get it all the same.
+    pub(super) keeps_clients: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -100,7 +102,7 @@ impl Verdict {
             self.symptoms = Symptoms::default();
         } else if probe.ok || self.phase != Phase::Down {
             // The probes during an outage are left out, because they show nothing about the time after it.
-            self.symptoms.record(probe, monitor);
+            self.symptoms.record(probe, monitor, around.keeps_clients, now);
         }
         if !probe.ok {
             self.is_rate_limited = probe.evidence == Evidence::TooSoon;
@@ -196,11 +198,11 @@ impl Verdict {
     }
 
     pub(super) fn is_degraded_by_probes(&self) -> bool {
-        self.degradation.is_some()
-            && matches!(
-                self.symptoms.degradation(),
-                Some(Degradation::SlowProbes | Degradation::FailedProbes)
-            )
+        self.degradation.is_some() && self.symptoms.has_bad_probes()
+    }
+
+    pub(super) fn slow_above_ms(&self, monitor: &Monitor) -> Option<u32> {
+        self.symptoms.slow_above_ms(monitor)
     }
 
     pub(super) fn degradation(&self) -> Option<Degradation> {

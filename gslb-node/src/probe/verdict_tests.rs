@@ -37,12 +37,17 @@ impl Target {
         target
     }
 
-    /// Runs one probe per character: `.` passes, `s` is slow, `x` gets HTTP 500, and `r` gets HTTP 429. Returns the
-    /// delay until the next probe, in seconds.
+    /// Runs one probe per character: `.` passes, `q` is quick, `s` is slow, `S` is very slow, `x` gets HTTP 500, and `r`
+    /// gets HTTP 429. Returns the delay until the next probe, in seconds.
     fn probe(&mut self, results: &str) -> u64 {
         let mut pause_s = 0;
         for result in results.chars() {
-            let took = Duration::from_millis(if result == 's' { 801 } else { 800 });
+            let took = Duration::from_millis(match result {
+                's' => 801,
+                'S' => 2_500,
+                'q' => 20,
+                _ => 800,
+            });
             let now = self.start + Duration::from_secs(self.at_s);
             let load = self.counts.map(|(requests, errors)| BalancerLoad {
                 latest_errors: Some(self.history.record(now, requests, errors)),
@@ -294,4 +299,70 @@ fn restart_keeps_failed_requests_until_new_requests_decide() {
             readings
         );
     }
+}
+
+fn automatic(history: &str) -> Target {
+    let mut target = Target::healthy(|monitor| monitor.degrade.is_auto = true);
+    target.at_s = 10;
+    target.probe(history);
+    target
+}
+
+#[test]
+fn learned_limit_is_twice_the_usual_time_or_half_a_second_more() {
+    let day = 8_640;
+    for (history, expected) in [
+        ("...".to_owned(), None),
+        ("....".to_owned(), Some(1_578)),
+        ("....SS..".to_owned(), Some(1_578)),
+        ("q".repeat(20), Some(520)),
+        ("qqqq.".repeat(20), Some(1_578)),
+        (".".repeat(2 * day) + &"q".repeat(2 * day), Some(1_578)),
+        (".".repeat(2 * day) + &"q".repeat(4 * day), Some(520)),
+    ] {
+        let target = automatic(&history);
+        assert_eq!(target.verdict.slow_above_ms(&target.monitor), expected, "{}", history.len());
+    }
+}
+
+#[test]
+fn learned_slowness_must_span_fifteen_seconds() {
+    let mut target = automatic("....");
+    assert_eq!([target.probe("S...."), target.probe(".")], [1, 10], "an outlier");
+    target.probe(&"S".repeat(15));
+    assert!(target.is_healthy());
+    target.probe("S");
+    assert_eq!(
+        target.verdict.degradation().unwrap().to_string(),
+        "slower than usual: 2.5 s instead of 789 ms"
+    );
+    target.probe(&"xS".repeat(6));
+    assert_eq!(target.verdict.degradation(), Some(FailedProbes));
+}
+
+#[test]
+fn slowness_survives_a_restart_and_becomes_usual_only_if_it_lasts() {
+    let cause = automatic(&format!("....{}", "S".repeat(16))).verdict.degradation().unwrap();
+    for (keeps_clients, minutes) in [(false, 1_440), (true, 30)] {
+        let mut target = automatic("");
+        target.around.keeps_clients = keeps_clients;
+        target.verdict.restore(cause, &target.monitor, target.start);
+        target.probe(&"S".repeat(minutes * 6));
+        assert_eq!(target.verdict.degradation(), Some(cause));
+        target.probe(&"S".repeat(31));
+        assert!(target.is_healthy());
+    }
+}
+
+#[test]
+fn six_separate_errors_of_128_degrade_until_the_errors_have_stopped() {
+    let errors = |burst: &str, gap, count| automatic(&(".".repeat(gap) + burst).repeat(count));
+    assert!(
+        errors("x", 25, 20).is_healthy()
+            && errors("xx", 19, 5).is_healthy()
+            && errors("r", 9, 20).is_healthy()
+    );
+    let mut rare = errors("x", 24, 6);
+    assert_eq!(rare.verdict.degradation(), Some(Degradation::RareErrors));
+    assert_eq!([rare.recover() / 60, errors("x", 1, 20).recover() / 60], [17, 0]);
 }

@@ -5,6 +5,7 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::{loopback, traffic, wait};
+use std::time::Duration;
 
 const FRA: &str = "192.0.2.1";
 const IAD: &str = "192.0.2.2";
@@ -122,4 +123,40 @@ fn status_notes_a_served_endpoint_that_keeps_failing_probes() {
     let status = cluster.operator.until("a note", "status", has_note);
     let note = find(&status["findings"], "code", "probe");
     assert!(note["severity"] == "note" && note.to_string().contains("endpoint web-fra:"), "{note}");
+}
+
+#[test]
+fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
+    let servers = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
+    let [fra, iad] = &servers;
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster
+        .apply(&standby_file(&servers, "0s").replace("\"300ms\"", "\"300ms\"\ndegrade = \"auto\""));
+    let dns = cluster.nodes[0].dns();
+    let expect = |address: &str| traffic::www().until(dns, |it| it.data() == [address]);
+    let has_limits = |health: &serde_json::Value| {
+        let is_learned = |it: &&serde_json::Value| {
+            it["probes"].as_u64() > Some(5)
+                && matches!(it["slow_above_ms"].as_u64(), Some(500..700))
+        };
+        list(&health["probes"]).iter().filter(is_learned).count() == 2
+    };
+    cluster.operator.until("the limits", "health --probes", has_limits);
+    fra.answer_after(Duration::from_millis(1_200));
+    expect(IAD);
+
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
+    expect(IAD);
+    cluster.operator.until("the same limits", "health --probes", has_limits);
+    let shows = |cause: &str| {
+        for command in ["status", "explain www.shop.example --client 192.0.2.9", "events"] {
+            let output = || cluster.operator.attempt(&format!("{command} --json"), &[]).out;
+            wait::until_matches(cause, output, |it| it.contains(cause));
+        }
+    };
+    shows("slower than usual: ");
+    iad.answer_after(Duration::from_millis(1_200));
+    expect(FRA);
+    shows("the move was undone for 1 h, because the problem of fra spread to iad");
 }

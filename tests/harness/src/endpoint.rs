@@ -22,6 +22,7 @@ struct Shared {
     alternates: AtomicBool,
     /// The only path that exists. `None` if every path exists.
     path: Mutex<Option<&'static str>>,
+    delay: Mutex<Duration>,
     requests: AtomicU64,
     failed: Mutex<Vec<Instant>>,
     ended: AtomicBool,
@@ -40,6 +41,7 @@ impl Endpoint {
             status: AtomicU16::new(200),
             alternates: AtomicBool::new(false),
             path: Mutex::default(),
+            delay: Mutex::default(),
             requests: AtomicU64::new(0),
             failed: Mutex::default(),
             ended: AtomicBool::new(false),
@@ -64,6 +66,10 @@ impl Endpoint {
     /// Sets the status of all later responses. With 0, the server closes connections without responding.
     pub fn answer_with(&self, status: u16) {
         self.shared.status.store(status, Ordering::Relaxed);
+    }
+
+    pub fn answer_after(&self, delay: Duration) {
+        *self.shared.delay.lock().ignore_poison() = delay;
     }
 
     /// Starts or stops answering every second request with status 500.
@@ -99,6 +105,8 @@ impl Shared {
         let exists = only.is_none() || request.split(' ').nth(1) == only;
         let status = if exists { self.status.load(Ordering::Relaxed) } else { 404 };
         let status = if is_odd && self.alternates.load(Ordering::Relaxed) { 500 } else { status };
+        let delay = *self.delay.lock().ignore_poison();
+        crate::wait::let_time_pass(delay);
         if status != 0 {
             let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\n");
             let _ =

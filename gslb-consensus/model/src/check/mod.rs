@@ -17,6 +17,7 @@ mod same_endpoints;
 mod since;
 mod single_site;
 mod unmonitored_limits;
+mod unseen_overload;
 mod whole;
 
 pub use risks::{aliases_to_sources, opened_pools, risks};

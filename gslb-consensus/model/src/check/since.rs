@@ -154,6 +154,12 @@ const FEATURES: [(Feature, Find); 22] = [
             }
         }
     }),
+    (Feature::AutoDegrade, |config, errors| {
+        for monitor in config.monitors.values().filter(|monitor| monitor.degrade.is_auto) {
+            let message = "\"auto\" is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("monitors[{}].degrade", monitor.id), message);
+        }
+    }),
     (Feature::Switchovers, |config, errors| {
         for name in config.names.values().filter(|name| name.single_site) {
             let message = "`single_site` is possible after gslbctl cluster finish-upgrade";

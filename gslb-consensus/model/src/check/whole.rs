@@ -126,7 +126,12 @@ pub fn warnings(config: &Config) -> Vec<Fault> {
 
 /// Returns advice that does not fail `validate --strict`.
 pub fn notes(config: &Config) -> Vec<Fault> {
-    [families::standbys_with_ipv6(config), host_names::fenced_fallbacks(config)].concat()
+    [
+        families::standbys_with_ipv6(config),
+        host_names::fenced_fallbacks(config),
+        super::unseen_overload::notes(config),
+    ]
+    .concat()
 }
 
 fn check_counts(config: &Config, errors: &mut Faults) {

@@ -1,5 +1,6 @@
 //! The limits above which an endpoint that is up counts as degraded.
 
+use super::Monitor;
 use super::balancer::BalancerKind;
 use super::fields::field;
 use super::table::Check;
@@ -18,24 +19,59 @@ pub struct DegradeLimits {
     pub response_time_ms: Option<u32>,
     /// Share of a load balancer's requests that may fail, per mille.
     pub errors_per_mille: Option<u16>,
+    /// Whether rare errors count, and the limits that are not set are automatic.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_auto: bool,
 }
 
 impl Default for DegradeLimits {
     fn default() -> Self {
-        Self { bad_probes: Some(Share::FIFTH), response_time_ms: None, errors_per_mille: None }
+        Self {
+            bad_probes: Some(Share::FIFTH),
+            response_time_ms: None,
+            errors_per_mille: None,
+            is_auto: false,
+        }
+    }
+}
+
+impl Monitor {
+    pub fn learns_response_time(&self) -> bool {
+        self.degrade.is_auto && self.degrade.response_time_ms.is_none()
+    }
+
+    /// Returns the time for which probes must be slower than usual, in ms. Most stalls are shorter.
+    pub fn slow_span_ms(&self) -> u64 {
+        if self.learns_response_time() { (self.interval_ms * 3 / 2).min(15_000) } else { 0 }
+    }
+
+    /// Returns whether pools shed the share of requests that this monitor's load balancer fails.
+    pub fn sheds_errors(&self) -> bool {
+        self.degrade.is_auto
+            && self.degrade.errors_per_mille.is_none()
+            && matches!(&self.check, Check::Balancer(it) if it.program == BalancerKind::Haproxy || !it.reads_default_page())
     }
 }
 
 impl DegradeLimits {
+    /// The share of failed requests above which a pool sheds traffic with `degrade = "auto"`, per mille.
+    pub const AUTO_ERRORS_PER_MILLE: u16 = 20;
+
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
 
     pub(crate) fn read(fields: &Fields<'_, '_>, check: Option<&Check>, timeout_ms: u64) -> Self {
+        let mut is_auto = false;
         let bad_probes = match fields.text("degrade") {
+            Some(text) if text.trim().eq_ignore_ascii_case("auto") => {
+                is_auto = true;
+                Some(Share::FIFTH)
+            }
             Some(text) if text.trim().eq_ignore_ascii_case("off") => None,
             Some(text) => {
-                let expected = "expected \"off\", or a share from 1% to 100% such as \"20%\"";
+                let expected =
+                    "expected \"auto\", \"off\", or a share from 1% to 100% such as \"20%\"";
                 text.parse().map_err(|_| fields.error("degrade", expected)).ok()
             }
             None => Some(Share::FIFTH),
@@ -55,11 +91,12 @@ impl DegradeLimits {
         if let Some(check) = check {
             check_kind(fields, check);
         }
-        Self { bad_probes, response_time_ms, errors_per_mille }
+        Self { bad_probes, response_time_ms, errors_per_mille, is_auto }
     }
 
     pub(crate) fn write(&self, out: &mut String) {
         match self.bad_probes {
+            _ if self.is_auto => field(out, "degrade", &"auto"),
             Some(Share::FIFTH) => {}
             Some(share) => field(out, "degrade", &share),
             None => field(out, "degrade", &"off"),
@@ -114,7 +151,11 @@ mod tests {
         let config = parse(&text).map_err(|errors| errors.to_string())?;
         assert_eq!(parse(&document::write(&config)).unwrap(), config);
         let limits = config.monitors["m"].degrade;
-        assert_eq!(required_generation(&config) == Generation::SIXTEENTH, !limits.is_default());
+        assert_eq!(required_generation(&config) >= Generation::SIXTEENTH, !limits.is_default());
+        assert_eq!(
+            required_generation(&config) == Generation::EIGHTEENTH,
+            settings.contains("Auto")
+        );
         Ok((
             limits.bad_probes.map_or(0, |share| share.percent()),
             limits.response_time_ms.unwrap_or(0),
@@ -127,6 +168,7 @@ mod tests {
         for (kind, settings, expected) in [
             ("http", "", (20, 0, 0)),
             ("http", "degrade = \"20 %\"", (20, 0, 0)),
+            ("http", "degrade = \"Auto\"\nmax_response_time = \"2s\"", (20, 2_000, 0)),
             ("http", "degrade = \"Off\"", (0, 0, 0)),
             ("http", "degrade = \"100%\"\nmax_response_time = \"2999ms\"", (100, 2_999, 0)),
             ("haproxy", "max_errors = \"0.5%\"", (20, 0, 5)),

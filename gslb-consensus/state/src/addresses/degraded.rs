@@ -33,7 +33,8 @@ impl State {
     pub(crate) fn shared_degradation(&self, id: &EndpointId) -> Option<Option<Degradation>> {
         let host = self.address_health.get(id).filter(|_| self.has(Feature::DegradedAddresses))?;
         let up = host.addresses.iter().filter(|(_, it)| it.verdict == AddressVerdict::Up);
-        up.map(|(address, _)| self.degradation_of(&Subject::at(id, *address))).min()
+        up.map(|(address, _)| self.degradation_of(&Subject::at(id, *address)))
+            .min_by_key(|it| it.as_ref().map(Degradation::rank))
     }
 
     /// Returns the degradations that follow from the new votes and verdicts in `host`.

@@ -202,6 +202,7 @@ impl State {
         self.recompute_health(&touched);
         self.reconcile_brakes();
         self.forget_load_shedding();
+        self.prune_moves();
         self.prune_awaiting_failback();
         self.update_disputes();
         self.remove_orphaned_overrides();

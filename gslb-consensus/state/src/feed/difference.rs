@@ -1,8 +1,9 @@
 //! Computes the changes between two states that affect DNS answers.
 
+use super::changed_fields::{diff_structure, diff_traffic};
 use super::effects::Weight;
 use super::frame::{Frame, Mark};
-use super::object::{Key, Object, diff_structure, diff_traffic};
+use super::object::{Key, Object};
 use super::sum::Sum;
 use crate::traffic::weights::WeightKey;
 use crate::{Differing, SharedMap, State, Weights};

@@ -15,6 +15,7 @@
 //! This module uses no clock, socket or file, so the same frames always produce the same state.
 
 mod assembly;
+mod changed_fields;
 mod difference;
 mod effects;
 mod frame;

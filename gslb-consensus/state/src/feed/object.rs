@@ -1,8 +1,5 @@
 //! The objects that the feed transfers, and the field of the state that each belongs to.
 
-use super::difference::{
-    Emit, diff_arc_maps, diff_maps, diff_sets, diff_shared_maps, diff_weights,
-};
 use super::effects::{DrillEffect, OverrideEffect, Weight};
 use crate::Shift;
 use crate::addresses::{DegradedAddresses, Exclusions};
@@ -18,8 +15,8 @@ use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
 use crate::takeover::Takeovers;
 use crate::{
-    ActiveSite, Drill, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget, SlowStart,
-    State, Structure, Traffic,
+    ActiveSite, Drill, ErrorShare, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget,
+    SlowStart, State, UndoneMove,
 };
 use gslb_model::host_name::HostName;
 use gslb_model::latency::Measured;
@@ -119,6 +116,10 @@ pub enum Object {
     ActiveSite(PoolId, ActiveSite),
     /// Requires feed version 9.
     DegradedAddresses(EndpointId, DegradedAddresses),
+    /// Requires feed version 9.
+    UndoneMove(PoolId, UndoneMove),
+    /// Requires feed version 9.
+    ErrorShare((PoolId, RegionId), ErrorShare),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -164,6 +165,8 @@ pub enum Key {
     Held(EndpointId),
     ActiveSite(PoolId),
     DegradedAddresses(EndpointId),
+    UndoneMove(PoolId),
+    ErrorShare((PoolId, RegionId)),
 }
 
 impl Object {
@@ -193,6 +196,8 @@ impl Object {
             Self::Dial(region, pool) => Key::Dial(region.clone(), pool.clone()),
             Self::ActiveSite(id, _) => Key::ActiveSite(id.clone()),
             Self::DegradedAddresses(id, _) => Key::DegradedAddresses(id.clone()),
+            Self::UndoneMove(id, _) => Key::UndoneMove(id.clone()),
+            Self::ErrorShare(id, _) => Key::ErrorShare(id.clone()),
             Self::Held(id, _) => Key::Held(id.clone()),
             Self::Settling(id, _) => Key::Settling(id.clone()),
             Self::Offline(id) => Key::Offline(id.clone()),
@@ -232,7 +237,7 @@ impl Object {
         )
     }
 
-    fn shifts(name: &DnsName, all: &[Shift]) -> Self {
+    pub(super) fn shifts(name: &DnsName, all: &[Shift]) -> Self {
         Self::Shifts(name.clone(), all.iter().map(|it| (it.pool.clone(), it.per_mille)).collect())
     }
 
@@ -291,12 +296,12 @@ impl Object {
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
-            Key::ActiveSite(id) => {
-                Some(Self::ActiveSite(id.clone(), state.active_sites.get(id)?.clone()))
-            }
-            Key::DegradedAddresses(_) => Self::find_addresses(state, key),
-            Key::Held(id) => Some(Self::Held(id.clone(), *state.held.get(id)?)),
-            Key::Settling(id) => Some(Self::Settling(id.clone(), *state.settling.get(id)?)),
+            Key::ActiveSite(_)
+            | Key::DegradedAddresses(_)
+            | Key::UndoneMove(_)
+            | Key::ErrorShare(_)
+            | Key::Held(_)
+            | Key::Settling(_) => Self::find_health(state, key),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
             Key::Generation => Self::generation(state),
             Key::ServerShare(id) => Some(Self::ServerShare(id.clone(), *shares.get(id)?)),
@@ -314,12 +319,28 @@ impl Object {
         }
     }
 
+    /// Like `find`, for the objects that follow from health.
+    fn find_health(state: &State, key: &Key) -> Option<Self> {
+        Some(match key {
+            Key::ActiveSite(id) => {
+                Self::ActiveSite(id.clone(), state.active_sites.get(id)?.clone())
+            }
+            Key::DegradedAddresses(id) => {
+                Self::DegradedAddresses(id.clone(), state.degraded_addresses.get(id)?.clone())
+            }
+            Key::UndoneMove(id) => {
+                Self::UndoneMove(id.clone(), state.undone_moves.get(id)?.clone())
+            }
+            Key::ErrorShare(id) => Self::ErrorShare(id.clone(), *state.error_shares.get(id)?),
+            Key::Held(id) => Self::Held(id.clone(), *state.held.get(id)?),
+            Key::Settling(id) => Self::Settling(id.clone(), *state.settling.get(id)?),
+            _ => return None,
+        })
+    }
+
     /// Like `find`, for the objects about the addresses of host names.
     fn find_addresses(state: &State, key: &Key) -> Option<Self> {
         match key {
-            Key::DegradedAddresses(id) => {
-                Some(Self::DegradedAddresses(id.clone(), state.degraded_addresses.get(id)?.clone()))
-            }
             Key::OwnHost(at) => Some(Self::OwnHost(at.clone(), state.own_hosts.get(at)?.clone())),
             Key::KeptAddresses(id) => {
                 Some(Self::KeptAddresses(id.clone(), state.kept_addresses.get(id)?.clone()))
@@ -375,6 +396,8 @@ impl Object {
             Self::Anycast(anycast) => state.anycast = anycast,
             Self::ActiveSite(id, site) => put(&mut state.active_sites, id, site),
             Self::DegradedAddresses(id, all) => put(&mut state.degraded_addresses, id, all),
+            Self::UndoneMove(id, it) => put(&mut state.undone_moves, id, it),
+            Self::ErrorShare(id, it) => put(&mut state.error_shares, id, it),
             Self::Held(id, failure) => put(&mut state.held, id, failure),
             Self::Settling(id, ends_ms) => put(&mut state.settling, id, ends_ms),
             Self::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).insert(id)),
@@ -447,6 +470,8 @@ impl Object {
             Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
             Key::ActiveSite(id) => remove(&mut state.active_sites, id),
             Key::DegradedAddresses(id) => remove(&mut state.degraded_addresses, id),
+            Key::UndoneMove(id) => remove(&mut state.undone_moves, id),
+            Key::ErrorShare(id) => remove(&mut state.error_shares, id),
             Key::Held(id) => remove(&mut state.held, id),
             Key::Settling(id) => remove(&mut state.settling, id),
             Key::Offline(id) => drop(Arc::make_mut(&mut state.offline_regions).remove(id)),
@@ -466,122 +491,6 @@ impl Object {
             }
         }
     }
-}
-
-/// Emits the changes of the structure, except for the configuration.
-pub(super) fn diff_structure(old: &State, new: &State, emit: &mut Emit<'_>) {
-    let Structure {
-        serials,
-        dnssec,
-        latency,
-        hosts,
-        own_hosts,
-        kept_addresses,
-        dynamic_records,
-        secondary_zones,
-        sticky,
-        // `diff_config` covers these three fields.
-        config: _,
-        previous_targets: _,
-        legacy: _,
-        // GeoIP data has its own frame.
-        places: _,
-    } = new.structure();
-    diff_shared_maps(&old.serials, serials, |zone, it| Object::Serial(zone.clone(), *it), emit);
-    diff_arc_maps(&old.dnssec, dnssec, Object::signed_zone, emit);
-    if !Arc::ptr_eq(&old.latency.measured, &latency.measured) {
-        emit(Object::measured(old), Object::measured(new));
-    }
-    diff_arc_maps(&old.hosts, hosts, |name, all| Object::Host(name.clone(), all.clone()), emit);
-    diff_arc_maps(
-        &old.own_hosts,
-        own_hosts,
-        |at, it| Object::OwnHost(at.clone(), it.clone()),
-        emit,
-    );
-    let kept =
-        |id: &EndpointId, all: &KeptAddresses| Object::KeptAddresses(id.clone(), all.clone());
-    diff_arc_maps(&old.kept_addresses, kept_addresses, kept, emit);
-    let records = |(zone, name): &(DnsName, DnsName), value: &Arc<Records>| {
-        Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(value))
-    };
-    diff_shared_maps(&old.dynamic_records, dynamic_records, records, emit);
-    diff_shared_maps(&old.secondary_zones, secondary_zones, Object::secondary_zone, emit);
-    if !Arc::ptr_eq(&old.sticky, sticky) {
-        emit(Object::sticky(old), Object::sticky(new));
-    }
-}
-
-pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
-    let Traffic {
-        weights,
-        shifts,
-        overrides,
-        health,
-        drills,
-        load_shedding,
-        manual_shares,
-        awaiting_failback,
-        slow_starts,
-        disputed,
-        degraded_addresses,
-        excluded_addresses,
-        server_shares,
-        offline_regions,
-        settling,
-        // These two fields travel in `Frame::Local`.
-        rescued: _,
-        unproven: _,
-        // The committed health already includes the effect of the brakes.
-        brakes: _,
-        // `stored_held` returns this field once observers can read it.
-        held: _,
-        active_sites,
-    } = new.traffic();
-    let site = |id: &PoolId, it: &ActiveSite| Object::ActiveSite(id.clone(), it.clone());
-    diff_arc_maps(&old.active_sites, active_sites, site, emit);
-    let held = |id: &EndpointId, it: &HeldFailure| Object::Held(id.clone(), *it);
-    diff_arc_maps(&old.stored_held(), &new.stored_held(), held, emit);
-    let degraded =
-        |id: &EndpointId, all: &_| Object::DegradedAddresses(id.clone(), Clone::clone(all));
-    diff_arc_maps(&old.degraded_addresses, degraded_addresses, degraded, emit);
-    diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
-    diff_arc_maps(&old.settling, settling, |id, ms| Object::Settling(id.clone(), *ms), emit);
-    diff_arc_maps(&old.shifts, shifts, |name, all| Object::shifts(name, all), emit);
-    if !Arc::ptr_eq(&old.weights, weights) {
-        diff_weights(&old.weights, weights, emit);
-    }
-    diff_arc_maps(
-        &old.overrides,
-        overrides,
-        |at, it| Object::Override(at.clone(), it.into()),
-        emit,
-    );
-    if !Arc::ptr_eq(&old.health, health) {
-        let verdict = |id: &EndpointId, value: &Health| Object::Health(id.clone(), value.clone());
-        diff_shared_maps(&old.health.agreed, &health.agreed, verdict, emit);
-    }
-    diff_maps(&old.drills.running, &drills.running, |id, it| Object::Drill(*id, it.into()), emit);
-    let kept = |region: &RegionId, kept: &u16| Object::LoadShedding(region.clone(), *kept);
-    diff_arc_maps(&old.load_shedding, load_shedding, kept, emit);
-    let kept = |region: &RegionId, kept: &u16| Object::ManualShare(region.clone(), *kept);
-    diff_arc_maps(&old.manual_shares, manual_shares, kept, emit);
-    let awaiting = |(pool, region): &(PoolId, RegionId), at: &u64| {
-        Object::AwaitingFailback(pool.clone(), region.clone(), *at)
-    };
-    diff_arc_maps(&old.awaiting_failback, awaiting_failback, awaiting, emit);
-    let start = |(pool, region): &(PoolId, RegionId), start: &SlowStart| {
-        Object::SlowStart(pool.clone(), region.clone(), start.keep)
-    };
-    diff_arc_maps(&old.slow_starts, slow_starts, start, emit);
-    if !Arc::ptr_eq(&old.disputed, disputed) {
-        diff_sets(&old.disputed, disputed, |id| Object::Disputed(id.clone()), emit);
-    }
-    let excluded =
-        |id: &EndpointId, all: &Exclusions| Object::ExcludedAddresses(id.clone(), all.clone());
-    diff_arc_maps(&old.excluded_addresses, excluded_addresses, excluded, emit);
-    let share = |id: &EndpointId, value: &u8| Object::ServerShare(id.clone(), *value);
-    diff_arc_maps(&old.server_shares, server_shares, share, emit);
 }
 
 fn config(state: &mut State) -> &mut Config {

@@ -116,7 +116,7 @@ impl State {
         if !self.has(Feature::OwnAliases) && !self.needs_own_hosts() {
             self.own_hosts = Arc::default();
         }
-        if !self.has(Feature::DegradedState) {
+        if !self.has(Feature::AutoDegrade) {
             self.forget_degradations();
         }
         if !self.has(Feature::ErrorShedding) && !self.manual_shares.is_empty() {

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// The cause of a degradation. If several apply, the greatest one counts. The order is part of the stored formats.
+/// The cause of a degradation. The order is part of the stored formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Degradation {
     /// The endpoint has recovered from a failure, and its cooldown has not ended.
@@ -24,9 +24,54 @@ pub enum Degradation {
     FailedProbes,
     /// No node can probe the endpoint, although the check passes elsewhere. It may only have old TLS ciphers.
     NoVerdict,
+    /// The probes exceed the learned limit. A node that starts continues with `usual_ms`, for the monitor whose ID has
+    /// the checksum `monitor`.
+    SlowerThanUsual {
+        usual_ms: u16,
+        took_ms: u16,
+        monitor: u16,
+    },
+    RareErrors,
+}
+
+/// The harm that a degradation does to clients, from least to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    Slow,
+    RareErrors,
+    Errors,
+    Unknown,
 }
 
 impl Degradation {
+    pub fn severity(self) -> Severity {
+        match self {
+            Self::SlowProbes | Self::SlowerThanUsual { .. } => Severity::Slow,
+            Self::RareErrors => Severity::RareErrors,
+            Self::Cooldown | Self::RequestErrors | Self::FailedProbes => Severity::Errors,
+            Self::NoVerdict => Severity::Unknown,
+        }
+    }
+
+    /// Returns whether nearly all requests still succeed, so that an overload elsewhere would be worse.
+    pub fn is_mild(self) -> bool {
+        self.severity() < Severity::Errors
+    }
+
+    /// Returns the key by which the greatest of several causes counts.
+    pub fn rank(&self) -> impl Ord + use<> {
+        (*self != Self::Cooldown, self.severity(), *self)
+    }
+
+    /// Returns the feature that a vote needs to carry this cause.
+    pub fn feature(self) -> Feature {
+        match self {
+            Self::NoVerdict => Feature::Abstentions,
+            Self::SlowerThanUsual { .. } | Self::RareErrors => Feature::AutoDegrade,
+            _ => Feature::DegradedState,
+        }
+    }
+
     /// Returns whether load can be the cause, so that moving the clients could spread the problem.
     pub fn may_be_overload(self) -> bool {
         !matches!(self, Self::Cooldown | Self::NoVerdict)
@@ -41,6 +86,14 @@ impl fmt::Display for Degradation {
             Self::SlowProbes => "slow probes",
             Self::FailedProbes => "failed probes",
             Self::NoVerdict => "no verdict",
+            Self::RareErrors => "occasional errors",
+            Self::SlowerThanUsual { usual_ms, took_ms, .. } => {
+                let [took, usual] = [*took_ms, *usual_ms].map(|ms| match ms {
+                    ..1_000 => format!("{ms} ms"),
+                    _ => format!("{:.1} s", f64::from(ms) / 1e3),
+                });
+                return write!(f, "slower than usual: {took} instead of {usual}");
+            }
         })
     }
 }
@@ -71,12 +124,26 @@ impl State {
         }
         let degraded = |it: &Endpoint| Some((it.id.clone(), self.degraded(pool, it)?.cause));
         let mut all = AvoidedEndpoints::from_iter(pool.endpoints.iter().filter_map(degraded));
+        all.retain(|_, cause| self.undone_move(&pool.id, *cause).is_none());
         let impaired = all.values().filter(|cause| cause.may_be_overload()).count();
         let is_up = |it: &&Endpoint| self.endpoint_state(pool, it).0 == EndpointState::Up;
         if impaired > 0 && impaired * 2 > pool.endpoints.iter().filter(is_up).count() {
             all.retain(|_, cause| !cause.may_be_overload());
         }
         all
+    }
+
+    /// Returns whether clients stay at an endpoint or address that a node finds slow.
+    pub fn keeps_clients_while_slow(&self, subject: &Subject) -> bool {
+        let both = self.config.endpoint(&subject.endpoint).zip(self.degradation_of(subject));
+        let Some(((pool, _), cause)) = both else { return true };
+        let has_healthy = |pool: &Pool| {
+            self.in_service(pool)
+                .iter()
+                .any(|it| pool.is_monitored(it) && self.degraded(pool, it).is_none())
+        };
+        self.undone_move(&pool.id, cause).is_some()
+            || !self.with_alternatives([pool.id.clone()].into()).into_iter().any(has_healthy)
     }
 
     /// Returns whether enough other endpoints or addresses of a region have been up since before a failure.
@@ -140,7 +207,14 @@ impl State {
         {
             return (!(was_healthy && self.is_probe_paused(id))).then_some(Degradation::NoVerdict);
         }
-        let cause = cast.filter_map(|(_, vote)| vote.degraded).max()?;
+        let causes = cast.filter_map(|(_, vote)| vote.degraded);
+        let mut cause = causes.clone().max()?;
+        if self.has(Feature::AutoDegrade) {
+            // The errors of an outvoted node do not make a slow endpoint a failing one.
+            let is_mild = |vote: &Vote| vote.up && vote.degraded.is_none_or(Degradation::is_mild);
+            let are_mild = self.decide_by(id, monitor, votes.clone(), is_mild) == Some(true);
+            cause = causes.max_by_key(|it| (are_mild && it.is_mild(), it.rank()))?;
+        }
         let is_healthy =
             self.decide_by(id, monitor, votes, Vote::is_healthy).unwrap_or(was_healthy);
         // A cooldown only follows a failure that has moved traffic.
@@ -187,5 +261,6 @@ impl State {
                 self.start_settling(id);
             }
         }
+        self.watch_moves(pool);
     }
 }

@@ -153,3 +153,81 @@ fn abstentions_count_in_no_quorum_and_degrade_only_without_a_pass() {
     bench.vote(1, true, &["fra-1"]);
     assert_eq!(bench.avoided(), "");
 }
+
+const SLOW: Degradation =
+    Degradation::SlowerThanUsual { usual_ms: 180, took_ms: 1_900, monitor: 0 };
+const FRA: [&str; 2] = ["fra-1", "fra-2"];
+const IAD: [&str; 2] = ["iad-1", "iad-2"];
+const AUTO: &str = "degrade = \"auto\"";
+
+impl Bench {
+    /// Lets the next command follow after `ms`.
+    fn after(&mut self, ms: u64) -> &mut Self {
+        self.tick_ms = ms;
+        self
+    }
+}
+
+#[test]
+fn undone_move_lasts_twice_as_long_each_time_up_to_a_day() {
+    let mut bench = healthy(1, AUTO, "slow_start = \"10m\"");
+    bench.vote_degraded(1, SLOW, &FRA);
+    for (calm_hours, hours) in [(0, 1), (0, 2), (23, 4), (0, 8), (0, 16), (0, 24), (0, 24), (24, 1)]
+    {
+        assert_eq!(bench.avoided(), "fra-1 fra-2");
+        bench.after(calm_hours * 3_600_000 + 20_000).vote_degraded(1, SLOW, &IAD);
+        assert!(bench.state.slow_starts.is_empty());
+        bench.after(hours * 3_600_000 - 1).vote(1, true, &IAD);
+        assert_eq!(bench.avoided(), "", "{hours} h");
+        bench.after(1).vote(1, true, &IAD);
+    }
+}
+
+#[test]
+fn only_a_later_problem_of_another_region_undoes_a_move() {
+    for (first, has_recovered, delay_ms, second, is_undone) in [
+        (SLOW, false, 15_001, &IAD[..], true),
+        (SLOW, false, 15_000, &IAD, false),
+        (SLOW, false, 60_000, &IAD[..1], false),
+        (SLOW, true, 299_999, &IAD, true),
+        (SLOW, true, 300_000, &IAD, false),
+        (SLOW, true, 60_000, &FRA, false),
+        (Degradation::RareErrors, false, 60_000, &IAD, true),
+        (FailedProbes, false, 60_000, &IAD, false),
+    ] {
+        let mut bench = healthy(1, AUTO, "");
+        bench.vote_degraded(1, first, &FRA);
+        if has_recovered {
+            bench.vote(1, true, &FRA);
+        }
+        bench.after(delay_ms).vote_degraded(1, SLOW, second);
+        assert_eq!(
+            bench.state.undone_moves.len(),
+            usize::from(is_undone),
+            "{first} {delay_ms} {second:?}"
+        );
+    }
+}
+
+#[test]
+fn unfinished_upgrade_undoes_no_move() {
+    let mut bench = Bench::new(Generation::SEVENTEENTH, 1, &traffic("", ""));
+    bench.vote_degraded(1, Degradation::SlowProbes, &FRA);
+    bench.after(60_000).vote(1, false, &IAD);
+    assert!(bench.state.undone_moves.is_empty() && bench.state.slow_since.is_empty());
+}
+
+#[test]
+fn slow_endpoint_fails_only_if_the_quorum_finds_errors() {
+    let mut bench = healthy(3, AUTO, "");
+    (1..=3).for_each(|node| bench.vote_degraded(node, SLOW, &FRA));
+    for (node, expected) in
+        [(1, "slower than usual: 1.9 s instead of 180 ms"), (2, "failed probes")]
+    {
+        bench.vote_degraded(node, FailedProbes, &FRA);
+        assert_eq!(
+            bench.state.health.agreed.get("fra-1").unwrap().degraded.unwrap().cause.to_string(),
+            expected
+        );
+    }
+}

@@ -28,6 +28,7 @@ mod put_server_shares;
 mod report_failures;
 mod report_health;
 mod report_probes;
+mod undone_moves;
 
 #[cfg(test)]
 mod degraded_tests;
@@ -43,7 +44,7 @@ pub(crate) mod verdict_tests;
 pub use accept_brake::AcceptBrake;
 pub use brake::{Brake, Brakes};
 pub use checks::{CheckResult, Checks};
-pub use degraded::{AvoidedEndpoints, Degradation, Degraded};
+pub use degraded::{AvoidedEndpoints, Degradation, Degraded, Severity};
 pub use disputed::{SETTLING_MS, Unsettled};
 pub use expire_probing_node::ExpireProbingNode;
 pub use first_verdicts::{FirstProbes, FirstVerdict, FirstVotes};
@@ -55,4 +56,5 @@ pub use report_failures::ReportFailures;
 pub use report_health::Report;
 pub use report_probes::{ProbedTarget, ReportProbes};
 pub use transitions::{HealthTransition, HealthTransitions, is_brake_reason};
+pub use undone_moves::UndoneMove;
 pub use votes::{Health, HealthTable, ProbingNode, Vote, Votes};

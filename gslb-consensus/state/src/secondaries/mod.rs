@@ -98,6 +98,7 @@ impl State {
             slow_starts,
             load_shedding,
             manual_shares,
+            error_shares: Arc::default(),
             ..self.clone()
         }
     }

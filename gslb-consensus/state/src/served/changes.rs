@@ -1,5 +1,6 @@
 //! The differences between a node's copy of the state and the state that it started from.
 
+use crate::UndoneMove;
 use crate::addresses::{DegradedAddresses, Exclusions, HostHealth};
 use crate::health::{HeldFailure, Votes};
 use crate::hosts::KeptAddresses;
@@ -121,6 +122,8 @@ tables! {
     app_probe_pauses: (RegionId, AppId), ProbePause = app_probe_pauses;
     uplinks: u64, bool = uplinks;
     offline_regions: RegionId, bool = offline_regions;
+    slow_since: (PoolId, RegionId), u64 = slow_since;
+    undone_moves: PoolId, UndoneMove = undone_moves;
 }
 
 impl LocalChanges {

@@ -14,6 +14,7 @@ pub(crate) mod weights;
 mod by_address;
 mod by_app;
 mod clear_override;
+mod error_shares;
 mod follow;
 mod reductions;
 mod region_in_pool;
@@ -45,6 +46,7 @@ pub use by_address::{AddressAction, AddressMatch, AddressRange, OverrideAddresse
 pub use by_app::OverrideApp;
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};
+pub use error_shares::{ErrorShare, ErrorStep, ShedErrors};
 pub use linked_pools::{LinkedPools, ManualSites};
 pub use manual_failback::AwaitingFailback;
 pub use overrides::{Override, OverrideKind, OverrideTarget};

@@ -2,6 +2,7 @@
 //!
 //! Weights do not count as reductions, because they express the operator's intended distribution.
 
+use super::ErrorShare;
 use crate::State;
 use crate::drill::plan::FULL_SHARE;
 use gslb_model::{PoolId, RegionId};
@@ -15,6 +16,7 @@ pub enum Cause {
     Capacity,
     /// The region has recovered and its traffic is ramping up.
     SlowStart,
+    Errors(ErrorShare),
 }
 
 impl fmt::Display for Cause {
@@ -23,6 +25,7 @@ impl fmt::Display for Cause {
             Self::Drill(id) => write!(f, "drill {id}"),
             Self::Capacity => f.write_str("its capacity"),
             Self::SlowStart => f.write_str("its slow start"),
+            Self::Errors(share) => share.fmt(f),
         }
     }
 }
@@ -37,7 +40,8 @@ impl State {
         let drill = self.drill_on(pool, region).map(|drill| (Cause::Drill(drill.id), drill.keep));
         let capacity = (Cause::Capacity, self.load_shedding_share_in(pool, region));
         let slow_start = (Cause::SlowStart, self.slow_start_share(pool, region));
-        let all = [drill, Some(capacity), Some(slow_start)];
+        let errors = self.error_share(pool, region).map(|it| (Cause::Errors(it), it.kept));
+        let all = [drill, errors, Some(capacity), Some(slow_start)];
         all.into_iter().flatten().filter(|(_, kept)| *kept < FULL_SHARE)
     }
 

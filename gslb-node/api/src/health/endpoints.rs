@@ -135,8 +135,8 @@ string_enum! {
 impl From<Degradation> for DegradedCause {
     fn from(cause: Degradation) -> Self {
         match cause {
-            Degradation::FailedProbes => Self::FailedProbes,
-            Degradation::SlowProbes => Self::SlowProbes,
+            Degradation::FailedProbes | Degradation::RareErrors => Self::FailedProbes,
+            Degradation::SlowProbes | Degradation::SlowerThanUsual { .. } => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,
             Degradation::NoVerdict => Self::NoVerdict,

@@ -71,6 +71,9 @@ pub struct ProbeLine {
     pub rtt_us_p50: u32,
     /// The 99th percentile of the response time over the last 64 results, in µs.
     pub rtt_us_p99: u32,
+    /// The learned or configured response time above which a probe counts as slow, in ms. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_above_ms: Option<u32>,
     /// The share of failures among the last 64 results, per mille.
     pub errors_permille: u16,
     /// The share of failures among the last 32 results, per mille, without the failures that made the endpoint count as

@@ -100,6 +100,9 @@ pub struct ExplainedPool {
     pub usual_share: f64,
     /// The best service that the pool offers to this client.
     pub standing: PoolStanding,
+    /// The main reason why the pool gets less than its usual share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// The region and endpoint that a sticky client gets for the queried type.

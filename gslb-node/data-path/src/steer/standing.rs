@@ -38,11 +38,20 @@ pub struct Offer {
     pub kept: u16,
     /// The traffic dial in per mille, or `None` for regions without a weight.
     pub dial: Option<u16>,
+    /// Whether the pool sheds failing requests, which may also move to a standby.
+    pub sheds_errors: bool,
 }
 
 impl Offer {
     pub const fn new(standing: Standing) -> Self {
-        Self { standing, avoidance: Avoidance::None, is_refuge: false, kept: WHOLE, dial: None }
+        Self {
+            standing,
+            avoidance: Avoidance::None,
+            is_refuge: false,
+            kept: WHOLE,
+            dial: None,
+            sheds_errors: false,
+        }
     }
 
     /// Adds a region of the same pool, in ascending order. Traffic stays in the pool if any region accepts it.
@@ -64,6 +73,7 @@ impl Offer {
                     }
                     _ => self.dial.max(other.dial),
                 },
+                sheds_errors: self.sheds_errors || other.sheds_errors,
             },
         }
     }
@@ -141,7 +151,10 @@ pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
         pass_on(&mut parts, at, taken.map(|part| part * fraction(WHOLE - trial)));
     }
     for (at, own @ (offer, _)) in pools.iter().enumerate().filter(|(_, it)| it.0.accepted() < 1.0) {
-        let is_peer = |it: &(Offer, f64)| rank(it) == rank(own) && it.0.standing <= offer.standing;
+        let is_peer = |it: &(Offer, f64)| {
+            (rank(it) == rank(own) || (offer.sheds_errors && it.0.is_refuge))
+                && it.0.standing <= offer.standing
+        };
         let most =
             pools.iter().filter(|it| is_peer(it)).map(|it| it.0.accepted()).fold(0.0, f64::max);
         let takers = among(&|it| is_peer(it) && it.0.accepted() == most);

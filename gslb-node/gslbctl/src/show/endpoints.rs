@@ -228,6 +228,7 @@ impl<'r> HealthView<'r> {
             "AVERAGE",
             "P50",
             "P99",
+            "LIMIT",
             "ERRORS",
             "FLAPS",
             "MONITOR",
@@ -259,7 +260,10 @@ impl<'r> HealthView<'r> {
                 (reason, Some(warning)) => format!("{reason}; warning: {warning}"),
             };
             let (id, flaps, monitor) = (&id, &probe.flaps, &probe.monitor);
-            table.row(&[id, &node, &phase, &mean, &p50, &p99, &errors, flaps, monitor, &last]);
+            let limit = probe.slow_above_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms}ms"));
+            table.row(&[
+                id, &node, &phase, &mean, &p50, &p99, &limit, &errors, flaps, monitor, &last,
+            ]);
         }
         table
     }

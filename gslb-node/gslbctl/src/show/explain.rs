@@ -203,6 +203,7 @@ fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<Str
             "{label:10}{} gets {now} ({}; share in its group {usual})",
             pool.pool, pool.standing
         ));
+        lines.extend(pool.reason.iter().map(|reason| format!("{:12}{reason}", "")));
     }
     lines.push(format!("policy    {policy}, pool {}", decision.pool));
     if decision.steered != decision.name {

@@ -25,7 +25,7 @@ Examples:
   gslbctl health --history
   gslbctl health --json | jq '.endpoints[] | select(.state != \"up\")'")]
 pub struct Health {
-    /// List every probe measurement, for each node.
+    /// List every probe measurement, for each node. LIMIT is the time above which a probe is slow.
     #[arg(long, conflicts_with = "history")]
     probes: bool,
     /// List health transitions and their reasons, newest first.

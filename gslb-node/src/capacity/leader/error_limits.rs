@@ -72,7 +72,7 @@ fn is_standby(state: &State, pool: &Pool, region: &RegionId) -> bool {
 
 /// Returns whether `target` has clearly fewer errors than `source`, whose limit is `limit` per mille. A standby
 /// without an error rate counts as free of errors.
-fn has_fewer(target: &LatestErrors, source: &LatestErrors, limit: u16) -> bool {
+pub(super) fn has_fewer(target: &LatestErrors, source: &LatestErrors, limit: u16) -> bool {
     let is_current = target.is_idle || source.changed_ms_ago.is_none_or(|ago| target.age_ms <= ago);
     let rate = target.permille.unwrap_or(0);
     let is_healthy = f64::from(rate) < f64::from(limit.max(1)) * HEADROOM_THRESHOLD;

@@ -36,9 +36,9 @@ pub(super) fn two_regions(resume: &[&str]) -> State {
 }
 
 #[derive(Default)]
-struct Balancer {
-    requests: u64,
-    errors: u64,
+pub(super) struct Balancer {
+    pub(super) requests: u64,
+    pub(super) errors: u64,
     history: ErrorHistory,
     next_probe_s: usize,
     report: (usize, BalancerLoad),
@@ -104,7 +104,7 @@ impl Model {
 
 impl Balancer {
     /// Sends a probe if one is due, and returns the latest result.
-    fn report(&mut self, second: usize, now: Instant) -> BalancerLoad {
+    pub(super) fn report(&mut self, second: usize, now: Instant) -> BalancerLoad {
         if second == self.next_probe_s {
             let latest = self.history.record(now.into_std(), self.requests, self.errors);
             let (errors_permille, latest_errors) = (latest.permille, Some(latest));

@@ -21,9 +21,9 @@ use tokio::time::Instant;
 
 /// Time that an adjustment of the traffic shares needs in addition to the TTL to take effect. It lets connections close
 /// and load reports arrive.
-const SETTLE_TIME: Duration = Duration::from_secs(45);
+pub(super) const SETTLE_TIME: Duration = Duration::from_secs(45);
 /// Maximum interval between two adjustments of the traffic shares, regardless of the TTL.
-const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
+pub(super) const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
 /// How long a region's traffic share stays unchanged while its load reports are missing.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(600);
 /// A region has headroom while its ratio of load to limit is below this value. It then accepts traffic from other
@@ -44,7 +44,7 @@ const SHARE_FULL: f64 = 1_000.0;
 
 /// The load of a region relative to its limits.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Utilization {
+pub(super) enum Utilization {
     /// The highest ratio of load to limit.
     Ratio(f64),
     /// Load reports have been missing for less than `REPORT_TIMEOUT`.
@@ -75,9 +75,9 @@ pub(crate) struct LoadLimiter {
 
 /// The traffic shares of the regions, and the steps that led to them.
 #[derive(Default)]
-struct Steps {
+pub(super) struct Steps {
     /// The share of its traffic that each region keeps, in per mille. Regions that are not listed keep all of it.
-    shares: KeptShares,
+    pub(super) shares: KeptShares,
     /// The time of each region's last step, and the larger of its shares before and after that step.
     last: BTreeMap<RegionId, (Instant, f64)>,
 }
@@ -85,12 +85,8 @@ struct Steps {
 impl LoadLimiter {
     /// Creates a limiter that continues from the shares that the previous leader committed.
     pub(crate) fn from_state(state: &State) -> Self {
-        // A region that sheds load waits before its first adjustment, because the previous leader's last adjustment
-        // may not have taken effect yet.
-        let [ordinary, manual] = committed(state).map(|shares| {
-            let last = shares.keys().map(|region| (region.clone(), (Instant::now(), SHARE_FULL)));
-            Steps { last: last.collect_map(), shares }
-        });
+        let [ordinary, manual] =
+            committed(state).map(|shares| Steps::continuing(shares, Instant::now()));
         Self { ordinary, manual, ..Self::default() }
     }
 
@@ -160,6 +156,11 @@ impl LoadLimiter {
 }
 
 impl Steps {
+    /// Continues from committed shares. Each region waits first, because its last step may not have taken effect yet.
+    pub(super) fn continuing(shares: KeptShares, now: Instant) -> Self {
+        Self { last: shares.keys().map(|id| (id.clone(), (now, SHARE_FULL))).collect_map(), shares }
+    }
+
     fn share(&self, region: &RegionId) -> f64 {
         self.shares.get(region).map_or(SHARE_FULL, |kept| f64::from(*kept))
     }
@@ -177,17 +178,28 @@ impl Steps {
             return;
         }
         let intervals = LazyCell::new(|| step_intervals(state));
-        self.last.retain(|region, (at, _)| {
-            now - *at < SETTLE_TIME
-                || (*intervals).get(region).is_some_and(|least| now - *at < *least)
-        });
-        let mut due = utilizations.clone();
-        due.retain(|region, _| !self.last.contains_key(region));
         let has_headroom = LazyCell::new(|| regions_able_to_shed(state, utilizations));
-        let kept = step(&self.shares, &due, |region| match failing.get(region) {
+        let waits = |region: &RegionId, age| {
+            age < SETTLE_TIME || (*intervals).get(region).is_some_and(|least| age < *least)
+        };
+        self.advance(utilizations, now, waits, |region| match failing.get(region) {
             Some(relief) => *relief != Relief::None,
             None => has_headroom.contains(region),
         });
+    }
+
+    /// Takes a step in each region, unless `waits` is true for the age of its last step.
+    pub(super) fn advance(
+        &mut self,
+        utilizations: &BTreeMap<RegionId, Utilization>,
+        now: Instant,
+        waits: impl Fn(&RegionId, Duration) -> bool,
+        can_shed: impl Fn(&RegionId) -> bool,
+    ) {
+        self.last.retain(|region, (at, _)| waits(region, now - *at));
+        let mut due = utilizations.clone();
+        due.retain(|region, _| !self.last.contains_key(region));
+        let kept = step(&self.shares, &due, can_shed);
         for region in due.into_keys() {
             if kept.get(&region) != self.shares.get(&region) {
                 let after = kept.get(&region).map_or(SHARE_FULL, |kept| f64::from(*kept));
@@ -200,7 +212,12 @@ impl Steps {
 
     /// Enlarges a region's last step to its failing share. The first error rate after a failure includes earlier
     /// requests, so the step can grow several times, but an unchanged rate sheds nothing more until the next step.
-    fn shed_failing_share(&mut self, region: &RegionId, failing_share: f64, now: Instant) {
+    pub(super) fn shed_failing_share(
+        &mut self,
+        region: &RegionId,
+        failing_share: f64,
+        now: Instant,
+    ) {
         let current = self.share(region);
         let from = self.last.get(region).map_or(current, |(_, from)| *from);
         let target = (from * (1.0 - failing_share)).round().max(SHARE_MIN);
@@ -215,15 +232,21 @@ fn is_limited(state: &State, region: &RegionId) -> bool {
     state.config.regions.get(region).is_some_and(|region| region.limits.is_some())
 }
 
-/// Returns how long an adjustment of each region's share needs to take effect, given the TTLs of the region's names.
-fn step_intervals(state: &State) -> BTreeMap<&RegionId, Duration> {
-    let mut pool_ttls = BTreeMap::<&PoolId, u64>::new();
+/// Returns the longest TTL among the names of each pool, in seconds.
+pub(super) fn pool_ttls(state: &State) -> BTreeMap<&PoolId, u64> {
+    let mut ttls = BTreeMap::<&PoolId, u64>::new();
     for name in state.config.names.values() {
         for pool in name.pool_ids() {
-            let ttl = pool_ttls.entry(pool).or_default();
+            let ttl = ttls.entry(pool).or_default();
             *ttl = u64::from(name.ttl).max(*ttl);
         }
     }
+    ttls
+}
+
+/// Returns how long an adjustment of each region's share needs to take effect, given the TTLs of the region's names.
+fn step_intervals(state: &State) -> BTreeMap<&RegionId, Duration> {
+    let pool_ttls = pool_ttls(state);
     let mut intervals = BTreeMap::<&RegionId, Duration>::new();
     for pool in state.config.pools.values() {
         let ttl = Duration::from_secs(pool_ttls.get(&pool.id).copied().unwrap_or(0));

@@ -5,6 +5,7 @@
 //! ```text
 //! demand above a capacity -------------------------------------+-> load_shedding -> SetLoadShedding
 //! load balancers above a limit -> error_limits -> load_limits -'
+//! failed requests with degrade = "auto" -> pool_errors, with the steps of load_limits -> ShedErrors
 //! servers that load balancers report as up -> server_shares -> PutServerShares
 //! ```
 
@@ -13,4 +14,7 @@ mod error_limits;
 mod error_limits_tests;
 mod load_limits;
 pub(crate) mod load_shedding;
+pub(crate) mod pool_errors;
+#[cfg(test)]
+mod pool_errors_tests;
 pub(crate) mod server_shares;

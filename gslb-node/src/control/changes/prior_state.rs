@@ -62,6 +62,7 @@ fn steer_alike(one: &State, other: &State) -> bool {
     one.config_index == other.config_index
         && settings == other_settings
         && one.load_shedding == other.load_shedding
+        && one.error_shares == other.error_shares
         && endpoints.all(|id| one.health.is_up(id) == other.health.is_up(id))
 }
 

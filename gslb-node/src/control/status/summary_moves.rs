@@ -44,6 +44,13 @@ impl SummaryInputs<'_> {
         let keeps_some = |id: &&RegionId| {
             let region = self.regions.iter().find(|region| region.id == id.as_str());
             region.and_then(|region| region.kept_per_mille).is_some_and(|kept| kept > 0)
+                || moved
+                    .iter()
+                    .filter(|it| it.region == *id)
+                    .flat_map(|it| &it.causes)
+                    .map(|it| it.reason == Reason::FailedRequests)
+                    .min()
+                    == Some(true)
         };
         let clients = if away.iter().all(keeps_some) { "Some clients" } else { "Clients" };
         (!moved.is_empty()).then(|| {
@@ -59,7 +66,7 @@ impl SummaryInputs<'_> {
     fn describe(&self, causes: &[Cause<'_>]) -> Option<String> {
         let (state, &Cause { reason, region, endpoint, .. }) =
             (&*self.answers.state, causes.first()?);
-        let (pool, endpoint) = state.config.endpoint(endpoint)?;
+        let (pool, _) = state.config.endpoint(endpoint)?;
         let pools = BTreeSet::from_iter(causes.iter().map(|it| it.pool));
         let weight = |pool| state.weights.get(&(pool, region.clone()));
         // A failback switches all linked pools, so each of them must have recovered.
@@ -72,9 +79,6 @@ impl SummaryInputs<'_> {
         Some(match reason {
             Reason::TakenOut => self.describe_override(causes)?,
             Reason::Failed => self.describe_failure(region, causes, &pools),
-            Reason::Degraded if let Some(it) = state.degraded(pool, endpoint) => {
-                format!("{region} is degraded ({})", it.cause)
-            }
             Reason::AwaitsFailback if can_fail_back() => {
                 format!("{region} has recovered and {}", awaits_failback(state, region, pools))
             }
@@ -90,7 +94,7 @@ impl SummaryInputs<'_> {
                 let by = if set.actor.is_empty() { "" } else { &format!(" by {}", set.actor) };
                 format!("the weight of {region} was set to 0 {}{by}", self.ago(set.at_ms))
             }
-            _ => format!("{region} {reason}"),
+            _ => format!("{region} {}", causes.first()?.detailed(state)),
         })
     }
 

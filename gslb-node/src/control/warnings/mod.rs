@@ -151,6 +151,7 @@ impl ClusterView<'_> {
             group(WarningCode::RegionOut, regions::region_warnings(regions, self.app)),
             group(WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             group(WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
+            group(WarningCode::Degraded, health::degraded::shedding_warnings(state)),
             group(WarningCode::NamesStay, self.staying(false)),
             group(WarningCode::FamilyOut, pools::family_warnings(state)),
             group(WarningCode::AddressDown, health::addresses::warnings(state)),

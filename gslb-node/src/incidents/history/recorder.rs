@@ -131,7 +131,10 @@ impl Recorder {
                 .map(|&(name, now)| causes_of_move(state, name, self.conditions.get(name), now));
             let causes = BTreeSet::from_iter(moves.flatten());
             let is_unplanned = |it: &&Cause<'_>| {
-                matches!(it.reason, Reason::Failed | Reason::Uplink | Reason::Degraded)
+                matches!(
+                    it.reason,
+                    Reason::Failed | Reason::Uplink | Reason::Degraded | Reason::FailedRequests
+                )
             };
             let failed = Vec::from_iter(causes.iter().filter(is_unplanned).map(|it| it.endpoint));
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns, &causes));

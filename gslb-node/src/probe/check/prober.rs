@@ -87,8 +87,14 @@ impl Prober {
     }
 
     fn of_kind(kind: Kind, target: &Target) -> Self {
-        let max_response_time =
-            target.monitor.degrade.response_time_ms.map(|ms| Duration::from_millis(ms.into()));
+        // A typical learned limit stands in for the real one, because it only sets the resolution of the stopwatch.
+        let learned_ms = target.monitor.learns_response_time().then_some(1_000);
+        let max_response_time = target
+            .monitor
+            .degrade
+            .response_time_ms
+            .or(learned_ms)
+            .map(|ms| Duration::from_millis(ms.into()));
         Self { kind, max_response_time, timeout: target.timeout(), invert: target.monitor.invert }
     }
 

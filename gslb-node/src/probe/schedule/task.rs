@@ -5,6 +5,7 @@ use super::{Outlets, TaskId};
 use crate::probe::board::OwnVerdict;
 use crate::probe::failure::Evidence;
 use crate::probe::observation::Observation;
+use crate::probe::symptoms::is_measured_by;
 use crate::probe::target::Target;
 use crate::probe::verdict::{Phase, Surroundings, Verdict};
 use gslb_clock as clock;
@@ -21,7 +22,7 @@ pub(super) struct Task {
     pub(super) verdict: Verdict,
     /// Whether a probe has passed from this node, or a heartbeat has reached any node.
     pub(super) has_passed: bool,
-    /// Whether the first result continues a committed degradation. It does not after a change of the check.
+    /// Whether the first results continue a committed degradation. It does not after a change of the check.
     pub(super) may_restore: bool,
     /// The inconclusive results in a row that count towards an abstention.
     pub(super) rejections: u8,
@@ -76,26 +77,23 @@ impl Task {
             proven.insert(self.check_and_family());
         }
         let &Reading { result, state, outlets, .. } = reading;
-        let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
-        let (is_whole, now) = (id.0.address.is_none(), clock::now());
+        let (is_whole, now) = (self.id.0.address.is_none(), clock::now());
         let can_degrade =
             state.has(if is_whole { Feature::DegradedState } else { Feature::DegradedAddresses });
-        if std::mem::take(&mut self.may_restore) && can_degrade {
-            // The votes of a node expire if it stays away for long.
-            let committed = state.degradation_of(&id.0);
-            if let Some(cause) =
-                state.vote_on(&id.0, reading.node).map_or(committed, |vote| vote.degraded)
-            {
-                verdict.restore(cause, monitor, now);
-            }
+        if self.may_restore && can_degrade {
+            self.restore(reading);
         }
+        let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
         let (before, was_healthy) = (verdict.phase(), verdict.is_healthy());
         let is_rising = can_degrade && result.ok && before.up() == Some(false);
         let has_region_stayed_up = is_rising && state.has_region_stayed_up(&id.0);
+        let keeps_clients = monitor.learns_response_time()
+            && verdict.is_degraded_by_probes()
+            && state.keeps_clients_while_slow(&id.0);
         if let Some(up) = verdict.observe(
             result,
             monitor,
-            Surroundings { can_degrade, has_region_stayed_up },
+            Surroundings { can_degrade, has_region_stayed_up, keeps_clients },
             now,
         ) {
             let (reason, degraded) = (verdict.reason(result), verdict.degradation());
@@ -106,7 +104,13 @@ impl Task {
         if result.ok && verdict.phase() == Phase::Up {
             outbox.release(id);
         }
-        outlets.measures.record(id.clone(), result, verdict.phase(), verdict.flaps());
+        outlets.measures.record(
+            id.clone(),
+            result,
+            verdict.phase(),
+            verdict.flaps(),
+            verdict.slow_above_ms(monitor),
+        );
         if is_whole {
             outlets
                 .watcher
@@ -123,6 +127,20 @@ impl Task {
         }
         let is_first_failure = !result.ok && matches!(before, Phase::Up | Phase::Unknown(0));
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
+    }
+
+    /// Continues the degradation from before this node started. Until the node has learned a response time, it also
+    /// adopts that of the other nodes if they find the endpoint slow.
+    fn restore(&mut self, &Reading { state, node, .. }: &Reading<'_>) {
+        let (monitor, committed) = (&*self.target.monitor, state.degradation_of(&self.id.0));
+        // The votes of a node expire if it stays away for long.
+        let own = state.vote_on(&self.id.0, node).map_or(committed, |vote| vote.degraded);
+        let own = own.filter(|_| self.verdict.phase() == Phase::default());
+        if let Some(cause) = own.or(committed.filter(|it| is_measured_by(*it, monitor))) {
+            self.verdict.restore(cause, monitor, clock::now());
+        }
+        self.may_restore =
+            monitor.learns_response_time() && self.verdict.slow_above_ms(monitor).is_none();
     }
 
     /// Returns whether a result shows the state of the endpoint, and not a limitation of this node.

@@ -1,11 +1,12 @@
 //! Differential tests of the `haproxy` and `agent` monitors against a real HAProxy.
 //!
-//! The tests run the daemon's probe code without a cluster, and compare its results with requests through HAProxy.
+//! Most tests run the daemon's probe code without a cluster, and compare its results with requests through HAProxy.
 
 mod agents;
 mod generated;
 mod instance;
 mod lifecycle;
+mod shedding;
 
 use gslb_node::probe::{Observation, Prober, TlsSettings, targets};
 use gslb_state::{Generation, State};

@@ -36,6 +36,7 @@ pub enum Exception {
     Brake,
     ManualFailback,
     Overload,
+    UndoneMove,
     Trial,
     Alias,
     ProbePause,
@@ -332,6 +333,9 @@ impl<'c> Case<'c> {
             let is_small = step.pool_weight() == 10 || self.has_small_share(step);
             is_small && !served.any(|it| it.pool.id == step.pool.id)
         };
+        let is_undone = |step: &Step<'_>| {
+            self.truth.settings.undone_moves.get(&step.pool.id).is_some_and(|it| !it.is_over)
+        };
         let causes = [
             (
                 Exception::Brake,
@@ -346,6 +350,7 @@ impl<'c> Case<'c> {
                     || other.any(is_canary),
             ),
             (Exception::Alias, other.any(|step| step.is_cname) && self.inner_keeps_degraded(other)),
+            (Exception::UndoneMove, served.mode < Mode::Errors && served.any(is_undone)),
             (Exception::Trial, served.mode == Mode::Errors && count * 2 < self.draws),
         ];
         causes.into_iter().find_map(|(exception, applies)| applies.then_some(exception))

@@ -39,6 +39,8 @@ use std::collections::BTreeMap;
 
 /// The plans from this seed on have `single_site` and switchovers.
 pub const FIRST_DATABASE_SEED: u64 = 1_000_000;
+/// The plans from this seed on have slow servers and failing requests instead.
+pub const FIRST_SLOW_SEED: u64 = 2_000_000;
 
 /// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
 #[test]
@@ -54,6 +56,7 @@ pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> C
         let mut random = Random::new(seed);
         let mut plans = std::iter::repeat_with(|| match seed {
             ..FIRST_DATABASE_SEED => Plan::generate(&mut random, 6),
+            FIRST_SLOW_SEED.. => Plan::generate(&mut random, 6).with_slowness(&mut random),
             _ => Plan::generate(&mut random, 6).with_databases(&mut random),
         });
         let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap();

@@ -47,6 +47,11 @@ impl Mode {
     fn result(self) -> OwnResult {
         let (failure, degraded) = match self {
             Self::Healthy => (None, None),
+            Self::Slow => (
+                None,
+                Some(Degradation::SlowerThanUsual { usual_ms: 180, took_ms: 1_900, monitor: 0 }),
+            ),
+            Self::RareErrors => (None, Some(Degradation::RareErrors)),
             Self::Errors => (None, Some(Degradation::RequestErrors)),
             Self::Flaky => (None, Some(Degradation::FailedProbes)),
             Self::Rejecting => (None, Some(Degradation::NoVerdict)),

@@ -17,6 +17,8 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
     let force = |kind| Event::Override(scope.clone(), kind);
     vec![
         ("healthy", set(Mode::Healthy)),
+        ("slow", set(Mode::Slow)),
+        ("rare-errors", set(Mode::RareErrors)),
         ("errors", set(Mode::Errors)),
         ("flaky", set(Mode::Flaky)),
         ("rejecting", set(Mode::Rejecting)),
@@ -33,6 +35,7 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("ramp", Event::Drill(scope.clone(), true)),
         ("stop-drills", Event::StopDrills),
         ("shed", Event::Shed(scope.clone(), number)),
+        ("shed-errors", Event::ShedErrors(scope.clone(), number)),
         ("shift", Event::Shift(scope.clone(), number)),
         ("uplink-down", Event::Uplink(scope.clone(), false)),
         ("uplink-up", Event::Uplink(scope.clone(), true)),
@@ -68,7 +71,9 @@ impl Event {
             | Self::Switchover(scope)
             | Self::DeleteAddresses(scope) => (scope, None),
             Self::Weight(scope, number) => (scope, number),
-            Self::Shed(scope, number) | Self::Shift(scope, number) => (scope, Some(number)),
+            Self::Shed(scope, number)
+            | Self::ShedErrors(scope, number)
+            | Self::Shift(scope, number) => (scope, Some(number)),
             Self::Briefly(event) => event.arguments(),
             _ => Default::default(),
         }

@@ -16,6 +16,8 @@ pub const OFFICE: &str = "10.0.0.0/8";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mode {
     Healthy,
+    Slow,
+    RareErrors,
     /// The server passes its probes, but fails more requests than `max_errors` allows.
     Errors,
     Flaky,
@@ -46,6 +48,8 @@ pub enum Event {
     Drill(Scope, bool),
     StopDrills,
     Shed(Scope, u16),
+    /// Sheds failing requests. The share 1,000 ends that.
+    ShedErrors(Scope, u16),
     Shift(Scope, u16),
     Uplink(Scope, bool),
     DeleteAddresses(Scope),
@@ -134,6 +138,24 @@ impl Plan {
         let service =
             json!({ "pools": draft.pools, "policies": draft.policies, "names": draft.names });
         Self { service, events, is_signed, is_ranked, generation: Generation::NEWEST, layout }
+    }
+
+    /// Turns about half of the failures and planned moves into the events of `degrade = "auto"`.
+    pub(super) fn with_slowness(mut self, random: &mut Random) -> Self {
+        for event in &mut self.events {
+            let (Event::Set(scope, _) | Event::Weight(scope, _) | Event::Drill(scope, _)) =
+                event.clone()
+            else {
+                continue;
+            };
+            *event = match random.below(8) {
+                0..=2 => Event::Set(scope, Mode::Slow),
+                3 => Event::Set(scope, Mode::RareErrors),
+                4 => Event::ShedErrors(scope, 10),
+                _ => continue,
+            };
+        }
+        self
     }
 
     /// Returns the traffic file. The service may replace the usual zone, monitors, locations and regions.

@@ -88,7 +88,7 @@ impl<'w> Server<'w> {
     }
 
     pub fn is_degraded(&self) -> bool {
-        matches!(self.mode, Mode::Errors | Mode::Flaky | Mode::Rejecting) && !self.is_forced_up
+        (Mode::Slow..=Mode::Rejecting).contains(&self.mode) && !self.is_forced_up
     }
 
     /// Returns whether the server works, and nobody has taken it out.
@@ -236,6 +236,7 @@ impl<'w> Truth<'w> {
             endpoint.regions().filter_map(drill).min(),
             state.load_shedding.get(region).copied(),
             slow_start,
+            state.error_share(&pool.id, region).map(|it| it.kept),
         ];
         let has = |kind| overrides.iter().any(|it| it.kind == kind);
         let server = |address| Server {

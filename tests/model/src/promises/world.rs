@@ -13,6 +13,7 @@ use gslb_state::health::PauseProbes;
 use gslb_state::history::RevertTarget;
 use gslb_state::records::{Edit, UpdateRecords};
 use gslb_state::{Command, OverrideTarget, Revert, State, Subject};
+use gslb_state::{ErrorStep, ShedErrors};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -210,10 +211,27 @@ impl World {
                 }
             }
             Event::Failback | Event::Readmit => self.fail_back(*event == Event::Readmit),
+            Event::ShedErrors(scope, kept) => self.shed_errors(scope, *kept),
             Event::Switchover(scope) => self.switch_over(scope),
             other => return self.setting(other),
         }
         None
+    }
+
+    fn shed_errors(&mut self, scope: &Scope, kept: u16) {
+        let manual = self.committed().manual_sites();
+        let covered = self.config.endpoints().filter(|(pool, it)| {
+            scope.covers(pool, it)
+                && pool.is_monitored(it)
+                && !servers(it).is_empty()
+                && !manual.contains_key(&it.id)
+        });
+        let steps = covered.map(|(pool, it)| ErrorStep {
+            key: (pool.id.clone(), it.region.clone()),
+            kept,
+            errors_per_mille: 300,
+        });
+        self.send(Command::ShedErrors(ShedErrors { steps: steps.collect() }));
     }
 
     fn fail_back(&mut self, as_standby: bool) {
@@ -343,6 +361,9 @@ impl World {
         self.modes.clear();
         self.publish(&Scope::default(), true);
         self.command_for(&Event::Uplink(Scope::default(), true));
+        if !self.committed().error_shares.is_empty() {
+            self.shed_errors(&Scope::default(), 1_000);
+        }
         self.play(&Event::Shed(Scope::default(), 0));
         // The probes follow the addresses of the committed state again.
         self.report();

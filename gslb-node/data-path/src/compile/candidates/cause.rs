@@ -24,6 +24,7 @@ pub enum Reason {
     HeldBack,
     ZeroWeight,
     Degraded,
+    FailedRequests,
     DrillRamp,
     Capacity,
     SlowStart,
@@ -56,10 +57,27 @@ impl fmt::Display for Reason {
             Self::HeldBack => "waits while the active site may recover",
             Self::ZeroWeight => "has the runtime weight 0",
             Self::Degraded => "is degraded",
+            Self::FailedRequests => "sheds traffic",
             Self::DrillRamp => "is on the ramp of a drill",
             Self::Capacity => "is at its capacity or limits",
             Self::SlowStart => "is in slow start",
         })
+    }
+}
+
+impl Cause<'_> {
+    /// Describes the reason, with the measurement behind it if there is one.
+    pub fn detailed(&self, state: &State) -> String {
+        let detail = match self.reason {
+            Reason::Degraded => {
+                state.degradation_of(&self.endpoint.into()).map(|it| it.to_string())
+            }
+            Reason::FailedRequests => {
+                state.error_share(self.pool, self.region).map(|it| it.to_string())
+            }
+            _ => None,
+        };
+        detail.map_or_else(|| self.reason.to_string(), |it| format!("{} ({it})", self.reason))
     }
 }
 
@@ -98,6 +116,7 @@ pub(super) fn own_cause<'s>(
         ),
         (Reason::AwaitsFailback, is_manual && state.awaits_failback(&pool.id, region)),
         (Reason::HeldBack, is_manual && state.is_held_back(&pool.id, region)),
+        (Reason::FailedRequests, state.error_share(&pool.id, region).is_some()),
         (Reason::Capacity, state.load_shedding.contains_key(region)),
         (Reason::SlowStart, (1..WHOLE).contains(&state.slow_start_share(&pool.id, region))),
     ];

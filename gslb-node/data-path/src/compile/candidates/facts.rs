@@ -4,6 +4,7 @@ use super::Cause;
 use crate::compile::pool::rulings::Grade;
 use crate::steer::Avoidance;
 use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
+use gslb_state::Severity;
 use gslb_state::health::HeldFailure;
 use gslb_state::{
     Degradation, Dial, EndpointState, Feature, Health, OverrideKind, State, StateSource,
@@ -55,8 +56,8 @@ pub(super) struct Candidate<'s> {
     pub(super) withdrawal: Option<(StateSource, u16)>,
     /// The avoidance that the endpoint's degradation calls for.
     pub(super) degraded: Avoidance,
-    pub(super) lacks_verdict: bool,
-    /// Whether the candidate takes the clients of those without a verdict, although it is degraded.
+    pub(super) severity: Option<Severity>,
+    /// Whether the candidate takes the clients of worse ones, although it is degraded.
     pub(super) stands_in: bool,
     pub(super) is_canary: bool,
     /// Whether the brake keeps failed endpoints of the same pool in the answers.
@@ -116,8 +117,8 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
     })
 }
 
-pub(super) fn avoidance_for(cause: Option<Degradation>) -> Avoidance {
-    match cause {
+pub(super) fn avoidance_for(state: &State, pool: &Pool, cause: Option<Degradation>) -> Avoidance {
+    match cause.filter(|it| state.undone_move(&pool.id, *it).is_none()) {
         None => Avoidance::None,
         Some(Degradation::RequestErrors) => Avoidance::Trial,
         Some(_) => Avoidance::Full,
@@ -171,7 +172,7 @@ pub(super) fn endpoints<'s>(
         let health = state.health.agreed.get(&entry.id);
         let is_forced_up = state.is_forced_up(pool, entry);
         let cause = health.and_then(|it| it.degraded).filter(|_| !is_forced_up).map(|it| it.cause);
-        let degraded = avoidance_for(cause);
+        let degraded = avoidance_for(state, pool, cause);
         let avoidance = if avoided.contains_key(&entry.id) { degraded } else { Avoidance::None };
         let may_be_broken = |it: &&Health| match state.steers_with(Feature::JudgedChecks) {
             true => it.unconfirmed_until_ms.is_some(),
@@ -194,7 +195,7 @@ pub(super) fn endpoints<'s>(
                 && !state.held.contains_key(&entry.id),
             hides_failure: is_forced_up && health.is_some_and(|it| !it.up),
             unbraked_failure: health.filter(|it| has_brake && may_be_broken(it)),
-            lacks_verdict: cause == Some(Degradation::NoVerdict),
+            severity: cause.map(Degradation::severity),
             doubt: doubt(state, entry).filter(|_| !is_forced_up),
             withdrawal,
             degraded,

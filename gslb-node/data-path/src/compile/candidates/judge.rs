@@ -9,6 +9,7 @@ use gslb_model::small_code::CollectMap;
 use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId, Target};
 use gslb_state::health::HeldFailure;
 use gslb_state::{Dial, EndpointState, State, StateSource};
+use gslb_state::{Feature, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The regions that one fence permits, or `None` for the clients without a fence.
@@ -44,7 +45,10 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, s
         withdraw(&mut family, &audiences, may_fall_back);
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
             family.into_iter().partition(|it| it.role == Role::Fallback);
-        prefer_verdicts(&mut own);
+        if state.steers_with(Feature::AutoDegrade) {
+            prefer_least_degraded(&mut own);
+            prefer_least_degraded(&mut fallback);
+        }
         audiences.iter().for_each(|audience| avoid_degraded(&mut own, *audience));
         avoid_degraded(&mut fallback, None);
     }
@@ -209,15 +213,17 @@ fn withdraw(
     }
 }
 
-/// Lets degraded candidates take the clients of those without a verdict, if no healthy candidate can.
-fn prefer_verdicts(family: &mut [&mut Candidate<'_>]) {
-    let usable = || family.iter().filter(|it| it.can_take_over() && !it.is_turned_off);
-    if usable().any(|it| it.lacks_verdict)
-        && !usable().any(|it| it.passes && it.degraded == Avoidance::None)
-    {
-        for it in family.iter_mut().filter(|it| !it.lacks_verdict) {
-            (it.stands_in, it.grade.avoidance) = (true, Avoidance::None);
-        }
+/// Lets the least degraded candidates take the clients of worse ones, if no healthy candidate can.
+fn prefer_least_degraded(family: &mut [&mut Candidate<'_>]) {
+    let usable = family
+        .iter()
+        .filter(|it| it.works() && it.is_offered && it.role != Role::Short && !it.is_turned_off);
+    let levels = BTreeSet::from_iter(
+        usable.filter(|it| it.passes || it.severity.is_some()).map(|it| it.severity),
+    );
+    let Some(&least @ Some(_)) = levels.first().filter(|_| levels.len() > 1) else { return };
+    for it in family.iter_mut().filter(|it| it.severity == least) {
+        (it.stands_in, it.grade.avoidance) = (true, Avoidance::None);
     }
 }
 
@@ -228,20 +234,21 @@ fn avoid_degraded(family: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
     let working = || family.iter().filter(|it| counts(it));
     let healthy = || {
         working().filter(|it| {
-            it.degraded == Avoidance::None
+            (it.degraded == Avoidance::None || it.stands_in)
                 && it.role != Role::Short
                 && !it.is_turned_off
                 && !it.is_beside_held
         })
     };
-    if healthy().count() * 3 < working().filter(|it| !it.lacks_verdict).count() {
+    if healthy().count() * 3 < working().filter(|it| it.severity != Some(Severity::Unknown)).count()
+    {
         return;
     }
     // A canary takes clients only from its own pool.
     let refuges = BTreeSet::from_iter(
         healthy().filter(|it| it.is_offered).map(|it| it.is_canary.then_some(it.home.0)),
     );
-    for it in family.iter_mut().filter(|it| counts(it)) {
+    for it in family.iter_mut().filter(|it| counts(it) && !it.stands_in) {
         if refuges.contains(&None) || refuges.contains(&Some(it.home.0)) {
             it.grade.avoidance = it.degraded;
         }
@@ -309,7 +316,7 @@ impl Candidate<'_> {
                 Service::Failing
             }
             _ if self.role == Role::Fallback => Service::Fallback,
-            _ if self.degraded != Avoidance::None => Service::Degraded,
+            _ if self.severity.is_some() => Service::Degraded,
             _ if self.is_nested && self.passes && self.works() => Service::Passing,
             _ => Service::Healthy,
         };

@@ -44,9 +44,9 @@ impl<'s> Decision<'s, '_> {
         {
             for it in &mut found {
                 let Some(&cause) = it.address.and_then(|at| degraded.get(&at)) else { continue };
-                it.degraded = it.degraded.max(avoidance_for(Some(cause)));
-                it.lacks_verdict |= cause == Degradation::NoVerdict;
-                it.passes &= !it.lacks_verdict;
+                it.degraded = it.degraded.max(avoidance_for(state, pool, Some(cause)));
+                it.severity = it.severity.max(Some(cause.severity()));
+                it.passes &= cause != Degradation::NoVerdict;
                 if !cause.may_be_overload() {
                     it.grade.avoidance = it.degraded;
                 }
@@ -177,7 +177,7 @@ impl<'s> Candidate<'s> {
             doubt: self.doubt.or(alias.doubt.filter(|_| !is_unprobed)),
             withdrawal: self.withdrawal.or(alias.withdrawal),
             degraded: self.degraded.max(alias.degraded),
-            lacks_verdict: self.lacks_verdict || alias.lacks_verdict,
+            severity: self.severity.max(alias.severity),
             is_canary: self.is_canary || alias.is_canary,
             is_turned_off: self.is_turned_off || alias.is_turned_off,
             is_nested: true,

@@ -61,6 +61,7 @@ impl<'q> Question<'q> {
             false => *part,
         };
         let (best, _) = *pools.iter().rev().max_by(|a, b| score(a).total_cmp(&score(b)))?;
+        let causes = explained.causes(state);
         let listed = pools
             .iter()
             .zip(offers)
@@ -70,6 +71,13 @@ impl<'q> Question<'q> {
             usual_share,
             share: if is_sticky { f64::from(std::ptr::eq(pool, best)) } else { part },
             standing: standing(offer.standing, &pool.source.view),
+            reason: causes
+                .iter()
+                .filter(|((id, _), _)| **id == pool.source.view.pool.id)
+                .flat_map(|(_, all)| all)
+                .min()
+                .filter(|_| part < usual_share - 1e-6)
+                .map(|it| format!("{} {}", it.region, it.detailed(state))),
         });
         let mut sources = name.pools.iter().flat_map(|entry| &entry.sources);
         let source =
@@ -82,12 +90,7 @@ impl<'q> Question<'q> {
             pools: listed.collect(),
         });
         let scope = scope.max(if is_sticky { origin.sticky_network().1 } else { 0 });
-        Some(ChosenPool {
-            causes: explained.causes(state),
-            source: best.source.clone(),
-            pools,
-            scope,
-        })
+        Some(ChosenPool { causes, source: best.source.clone(), pools, scope })
     }
 }
 

@@ -13,6 +13,7 @@ use gslb_api::released_text::FAILING;
 use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, StickyAssignment};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Endpoint, EndpointId, Policy, Region};
+use gslb_state::Degradation;
 use gslb_state::StateSource;
 use gslb_state::addresses::Exclusion;
 use gslb_state::{CheckResult, Checks, Dial, EndpointState, State};
@@ -156,7 +157,12 @@ fn reduction_reason(
     let is_reduced = !status.takes_all() || status.avoidance != Avoidance::None;
     if let Some(cause) = nested.filter(|_| !status.up || is_reduced) {
         let effect = if status.up { "loses clients" } else { "is down" };
-        return Some(format!("{effect}: behind its alias, {cause}"));
+        return Some(format!(
+            "{effect}: behind its alias, {} in pool {} {}",
+            cause.region,
+            cause.pool,
+            cause.detailed(state)
+        ));
     }
     if !status.up {
         let here = view.endpoints_in(position);
@@ -168,7 +174,7 @@ fn reduction_reason(
         return Some("leads only to endpoints with the runtime weight 0".to_owned());
     }
     if status.avoidance != Avoidance::None {
-        return Some("is degraded".to_owned());
+        return degradation(state, view, position).or_else(|| Some("is degraded".to_owned()));
     }
     let mut reasons: Vec<String> =
         state.reductions(&pool.id, region).map(|(cause, _)| cause.to_string()).collect();
@@ -189,6 +195,17 @@ fn reduction_reason(
     let kept = status.capacity.scale(status.kept_per_mille.into()) as u16;
     let keeps = format!("keeps {} of its traffic", format_per_mille(kept));
     (kept < WHOLE).then(|| format!("{keeps}: {}", reasons.join(" and ")))
+}
+
+/// Describes the worst degradation in a region.
+fn degradation(state: &State, view: &PoolView, position: usize) -> Option<String> {
+    let causes = || view.endpoints_in(position).map(|(it, _)| state.degraded_entry(&view.pool, it));
+    let cause = causes().flatten().max_by_key(Degradation::rank)?;
+    let is_whole =
+        view.status.get(position)?.avoidance != Avoidance::None || causes().all(|it| it.is_some());
+    let undone =
+        state.undone_move(&view.pool.id, cause).map(|it| format!("; {it}")).unwrap_or_default();
+    Some(format!("is {}degraded ({cause}){undone}", if is_whole { "" } else { "partly " }))
 }
 
 /// Returns the reason why a region that is up gets no queries of this address family.
@@ -275,7 +292,8 @@ pub(super) fn regions(
                     let serving = serving.as_ref().filter(|_| !shares.contains_key(&n))?;
                     family_exclusion_reason(view, serving, n, chosen.query_kind)
                 })
-                .or_else(|| (frozen > 0).then(by_brake)),
+                .or_else(|| (frozen > 0).then(by_brake))
+                .or_else(|| degradation(state, view, n)),
             endpoints: endpoints.collect(),
         }
     };

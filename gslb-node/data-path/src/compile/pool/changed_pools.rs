@@ -9,8 +9,6 @@ use std::sync::Arc;
 ///
 /// This function must compare every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
 pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
-    let has_weights =
-        |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
     let Traffic {
         weights,
         shifts,
@@ -32,6 +30,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         held,
         unproven,
         active_sites,
+        undone_moves,
+        error_shares,
     } = new.traffic();
     if !has_same_structure(old, new) || old.drills.running != drills.running {
         return None;
@@ -57,6 +57,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let pairs = differing(&old.weights.pools, &weights.pools).into_iter();
     let pairs = pairs.chain(differing(&old.slow_starts, slow_starts));
     let pairs = pairs.chain(differing(&old.awaiting_failback, awaiting_failback));
+    let pairs = pairs.chain(differing(&old.error_shares, error_shares));
+    pools.extend(differing(&old.undone_moves, undone_moves).into_iter().cloned());
     pools.extend(pairs.map(|(pool, _)| pool.clone()));
     pools.extend(differing(&old.active_sites, active_sites).into_iter().cloned());
 
@@ -84,6 +86,10 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     }
     new.add_outer_pools(&mut pools);
     Some(pools)
+}
+
+fn has_weights(state: &State) -> bool {
+    !(state.weights.regions.is_empty() && state.weights.pools.is_empty())
 }
 
 /// Returns the pools that a configuration change may affect, including removed pools. Returns `None` if a region has
@@ -151,6 +157,8 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         manual_shares,
         overrides,
         active_sites,
+        undone_moves,
+        error_shares,
         // `pending_change` keeps these four fields, also for changed objects.
         weights: _,
         health: _,
@@ -168,6 +176,8 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         unproven: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
+    keep(&mut state.error_shares, error_shares, is_removed);
+    keep(&mut state.undone_moves, undone_moves, |id| !pending.pools.contains_key(id));
     keep(&mut state.slow_starts, slow_starts, is_removed);
     for (name, all) in shifts.iter() {
         let Some(old) = active.config.names.get(name) else { continue };

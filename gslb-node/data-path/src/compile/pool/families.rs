@@ -134,6 +134,6 @@ impl PoolView {
         } else {
             (WHOLE, None)
         };
-        Offer { standing, avoidance, is_refuge, kept, dial }
+        Offer { standing, avoidance, is_refuge, kept, dial, sheds_errors: self.sheds_errors }
     }
 }

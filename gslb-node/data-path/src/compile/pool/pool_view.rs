@@ -33,6 +33,7 @@ pub struct PoolView {
     pub denies_failed_ipv6: bool,
     /// Whether weights and ramps may pass traffic on to other pools.
     pub(super) passes_traffic_on: bool,
+    pub(super) sheds_errors: bool,
     /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up.
     pub last_good: Option<Arc<Self>>,
     /// Whether only the chosen region serves clients.
@@ -99,6 +100,7 @@ impl PoolView {
         let status = regions.iter().zip(&members).filter_map(status).collect();
         let (pool, is_unsettled) = (Arc::clone(pool), state.unsettled(pool).is_some());
         Self {
+            sheds_errors: regions.iter().any(|it| state.error_share(&pool.id, &it.id).is_some()),
             pool,
             regions,
             status,

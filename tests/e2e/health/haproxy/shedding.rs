@@ -1,0 +1,51 @@
+//! A pool with `degrade = "auto"` sheds the requests that a real HAProxy fails.
+
+use super::instance::{HEALTHY_PORT, Haproxy};
+use crate::health::checks::base_file;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::{programs, traffic, wait};
+
+#[test]
+fn pool_sheds_the_failing_share_until_the_region_is_forced_up() {
+    let Some(()) = programs::need(&["haproxy"]) else { return };
+    let [fra, iad] = [(); 2].map(|()| {
+        Haproxy::start(|at| {
+            format!(
+                "frontend www\n bind {at}:9000\n default_backend web\nbackend web\n server one {at}:{HEALTHY_PORT}\n \
+                 server broken {at}:9001\nfrontend broken\n bind {at}:9001\n http-request return status 500\n"
+            )
+        })
+    });
+    let mut file = base_file();
+    file.region("iad");
+    file.monitor("m", "haproxy")
+        .interval("300ms")
+        .recheck("100ms")
+        .raw("backend = 'web'\ndegrade = 'auto'");
+    file.pool("web").monitor("m");
+    file.endpoint("web-fra", "fra").address(fra.address);
+    file.endpoint("web-iad", "iad").address(iad.address);
+    file.policy("p");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.name("www.shop.example", "web").policy("p");
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&file.finish());
+
+    let output = |command: &str| {
+        (0..20).for_each(|_| _ = fra.request(9_000, "/"));
+        cluster.operator.attempt(&format!("{command} --json"), &[]).out
+    };
+    let is_shedding = |text: &String| text.contains("of its requests failed");
+    for command in ["status", "explain www.shop.example --client 192.0.2.9", "events"] {
+        wait::until_matches(command, || output(command), is_shedding);
+    }
+    for address in [iad.address, fra.address] {
+        traffic::www().until(cluster.nodes[0].dns(), |it| it.data() == [address.to_string()]);
+    }
+    cluster.operator.run("force fra up --for 1h --reason test", &[]);
+    wait::until_matches(
+        "all traffic",
+        || output("explain www.shop.example --client 192.0.2.9"),
+        |it| it.contains("web-fra") && !is_shedding(it),
+    );
+}
