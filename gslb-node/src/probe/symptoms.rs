@@ -4,15 +4,19 @@ use super::error_rate::{IDLE_AFTER, clearly_exceeds_limit, has_just_changed};
 use super::failure::Evidence;
 use super::observation::Observation;
 use super::usual_time::{UsualTime, millis};
+use super::verdict::Surroundings;
 use gslb_api::LatestErrors;
 use gslb_model::document::units::format_ms;
+use gslb_model::monitor::DegradeLimits;
 use gslb_model::percent::format_per_mille;
-use gslb_model::{Check, DegradeLimits, Monitor, Share};
+use gslb_model::{Check, Monitor, Share};
 use gslb_state::Degradation;
 use std::time::{Duration, Instant};
 
 /// Number of recent probes that are judged.
 const WINDOW: u32 = 30;
+/// The time for which probes must exceed a learned limit. Most stalls are shorter.
+const SLOW_SPAN_MS: u64 = 20_000;
 /// Number of extra probes after a single slow one, with a learned limit. Healthy endpoints have such outliers.
 const OUTLIER_PROBES: u32 = 5;
 /// Number of separate errors among the last 128 probes that degrade an endpoint with `"auto"`.
@@ -88,19 +92,21 @@ impl Symptoms {
         self.probes.limit_ms(monitor)
     }
 
-    /// Records a probe. `keeps_clients` is set if the endpoint's slowness moves no clients.
     pub(super) fn record(
         &mut self,
         probe: &Observation,
         monitor: &Monitor,
-        keeps_clients: bool,
+        around: Surroundings,
         now: Instant,
     ) {
         // A heartbeat that is a little late, like a rate limit, shows no failure of the service.
         if monitor.check != Check::Push && (probe.ok || probe.evidence != Evidence::TooSoon) {
             self.rare.record(probe, monitor, self.probes.failed & 1 == 1);
-            self.probes.record(probe, monitor, now);
-            self.probes.learn(probe, monitor, keeps_clients, now);
+            // An overload after a move must show quickly, so that the move is undone.
+            let waits = monitor.learns_response_time() && !around.follows_move;
+            let span_ms = if waits { SLOW_SPAN_MS.min(2 * monitor.interval_ms) } else { 0 };
+            self.probes.record(probe, monitor, Duration::from_millis(span_ms), now);
+            self.probes.learn(probe, monitor, around.keeps_clients, now);
         }
         let latest = probe.load.and_then(|load| load.latest_errors);
         self.is_changing = probe.load.as_ref().is_some_and(has_just_changed);
@@ -185,7 +191,8 @@ impl RecentProbes {
         monitor.degrade.response_time_ms.or_else(|| self.usual.as_ref()?.limit_ms())
     }
 
-    fn record(&mut self, probe: &Observation, monitor: &Monitor, now: Instant) {
+    /// Records a probe. Slow probes count once they have continued for `span`.
+    fn record(&mut self, probe: &Observation, monitor: &Monitor, span: Duration, now: Instant) {
         let max_time = self.limit_ms(monitor).map(|ms| Duration::from_millis(ms.into()));
         let has_failed = !probe.ok && monitor.degrade.bad_probes.is_some();
         let is_slow = probe.ok && max_time.is_some_and(|max| probe.took > max);
@@ -201,7 +208,6 @@ impl RecentProbes {
 
         let needed = bad_needed(monitor);
         let (failed, slow) = (self.failed.count_ones(), self.slow.count_ones());
-        let span = Duration::from_millis(monitor.slow_span_ms());
         let has_lasted =
             (is_slow || has_failed) && self.bad_since.is_none_or(|at| at + span <= now);
         let has_new_cause = match self.degradation {

@@ -5,8 +5,9 @@ use super::observation::Observation;
 use super::symptoms::Symptoms;
 use gslb_api::ProbePhase;
 use gslb_model::{Check, Monitor};
-use gslb_state::Degradation;
+use gslb_state::addresses::Subject;
 use gslb_state::health::SETTLING_MS;
+use gslb_state::{Degradation, Feature, State};
 use std::time::{Duration, Instant};
 
 /// The state of a verdict. In the diagram, `ok` is a successful probe, `fail` is a failed probe, and `fail * fall`
@@ -53,6 +54,32 @@ pub(super) struct Surroundings {
     pub(super) has_region_stayed_up: bool,
     /// Whether the endpoint is slow, and clients get it all the same.
     pub(super) keeps_clients: bool,
+    /// Whether the endpoint may just have taken the clients of a slow region.
+    pub(super) follows_move: bool,
+}
+
+impl Surroundings {
+    /// Collects the facts that the next probe of a verdict can need. Most probes need none.
+    pub(super) fn new(
+        state: &State,
+        subject: &Subject,
+        verdict: &Verdict,
+        passes: bool,
+        now_ms: u64,
+    ) -> Self {
+        let can_degrade = state
+            .has(subject.address.map_or(Feature::DegradedState, |_| Feature::DegradedAddresses));
+        let is_rising = can_degrade && passes && verdict.phase.up() == Some(false);
+        Self {
+            can_degrade,
+            has_region_stayed_up: is_rising && state.has_region_stayed_up(subject),
+            keeps_clients: matches!(verdict.degradation, Some(Degradation::SlowerThanUsual { .. }))
+                && state.keeps_clients_while_slow(subject),
+            follows_move: verdict.is_healthy()
+                && verdict.was_slow()
+                && state.follows_move(&subject.endpoint, now_ms),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -102,7 +129,7 @@ impl Verdict {
             self.symptoms = Symptoms::default();
         } else if probe.ok || self.phase != Phase::Down {
             // The probes during an outage are left out, because they show nothing about the time after it.
-            self.symptoms.record(probe, monitor, around.keeps_clients, now);
+            self.symptoms.record(probe, monitor, around, now);
         }
         if !probe.ok {
             self.is_rate_limited = probe.evidence == Evidence::TooSoon;

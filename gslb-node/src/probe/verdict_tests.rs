@@ -326,10 +326,15 @@ fn learned_limit_is_twice_the_usual_time_or_half_a_second_more() {
 }
 
 #[test]
-fn learned_slowness_must_span_fifteen_seconds() {
+fn learned_slowness_must_span_twenty_seconds_unless_it_follows_a_move() {
+    let mut refuge = automatic("....");
+    refuge.around.follows_move = true;
+    refuge.probe("SSSSSS");
+    assert!(!refuge.is_healthy());
+
     let mut target = automatic("....");
     assert_eq!([target.probe("S...."), target.probe(".")], [1, 10], "an outlier");
-    target.probe(&"S".repeat(15));
+    target.probe(&"S".repeat(20));
     assert!(target.is_healthy());
     target.probe("S");
     assert_eq!(
@@ -342,7 +347,7 @@ fn learned_slowness_must_span_fifteen_seconds() {
 
 #[test]
 fn slowness_survives_a_restart_and_becomes_usual_only_if_it_lasts() {
-    let cause = automatic(&format!("....{}", "S".repeat(16))).verdict.degradation().unwrap();
+    let cause = automatic(&format!("....{}", "S".repeat(21))).verdict.degradation().unwrap();
     for (keeps_clients, minutes) in [(false, 1_440), (true, 30)] {
         let mut target = automatic("");
         target.around.keeps_clients = keeps_clients;

@@ -214,9 +214,7 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         };
         let (id, now, was_healthy) =
             (&pool.endpoints[region].id, start + Duration::from_secs_f64(at), verdict.is_healthy());
-        let keeps_clients =
-            verdict.is_degraded_by_probes() && state.keeps_clients_while_slow(&id.into());
-        let around = Surroundings { can_degrade: true, keeps_clients, ..Surroundings::default() };
+        let around = Surroundings::new(&state, &id.into(), verdict, result.ok, (at * 1e3) as u64);
         let command = verdict
             .observe(&result, &monitor, around, now)
             .map(|up| vote(&state, site, id, up, verdict));

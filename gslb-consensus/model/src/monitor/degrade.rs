@@ -40,11 +40,6 @@ impl Monitor {
         self.degrade.is_auto && self.degrade.response_time_ms.is_none()
     }
 
-    /// Returns the time for which probes must be slower than usual, in ms. Most stalls are shorter.
-    pub fn slow_span_ms(&self) -> u64 {
-        if self.learns_response_time() { (self.interval_ms * 3 / 2).min(15_000) } else { 0 }
-    }
-
     /// Returns whether pools shed the share of requests that this monitor's load balancer fails.
     pub fn sheds_errors(&self) -> bool {
         self.degrade.is_auto

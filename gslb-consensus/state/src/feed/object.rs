@@ -355,9 +355,6 @@ impl Object {
 
     /// Inserts the object into a state, replacing any object with the same key.
     pub(super) fn put(self, state: &mut State) {
-        fn put<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: K, value: V) {
-            Arc::make_mut(map).insert(key, value);
-        }
         match self {
             Self::Zone(zone) => drop(config(state).zones.insert(zone.name.clone(), zone)),
             Self::Region(region) => drop(config(state).regions.insert(region.id.clone(), region)),
@@ -499,4 +496,8 @@ fn config(state: &mut State) -> &mut Config {
 
 fn emergencies(state: &mut State) -> &mut Emergencies {
     Arc::make_mut(&mut state.emergencies)
+}
+
+fn put<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: K, value: V) {
+    Arc::make_mut(map).insert(key, value);
 }

@@ -186,8 +186,8 @@ fn undone_move_lasts_twice_as_long_each_time_up_to_a_day() {
 #[test]
 fn only_a_later_problem_of_another_region_undoes_a_move() {
     for (first, has_recovered, delay_ms, second, is_undone) in [
-        (SLOW, false, 15_001, &IAD[..], true),
-        (SLOW, false, 15_000, &IAD, false),
+        (SLOW, false, 5_001, &IAD[..], true),
+        (SLOW, false, 5_000, &IAD, false),
         (SLOW, false, 60_000, &IAD[..1], false),
         (SLOW, true, 299_999, &IAD, true),
         (SLOW, true, 300_000, &IAD, false),

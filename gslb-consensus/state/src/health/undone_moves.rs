@@ -8,7 +8,7 @@
 
 use super::Degradation;
 use crate::{Dial, Feature, State, StateSource};
-use gslb_model::{Endpoint, Filter, Pool, PoolId, RegionId};
+use gslb_model::{Endpoint, EndpointId, Filter, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -48,7 +48,7 @@ struct Problems {
     /// The start of the oldest slowness.
     slow_ms: Option<u64>,
     newest_ms: u64,
-    /// The least time that the detection of the newest problem has taken.
+    /// The least time that the newest problem has needed to show: six probes for slowness.
     detection_ms: u64,
     /// Whether the problems concern the region, and not only some of its endpoints.
     are_general: bool,
@@ -58,6 +58,25 @@ impl State {
     /// Returns the undone move because of which a pool does not avoid its endpoints with this degradation.
     pub fn undone_move(&self, pool: &PoolId, cause: Degradation) -> Option<&UndoneMove> {
         self.undone_moves.get(pool).filter(|it| !it.is_over && cause.is_mild())
+    }
+
+    /// Returns whether an endpoint may just have taken the clients of a slow region.
+    pub fn follows_move(&self, id: &EndpointId, now_ms: u64) -> bool {
+        let Some((pool, own)) = self.config.endpoint(id).filter(|_| !self.slow_since.is_empty())
+        else {
+            return false;
+        };
+        self.with_alternatives([pool.id.clone()].into()).into_iter().any(|pool| {
+            pool.regions()
+                .into_iter()
+                .any(|it| *it != own.region && self.has_just_moved(pool, it, now_ms))
+        })
+    }
+
+    fn has_just_moved(&self, pool: &Pool, region: &RegionId, now_ms: u64) -> bool {
+        self.slow_since
+            .get(&(pool.id.clone(), region.clone()))
+            .is_some_and(|ms| now_ms <= ms + EFFECT_MS)
     }
 
     /// Records the slow regions of a pool, and undoes the moves that its new problems may follow from.
@@ -129,7 +148,7 @@ impl State {
                 .flat_map(|it| self.config.leaves(it));
             let own = (
                 degraded.map_or(health.since_ms, |it| it.since_ms),
-                monitors.map(|it| it.slow_span_ms()).min().unwrap_or(0),
+                monitors.map(|it| 5 * it.recheck_ms).min().unwrap_or(0),
             );
             (found.newest_ms, found.detection_ms) = own.max((found.newest_ms, found.detection_ms));
         }
@@ -148,10 +167,7 @@ impl State {
                 && here.weight > 0
                 && here.dial == Dial::WHOLE
                 && !self.problems(pool, id).are_general
-                && self
-                    .slow_since
-                    .get(&(pool.id.clone(), id.clone()))
-                    .is_none_or(|ms| ms + EFFECT_MS < self.time_ms)
+                && !self.has_just_moved(pool, id, self.time_ms)
         };
         let passes_over = |id| match self.config.policies.get(id).and_then(|it| it.filters.first())
         {

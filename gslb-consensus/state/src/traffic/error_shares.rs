@@ -2,7 +2,7 @@
 
 use super::load_shedding::FULL_SHARE;
 use crate::command::change::{Change, Sender};
-use crate::{Generation, Reply, State};
+use crate::{Generation, OverrideKind, Reply, State};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -76,7 +76,7 @@ impl State {
         let pool = self.config.pools.get(pool).filter(|it| !self.has_manual_failback(&it.id))?;
         pool.endpoints
             .iter()
-            .any(|it| it.region == *region && !self.is_forced_up(pool, it))
+            .any(|it| it.region == *region && !self.is_forced(pool, it, OverrideKind::ForceUp))
             .then_some(share)
     }
 }

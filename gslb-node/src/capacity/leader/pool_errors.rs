@@ -9,9 +9,10 @@ use crate::capacity::Capacity;
 use crate::capacity::balancers::{ProbeResult, combined_errors, newest_errors};
 use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::{BalancerLoad, LatestErrors};
-use gslb_data_path::steer::WHOLE;
+use gslb_data_path::steer::blend::WHOLE;
+use gslb_model::monitor::DegradeLimits;
 use gslb_model::small_code::CollectMap;
-use gslb_model::{DegradeLimits, Endpoint, EndpointId, MonitorId, Pool, PoolId, RegionId};
+use gslb_model::{Endpoint, EndpointId, MonitorId, Pool, PoolId, RegionId};
 use gslb_state::{
     Command, Degradation, Dial, EndpointState, ErrorStep, ShedErrors, State, StateSource,
 };

@@ -78,24 +78,14 @@ impl Task {
         }
         let &Reading { result, state, outlets, .. } = reading;
         let (is_whole, now) = (self.id.0.address.is_none(), clock::now());
-        let can_degrade =
-            state.has(if is_whole { Feature::DegradedState } else { Feature::DegradedAddresses });
-        if self.may_restore && can_degrade {
+        let around =
+            Surroundings::new(state, &self.id.0, &self.verdict, result.ok, clock::unix_ms());
+        if self.may_restore && around.can_degrade {
             self.restore(reading);
         }
         let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
         let (before, was_healthy) = (verdict.phase(), verdict.is_healthy());
-        let is_rising = can_degrade && result.ok && before.up() == Some(false);
-        let has_region_stayed_up = is_rising && state.has_region_stayed_up(&id.0);
-        let keeps_clients = monitor.learns_response_time()
-            && verdict.is_degraded_by_probes()
-            && state.keeps_clients_while_slow(&id.0);
-        if let Some(up) = verdict.observe(
-            result,
-            monitor,
-            Surroundings { can_degrade, has_region_stayed_up, keeps_clients },
-            now,
-        ) {
+        if let Some(up) = verdict.observe(result, monitor, around, now) {
             let (reason, degraded) = (verdict.reason(result), verdict.degradation());
             outbox.add(id, OwnVerdict { up, reason, evidence: result.evidence, degraded });
         } else if !result.ok && is_whole && before.up() == Some(false) {

@@ -37,7 +37,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         return None;
     }
     let mut pools = redeclared_pools(&old.config, new)?;
-    let mut endpoints = BTreeSet::new();
+    let mut endpoints = BTreeSet::from_iter(old.disputed.symmetric_difference(disputed));
     endpoints.extend(old.health.agreed.differing(&health.agreed).map(|it| it.key));
     endpoints.extend(differing(&old.server_shares, server_shares));
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
@@ -46,10 +46,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(differing(&old.held, held));
     endpoints.extend(differing(&old.unproven, unproven));
-    endpoints.extend(old.disputed.symmetric_difference(disputed));
 
-    let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
-    regions.extend(differing(&old.weights.regions, &weights.regions));
+    let mut regions = BTreeSet::from_iter(differing(&old.weights.regions, &weights.regions));
     regions.extend(old.offline_regions.symmetric_difference(offline_regions));
     regions.extend(differing(&old.load_shedding, load_shedding));
     regions.extend(differing(&old.manual_shares, manual_shares));
