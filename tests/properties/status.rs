@@ -18,8 +18,10 @@ const SEEDS: Range<u64> = 0..520;
 const DATABASE_SEEDS: Range<u64> = FIRST_DATABASE_SEED..FIRST_DATABASE_SEED + 80;
 const SLOW_SEEDS: Range<u64> = FIRST_SLOW_SEED..FIRST_SLOW_SEED + 60;
 /// Seeds with combinations that occur only once in many thousands.
-const RARE_SEEDS: [u64; 11] =
-    [1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081, 38_328];
+const RARE_SEEDS: [u64; 13] = [
+    1_001_033, 2_000_695, 1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081,
+    38_328,
+];
 
 #[test]
 fn every_client_gets_the_best_permitted_endpoint() {

@@ -1,8 +1,11 @@
-//! Warnings about load balancers that pass their probes but fail most requests.
+//! Warnings about load balancers that pass their probes but fail most requests, or have errors
+//! that `"auto"` cannot shed.
 
 use super::balancers::ProbeResult;
 use crate::context::text::first_and_more;
+use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::BalancerLoad;
+use gslb_model::monitor::DegradeLimits;
 use gslb_state::{EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,13 +18,24 @@ fn recent_errors(load: &BalancerLoad) -> Option<u16> {
     load.errors_permille.max(latest.and_then(|errors| errors.permille))
 }
 
+fn exceeds_automatic_limit(state: &State, probe: &ProbeResult) -> bool {
+    state.config.monitors.get(&probe.monitor).is_some_and(|it| it.sheds_errors())
+        && probe
+            .load
+            .and_then(|it| it.latest_errors)
+            .is_some_and(|it| clearly_exceeds_limit(&it, DegradeLimits::AUTO_ERRORS_PER_MILLE))
+}
+
 /// Returns one warning for each region in which such a load balancer is in the answers.
 pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
     let mut regions: BTreeMap<_, (u16, BTreeSet<_>)> = BTreeMap::new();
     for probe in probes {
-        if let Some(permille) = probe.load.as_ref().and_then(recent_errors).filter(|it| *it > MOST)
+        if let Some(permille) = probe.load.as_ref().and_then(recent_errors)
             && let Some((pool, endpoint)) = state.config.endpoint(&probe.endpoint)
             && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            && (permille > MOST
+                || (exceeds_automatic_limit(state, probe)
+                    && state.error_share(&pool.id, &endpoint.region).is_none()))
         {
             let (highest, endpoints) = regions.entry(&endpoint.region).or_default();
             *highest = permille.max(*highest);

@@ -3,6 +3,7 @@
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
+use gslb_data_path::compile::Reason;
 use gslb_model::percent::format_per_mille;
 use gslb_state::ErrorShare;
 use gslb_state::Severity;
@@ -117,6 +118,7 @@ enum Effect {
     Undone,
     OthersAreWorse,
     MostAreDegraded,
+    AliasAvoided,
     NoHealthyRegion,
     ManualFailback,
     PoolAvoided,
@@ -161,6 +163,7 @@ impl Effect {
             Self::Undone => "Clients stay",
             Self::OthersAreWorse => "Clients get it because the other endpoints are worse",
             Self::MostAreDegraded => "Most of the pool is degraded, so no traffic moves",
+            Self::AliasAvoided => "Only the clients of outer names move",
             Self::NoHealthyRegion => "No healthy region can take the clients",
             Self::ManualFailback => "Names with manual failback do not switch",
             Self::RegionAvoided => "Clients get healthy regions where possible",
@@ -204,6 +207,18 @@ impl<'s> UsualAnswers<'s> {
     }
 }
 
+/// Returns the degraded endpoints of nested names that some outer name avoids.
+fn avoided_behind_aliases(state: &State) -> BTreeSet<&EndpointId> {
+    let has_alias =
+        |id: &PoolId| state.config.pools.get(id).is_some_and(|it| it.families(None).alias);
+    let outer =
+        names_by_group(&state.config).into_keys().filter(|it| it.pools(state).any(has_alias));
+    let causes = outer
+        .flat_map(|it| it.causes(state))
+        .flat_map(|((pool, _), all)| all.into_iter().filter(move |it| it.pool != pool));
+    causes.filter(|it| it.reason == Reason::Degraded).map(|it| it.endpoint).collect()
+}
+
 /// The degraded endpoints, grouped by their effect, region and cause.
 pub(crate) struct DegradedGroups<'s> {
     state: &'s State,
@@ -215,6 +230,7 @@ impl<'s> DegradedGroups<'s> {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         let lineups = Lineups::new(state);
         let usual = LazyCell::new(|| UsualAnswers::new(state));
+        let behind_aliases = LazyCell::new(|| avoided_behind_aliases(state));
         for pool in state.config.pools.values() {
             let found =
                 pool.endpoints.iter().filter_map(|it| Some((it, state.degraded(pool, it)?)));
@@ -230,6 +246,12 @@ impl<'s> DegradedGroups<'s> {
                     .min()
                     .filter(|it| used.contains(&endpoint.region) || *it == Effect::OthersAreWorse)
                     .unwrap_or(Effect::IdleRegion);
+                let effect = match effect {
+                    Effect::MostAreDegraded if behind_aliases.contains(&endpoint.id) => {
+                        Effect::AliasAvoided
+                    }
+                    other => other,
+                };
                 // The measured times of slow endpoints differ.
                 let cause = if degraded.cause.severity() == Severity::Slow {
                     Degradation::SlowProbes
@@ -252,8 +274,10 @@ impl<'s> DegradedGroups<'s> {
     /// not count, because it follows a failure that is over.
     pub(crate) fn abandoned(self) -> BTreeSet<&'s EndpointId> {
         let groups = self.groups.into_iter().filter(|((effect, _, cause), _)| {
-            matches!(effect, Effect::PoolAvoided | Effect::RegionAvoided | Effect::Undone)
-                && *cause != Degradation::Cooldown
+            matches!(
+                effect,
+                Effect::PoolAvoided | Effect::RegionAvoided | Effect::AliasAvoided | Effect::Undone
+            ) && *cause != Degradation::Cooldown
         });
         let shed = shedding(self.state).flat_map(|(pool, region, _)| {
             pool.endpoints.iter().filter(move |it| it.region == *region)
@@ -279,7 +303,7 @@ impl<'s> DegradedGroups<'s> {
             let verb = if ids.len() == 1 { "is" } else { "are" };
             let (pool, endpoint) = self.state.config.endpoint(first)?;
             let advice = match effect {
-                Effect::ManualFailback | Effect::Undone => format!("; to move those of pool {0}: gslbctl drain {region} --pool {0} --for 1h --reason \"...\"", pool.id),
+                Effect::ManualFailback => format!("; to move those of pool {0}: gslbctl drain {region} --pool {0} --for 1h --reason \"...\"", pool.id),
                 _ => String::new(),
             };
             let (reason, effect) = (reason(self.state, first, self.state.degraded(pool, endpoint)?.cause), effect.describe());

@@ -78,8 +78,16 @@ impl Incident {
             _ if names.is_empty() => String::new(),
             names => format!("; clients of {names} get {}", describe_answer(&effect)),
         };
-        let error = self.failures.iter().find(|failure| !failure.error.is_empty());
-        let error = error.map(|failure| format!(" ({})", failure.error)).unwrap_or_default();
+        // The oldest error of each kind is inserted last, and so replaces the others.
+        let errors = self.failures.iter().rev().filter(|it| !it.error.is_empty());
+        let errors = Vec::from_iter(
+            BTreeMap::from_iter(errors.map(|it| (it.error_kind(), &*it.error))).into_values(),
+        );
+        let error = if errors.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", errors.join("; also "))
+        };
         let (cause, subject) = match &self.cause {
             Cause::Site(site) => (IncidentCause::Site, site.to_string()),
             Cause::App(app) => (IncidentCause::App, app.to_string()),

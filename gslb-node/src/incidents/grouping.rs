@@ -14,6 +14,7 @@ use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::EndpointId;
 use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
+use gslb_state::Severity;
 use gslb_state::webhooks::Cause;
 use gslb_state::{Checks, OverrideKind, State, StateSource};
 use std::cmp::Reverse;
@@ -38,6 +39,7 @@ pub(crate) struct Failure {
     /// The region in which the pool declares the endpoint or alias.
     region: RegionId,
     kind: FailureKind,
+    severity: Option<Severity>,
     /// The app of the pool, or else the pool itself.
     pub(super) application: Cause,
     /// The error of one failed endpoint. It may be empty.
@@ -64,6 +66,11 @@ pub(crate) struct Incident {
 }
 
 impl Failure {
+    /// Returns a key that is equal for errors of one kind, and sorts outages first.
+    pub(super) fn error_kind(&self) -> impl Ord {
+        (self.kind == FailureKind::Degraded).then_some(self.severity)
+    }
+
     pub(super) fn is_of(&self, cause: &Cause) -> bool {
         match cause {
             Cause::Site(site) => self.site == *site,
@@ -315,10 +322,8 @@ fn failures(
                 (Cause::Pool(_), Some((inner, _))) => application(state, &inner.id),
                 (app, _) => app,
             },
-            error: endpoints
-                .first()
-                .map(|(_, endpoint)| error_of(state, endpoint))
-                .unwrap_or_default(),
+            error: endpoints.first().map(|(_, it)| error_of(state, it)).unwrap_or_default(),
+            severity: state.degraded(pool, first).map(|it| it.cause.severity()),
             is_secondary: false,
             names: names
                 .iter()

@@ -24,6 +24,8 @@ const RARE_ERRORS: u32 = 6;
 /// The `max_errors` of a load balancer with `"auto"`, per mille. Load hardly explains such a rate, so the endpoint is
 /// degraded, which also works without a quorum. Pools shed lower rates.
 const BROKEN_PER_MILLE: u16 = 800;
+/// The error rate at which such an endpoint recovers. Passing health checks dilute the errors of its trial.
+const REPAIRED_PER_MILLE: u16 = 100;
 
 /// The symptoms of one target.
 #[derive(Clone, Debug, Default)]
@@ -77,6 +79,14 @@ impl Symptoms {
         symptoms
     }
 
+    pub(super) fn without_failures(self) -> Self {
+        let probes = match self.probes.degradation {
+            Some(Degradation::SlowerThanUsual { .. }) => RecentProbes { failed: 0, ..self.probes },
+            _ => RecentProbes { usual: self.probes.usual, ..RecentProbes::default() },
+        };
+        Self { probes, rare: self.rare, ..Self::default() }
+    }
+
     pub(super) fn was_slow(&self) -> bool {
         self.probes.slow & 1 == 1
     }
@@ -117,7 +127,7 @@ impl Symptoms {
             monitor.degrade.errors_per_mille.or(monitor.sheds_errors().then_some(BROKEN_PER_MILLE)),
             latest,
         ) {
-            (Some(limit), Some(latest)) => self.requests.record(latest, limit, monitor.fall),
+            (Some(limit), Some(latest)) => self.requests.record(latest, limit, monitor),
             (Some(_), None) if !probe.ok => {}
             _ => self.requests = RecentRequests::default(),
         }
@@ -247,7 +257,10 @@ impl RecentProbes {
     /// Updates the usual response time with the probe that was just recorded.
     fn learn(&mut self, probe: &Observation, monitor: &Monitor, keeps_clients: bool, now: Instant) {
         if !monitor.learns_response_time() {
-            self.usual = None;
+            // The learned limit no longer applies, and neither do its findings.
+            if self.usual.take().is_some() && monitor.degrade.response_time_ms.is_none() {
+                self.slow = 0;
+            }
         } else if probe.ok {
             let (usual, is_slow) = (self.usual.get_or_insert_default(), self.slow & 1 == 1);
             match self.degradation {
@@ -323,7 +336,7 @@ struct RecentRequests {
 }
 
 impl RecentRequests {
-    fn record(&mut self, latest: LatestErrors, limit: u16, fall: u8) {
+    fn record(&mut self, latest: LatestErrors, limit: u16, monitor: &Monitor) {
         if latest.permille.is_none() && self.blind_readings > 0 {
             self.blind_readings -= u64::from(latest.is_idle);
             return;
@@ -342,9 +355,9 @@ impl RecentRequests {
             true => self.bad_readings.saturating_add(is_rising.into()),
             false => 0,
         };
-        if rate.saturating_mul(2) <= limit {
+        if rate <= monitor.degrade.errors_per_mille.map_or(REPAIRED_PER_MILLE, |it| it / 2) {
             self.reason = None;
-        } else if self.bad_readings >= fall && self.reason.is_none() {
+        } else if self.bad_readings >= monitor.fall && self.reason.is_none() {
             let [rate, limit] = [rate, limit].map(format_per_mille);
             self.reason = Some(format!("{rate} of the requests failed, over the limit of {limit}"));
         }

@@ -5,9 +5,8 @@ use super::observation::Observation;
 use super::symptoms::Symptoms;
 use gslb_api::ProbePhase;
 use gslb_model::{Check, Monitor};
-use gslb_state::addresses::Subject;
 use gslb_state::health::SETTLING_MS;
-use gslb_state::{Degradation, Feature, State};
+use gslb_state::{Degradation, Feature, State, Subject};
 use std::time::{Duration, Instant};
 
 /// The state of a verdict. In the diagram, `ok` is a successful probe, `fail` is a failed probe, and `fail * fall`
@@ -168,6 +167,11 @@ impl Verdict {
     /// Ends the extra probes until the next failure, after the endpoint has answered one with HTTP 429.
     pub(super) fn respect_rate_limit(&mut self) {
         self.is_rate_limited = true;
+    }
+
+    /// Returns a verdict that starts again, but keeps the findings of `degrade = "auto"`.
+    pub(super) fn restarted(&self, now: Instant) -> Self {
+        Self { symptoms: self.symptoms.clone().without_failures(), ..Self::new(now) }
     }
 
     /// Continues the degradation that the endpoint had before this node started.

@@ -371,3 +371,12 @@ fn six_separate_errors_of_128_degrade_until_the_errors_have_stopped() {
     assert_eq!(rare.verdict.degradation(), Some(Degradation::RareErrors));
     assert_eq!([rare.recover() / 60, errors("x", 1, 20).recover() / 60], [17, 0]);
 }
+
+#[test]
+fn automatic_limit_degrades_only_a_load_balancer_that_fails_most_requests() {
+    let config = super::parse_config("[[monitors]]\nid = 'm'\nkind = 'haproxy'\ndegrade = 'auto'");
+    let mut target = Target::healthy(|monitor| *monitor = Monitor::clone(&config.monitors["m"]));
+    target.counts = Some((0, 0));
+    let causes = [800, 810, 101, 100].map(|errors| target.serve(50, 1_000, errors));
+    assert_eq!(causes, [None, Some(RequestErrors), Some(RequestErrors), None]);
+}

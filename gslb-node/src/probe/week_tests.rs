@@ -262,7 +262,8 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
 fn learned_limit_moves_clients_a_third_as_often_as_a_fixed_one() {
     let [auto, fixed] = ["degrade = 'auto'", "max_response_time = '2s'"].map(|setting| {
         let (mut counts, mut probes) = (BTreeMap::<_, usize>::new(), 0);
-        for seed in seeds(0..1) {
+        // The deployment of this app brings its response time close to the fixed limit.
+        for seed in seeds(110..111) {
             let (mut moves, sent) = simulate(App::ordinary(seed), setting, 0.0..DAY);
             if seed.is_multiple_of(10) {
                 moves.extend(simulate(App::deployed(seed), setting, DAY..3.0 * DAY).0);

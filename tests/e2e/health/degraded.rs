@@ -130,8 +130,8 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
     let servers = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
     let [fra, iad] = &servers;
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    cluster
-        .apply(&standby_file(&servers, "0s").replace("\"300ms\"", "\"300ms\"\ndegrade = \"auto\""));
+    let file = standby_file(&servers, "0s").replace("\"300ms\"", "\"300ms\"\ndegrade = \"auto\"");
+    cluster.apply(&file);
     let dns = cluster.nodes[0].dns();
     let expect = |address: &str| traffic::www().until(dns, |it| it.data() == [address]);
     let has_limits = |health: &serde_json::Value| {
@@ -145,9 +145,19 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
     fra.answer_after(Duration::from_millis(1_200));
     expect(IAD);
 
+    // Neither a restart during an outage nor a new timeout makes the slowness normal.
+    fra.answer_with(503);
+    cluster
+        .operator
+        .until("fra to fail", "health --region fra", |it| it["endpoints"][0]["state"] == "down");
     cluster.nodes[0].kill();
+    fra.answer_with(200);
     cluster.nodes[0].start();
     expect(IAD);
+    cluster.operator.until("fra to be slow", "health --region fra", |it| {
+        it["endpoints"][0]["degraded"]["cause"] == "slow_probes"
+    });
+    cluster.apply(&file.replace("\"5s\"", "\"4s\""));
     cluster.operator.until("the same limits", "health --probes", has_limits);
     let shows = |cause: &str| {
         for command in ["status", "explain www.shop.example --client 192.0.2.9", "events"] {
@@ -158,5 +168,5 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
     shows("slower than usual: ");
     iad.answer_after(Duration::from_millis(1_200));
     expect(FRA);
-    shows("the move was undone for 1 h, because the problem of fra spread to iad");
+    shows("the move was undone for 1 h, because iad became worse after fra was degraded");
 }

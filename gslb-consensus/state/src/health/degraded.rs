@@ -90,7 +90,7 @@ impl fmt::Display for Degradation {
             Self::SlowerThanUsual { usual_ms, took_ms, .. } => {
                 let [took, usual] = [*took_ms, *usual_ms].map(|ms| match ms {
                     ..1_000 => format!("{ms} ms"),
-                    _ => format!("{:.1} s", f64::from(ms) / 1e3),
+                    _ => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
                 });
                 return write!(f, "slower than usual: {took} instead of {usual}");
             }
@@ -131,6 +131,20 @@ impl State {
             all.retain(|_, cause| !cause.may_be_overload());
         }
         all
+    }
+
+    /// Returns the degradations since an endpoint or address was last healthy, newest first.
+    pub fn recent_degradations(&self, subject: &Subject) -> impl Iterator<Item = Degradation> {
+        let current = self.degradation_of(subject);
+        let is_impaired = current.is_some() || self.is_committed_down(subject);
+        let own = self
+            .health_transitions
+            .newest()
+            .take_while(move |_| is_impaired)
+            .filter(|it| it.endpoint == subject.endpoint);
+        current.into_iter().chain(
+            own.take_while(|it| !it.up || it.degraded.is_some()).filter_map(|it| it.degraded),
+        )
     }
 
     /// Returns whether clients stay at an endpoint or address that a node finds slow.

@@ -11,6 +11,7 @@
 //! A first verdict bypasses the mass-failure brake, which protects only endpoints that were up at their address.
 
 use super::{Health, ProbingNode, ProbingNodes, Vote, Votes};
+use crate::Feature;
 use crate::{EndpointState, Proposal, State};
 use gslb_model::{Config, Endpoint, EndpointId, Monitor, Pool, RegionId, Target, differing};
 use serde::{Deserialize, Serialize};
@@ -165,15 +166,19 @@ impl State {
         {
             let is_live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|n| n.live);
             for node in nodes.iter().filter(|n| is_live(n) && among.probes(**n, id, monitor)) {
+                // One passed probe does not disprove slowness or rare errors.
+                let earlier = self.vote_on(&id.into(), *node).filter(|it| {
+                    it.degraded.is_some_and(|it| up && it.feature() == Feature::AutoDegrade)
+                });
                 votes.insert(
                     *node,
                     Vote {
                         up,
                         since_ms,
-                        reason: reason.clone(),
+                        reason: earlier.map_or(reason, |it| &it.reason).clone(),
                         is_confirmed: false,
                         is_old: false,
-                        degraded: None,
+                        degraded: earlier.and_then(|it| it.degraded),
                     },
                 );
             }

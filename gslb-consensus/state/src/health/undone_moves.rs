@@ -33,10 +33,11 @@ pub struct UndoneMove {
 impl fmt::Display for UndoneMove {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { from, to, duration_ms, .. } = self;
-        let target = if from == to { "its other endpoints" } else { to.as_str() };
+        let [from, target] =
+            if from == to { ["one", "further endpoints"] } else { [from.as_str(), to.as_str()] };
         write!(
             f,
-            "the move was undone for {} h, because the problem of {from} spread to {target}",
+            "the move was undone for {} h, because {target} became worse after {from} was degraded",
             duration_ms / HOUR_MS
         )
     }

@@ -34,6 +34,15 @@ impl LocalChanges {
         let mut changes = Self::between(base, &copy);
         copy.skipped_standbys(base).iter().for_each(|it| changes.add_failover(it));
         changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
+        // An emergency change must not start a ramp because of committed health that this node has replaced.
+        let replaced = changes.health.keys().filter_map(|id| base.config.endpoint(id));
+        for (pool, it) in replaced.filter(|(pool, _)| pool.slow_start_ms > 0) {
+            let key = (pool.id.clone(), it.region.clone());
+            changes
+                .slow_starts
+                .entry(key)
+                .or_insert_with_key(|key| copy.slow_starts.get(key).cloned());
+        }
         let expiries = copy.overrides.values().map(|it| it.expires_ms);
         let steps =
             [copy.next_health_step_ms(), copy.drills.next_ms(), copy.next_probe_pause_expiry()];

@@ -157,18 +157,34 @@ impl Scheduler {
         self.manual_sites = state.manual_sites();
 
         // A first verdict replaces the verdict of a running task, for example after the timeout was shortened.
+        let continued = |id: &TaskId| {
+            self.task(id).filter(|task| {
+                wanted.get(id).is_some_and(|new| continues(state, &task.target, new))
+            })
+        };
         let stays = |id: &TaskId| {
-            let both = self.task(id).zip(wanted.get(id));
             !(is_new_config && state.has_first_verdict(self.node, &id.0.endpoint))
-                && both.is_some_and(|(task, new)| continues(state, &task.target, new))
+                && continued(id).is_some()
         };
         let ended = self.tasks.keys().filter(|id| is_changed(&id.0.endpoint) && !stays(id));
         let ended = BTreeSet::from_iter(ended.cloned());
+        let restarted = Vec::from_iter(
+            ended
+                .iter()
+                .filter_map(|id| Some((id, continued(id)?.verdict.restarted(gslb_clock::now())))),
+        );
         ended.iter().for_each(|id| self.end_task(id));
         self.outlets.board.replace_rules(is_changed, rules);
 
         let assign = |(id, target)| self.assign(!ended.contains(&id), id, target);
         let joined = BTreeSet::from_iter(wanted.into_iter().filter_map(assign));
+        for (id, verdict) in restarted {
+            if let Some(task) =
+                self.tasks.get(id).and_then(|it| self.checks.get_mut(it)?.task_mut(id))
+            {
+                task.verdict = verdict;
+            }
+        }
         for id in &joined {
             self.plan(*id);
             if joined.len() <= IMMEDIATE_MAX {

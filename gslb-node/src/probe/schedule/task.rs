@@ -120,13 +120,15 @@ impl Task {
     }
 
     /// Continues the degradation from before this node started. Until the node has learned a response time, it also
-    /// adopts that of the other nodes if they find the endpoint slow.
+    /// adopts the one with which the cluster has found the endpoint slow.
     fn restore(&mut self, &Reading { state, node, .. }: &Reading<'_>) {
         let (monitor, committed) = (&*self.target.monitor, state.degradation_of(&self.id.0));
         // The votes of a node expire if it stays away for long.
         let own = state.vote_on(&self.id.0, node).map_or(committed, |vote| vote.degraded);
         let own = own.filter(|_| self.verdict.phase() == Phase::default());
-        if let Some(cause) = own.or(committed.filter(|it| is_measured_by(*it, monitor))) {
+        if let Some(cause) = own.or_else(|| {
+            state.recent_degradations(&self.id.0).find(|it| is_measured_by(*it, monitor))
+        }) {
             self.verdict.restore(cause, monitor, clock::now());
         }
         self.may_restore =

@@ -168,12 +168,7 @@ impl<'c> Case<'c> {
         if served.is_drained || served.is_drilled || served.is_deleted {
             Some((Promise::Moved, general))
         } else if served.is_turned_off {
-            // An expired drain that a nested name has given up has ended, as it would have with a quorum.
-            let has_ended = served.has_expired_drain
-                && served.path.len() > 1
-                && self
-                    .behind_same_alias(served)
-                    .all(|it| it.has_expired_drain || !it.is_regular());
+            let has_ended = served.has_expired_drain && self.is_last_resort(served);
             (!other.any(is_standby) && !has_ended).then_some((Promise::Moved, general.or(waiting)))
         } else if other.mode != Mode::Healthy || other.needs_degraded || other.kept < 1_000 {
             None
@@ -200,6 +195,19 @@ impl<'c> Case<'c> {
                 && self.splits(served, other))
             .then_some((Promise::Moved, general.or(waiting)))
         }
+    }
+
+    /// Returns whether no region of a server's own name is up without the expired drains, which then end.
+    fn is_last_resort(&self, server: &Server<'c>) -> bool {
+        let name = |it: &Server<'c>| it.path.last().map(|step| &step.name.name);
+        let usable = self
+            .family()
+            .filter(|it| name(it) == name(server) && it.is_regular() && !it.has_expired_drain);
+        usable.clone().all(|it| {
+            let Step { pool, endpoint, .. } = it.path[it.path.len() - 1];
+            usable.clone().filter(|other| other.is_beside(it)).count()
+                < pool.required_endpoints(pool.endpoints_by_region()[&endpoint.region].len())
+        })
     }
 
     /// Returns whether the settings let a part of the traffic move from one server to another.
