@@ -39,7 +39,8 @@ pub(crate) struct Failure {
     /// The region in which the pool declares the endpoint or alias.
     region: RegionId,
     kind: FailureKind,
-    severity: Option<Severity>,
+    /// The severity of a degradation, and whether its move was undone.
+    degradation: Option<(Severity, bool)>,
     /// The app of the pool, or else the pool itself.
     pub(super) application: Cause,
     /// The error of one failed endpoint. It may be empty.
@@ -68,7 +69,7 @@ pub(crate) struct Incident {
 impl Failure {
     /// Returns a key that is equal for errors of one kind, and sorts outages first.
     pub(super) fn error_kind(&self) -> impl Ord {
-        (self.kind == FailureKind::Degraded).then_some(self.severity)
+        (self.kind == FailureKind::Degraded).then_some(self.degradation)
     }
 
     pub(super) fn is_of(&self, cause: &Cause) -> bool {
@@ -83,6 +84,10 @@ impl Incident {
     /// Returns whether the failures include those of a site or application.
     pub(crate) fn covers(&self, cause: &Cause) -> bool {
         self.failures.iter().any(|failure| failure.is_of(cause))
+    }
+
+    pub(super) fn has_undone_move(&self) -> bool {
+        self.failures.iter().any(|it| matches!(it.degradation, Some((_, true))))
     }
 
     pub(crate) fn has_pool(&self, pool: &PoolId) -> bool {
@@ -266,6 +271,11 @@ fn start_ms(state: &State, (pool, endpoint): &Origin<'_>) -> Option<u64> {
         .or_else(|| Some(state.error_share(&pool.id, &endpoint.region)?.since_ms))
 }
 
+fn degradation_of(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(Severity, bool)> {
+    let cause = state.degraded(pool, endpoint)?.cause;
+    Some((cause.severity(), state.undone_move(&pool.id, cause).is_some()))
+}
+
 /// Returns the failures of a pool. An alias to a steered name fails at the sites of the failed endpoints behind it.
 ///
 /// A failure that began during a drain is planned, unless clients still get its region and suffer.
@@ -323,7 +333,7 @@ fn failures(
                 (app, _) => app,
             },
             error: endpoints.first().map(|(_, it)| error_of(state, it)).unwrap_or_default(),
-            severity: state.degraded(pool, first).map(|it| it.cause.severity()),
+            degradation: degradation_of(state, pool, first),
             is_secondary: false,
             names: names
                 .iter()

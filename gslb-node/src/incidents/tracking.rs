@@ -79,7 +79,9 @@ pub(crate) fn follow(
         Vec::from_iter(unmatched.into_iter().map(|it| resolve(it, current, now_ms)));
     let taken_ids = Vec::from_iter(matched.iter().flatten().map(|known| known.id.clone()));
     for (known, incident) in matched.into_iter().zip(current) {
-        let announced = format!("{}; {}", incident.title(), describe_answer(&incident.effect()));
+        let undone = if incident.has_undone_move() { ", move undone" } else { "" };
+        let announced =
+            format!("{}{undone}; {}", incident.title(), describe_answer(&incident.effect()));
         let cause = incident.cause.clone();
         // The released format stores the announced effect only as text.
         let begins_harm = |known: &OpenIncident| {

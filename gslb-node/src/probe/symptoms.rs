@@ -33,7 +33,7 @@ pub(super) struct Symptoms {
     probes: RecentProbes,
     rare: RareErrors,
     requests: RecentRequests,
-    /// Whether the load balancer has just begun to fail so many requests that its pools may shed traffic.
+    /// Whether the error rate has just changed, and is above the limit for shedding.
     has_new_errors: bool,
     /// Whether the error rate of the load balancer is changing, which the limits of its region must follow too.
     pub(super) is_changing: bool,

@@ -87,7 +87,7 @@ impl Prober {
     }
 
     fn of_kind(kind: Kind, target: &Target) -> Self {
-        // A typical learned limit stands in for the real one, because it only sets the resolution of the stopwatch.
+        // The limit only sets the resolution of the stopwatch, so a typical value is enough.
         let learned_ms = target.monitor.learns_response_time().then_some(1_000);
         let max_response_time = target
             .monitor
