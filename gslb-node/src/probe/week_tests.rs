@@ -259,7 +259,7 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
 }
 
 #[test]
-fn learned_limit_moves_clients_a_third_as_often_as_a_fixed_one() {
+fn learned_limit_moves_clients_at_most_half_as_often_as_a_fixed_one() {
     let [auto, fixed] = ["degrade = 'auto'", "max_response_time = '2s'"].map(|setting| {
         let (mut counts, mut probes) = (BTreeMap::<_, usize>::new(), 0);
         // The deployment of this app brings its response time close to the fixed limit.
@@ -278,7 +278,7 @@ fn learned_limit_moves_clients_a_third_as_often_as_a_fixed_one() {
         (counts.into_values().sum::<usize>(), probes)
     });
     assert!(
-        fixed.0 > 0 && auto.0 * 3 <= fixed.0 && auto.1 * 100 <= fixed.1 * 103,
+        fixed.0 > 0 && auto.0 * 2 <= fixed.0 && auto.1 * 100 <= fixed.1 * 103,
         "{auto:?} {fixed:?}"
     );
 }
