@@ -11,6 +11,7 @@ use gslb_model::monitor::DegradeLimits;
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Check, Monitor, Share};
 use gslb_state::Degradation;
+use gslb_state::health::RoughTime;
 use std::time::{Duration, Instant};
 
 /// Number of recent probes that are judged.
@@ -31,7 +32,8 @@ const REPAIRED_PER_MILLE: u16 = 100;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Symptoms {
     probes: RecentProbes,
-    rare: RareErrors,
+    /// `None` without recent errors, which saves memory.
+    rare: Option<Box<RareErrors>>,
     requests: RecentRequests,
     /// Whether the error rate has just changed, and is above the limit for shedding.
     has_new_errors: bool,
@@ -54,8 +56,8 @@ impl Symptoms {
             Degradation::SlowProbes if limits.response_time_ms.is_some() => {
                 symptoms.probes = RecentProbes { slow: bad, degradation, reason, ..symptoms.probes }
             }
-            Degradation::SlowerThanUsual { usual_ms, .. } if is_measured_by(cause, monitor) => {
-                let usual = Some(Box::new(UsualTime::starting_at(usual_ms)));
+            Degradation::SlowerThanUsual { usual, .. } if is_measured_by(cause, monitor) => {
+                let usual = Some(Box::new(UsualTime::starting_at(usual.ms())));
                 symptoms.probes = RecentProbes {
                     slow: bad,
                     degradation,
@@ -67,7 +69,7 @@ impl Symptoms {
             Degradation::RareErrors => {
                 // Assume an error in every 20th probe.
                 let errors = (0..RARE_ERRORS).map(|at| 1 << (20 * at)).sum();
-                symptoms.rare = RareErrors { errors, reason: Some(reason) };
+                symptoms.rare = Some(Box::new(RareErrors { errors, reason: Some(reason) }));
             }
             Degradation::RequestErrors => {
                 symptoms.requests.reason = Some(reason);
@@ -111,7 +113,14 @@ impl Symptoms {
     ) {
         // A heartbeat that is a little late, like a rate limit, shows no failure of the service.
         if monitor.check != Check::Push && (probe.ok || probe.evidence != Evidence::TooSoon) {
-            self.rare.record(probe, monitor, self.probes.failed & 1 == 1);
+            if !probe.ok || self.rare.is_some() {
+                self.rare.get_or_insert_default().record(
+                    probe,
+                    monitor,
+                    self.probes.failed & 1 == 1,
+                );
+                self.rare.take_if(|it| it.errors == 0);
+            }
             // An overload after a move must show quickly, so that the move is undone.
             let waits = monitor.learns_response_time() && !around.follows_move;
             let span_ms = if waits { SLOW_SPAN_MS.min(2 * monitor.interval_ms) } else { 0 };
@@ -145,7 +154,7 @@ impl Symptoms {
     fn worst(&self) -> Option<(Degradation, &String)> {
         let all = [
             self.probes.degradation.zip(Some(&self.probes.reason)),
-            Some(Degradation::RareErrors).zip(self.rare.reason.as_ref()),
+            Some(Degradation::RareErrors).zip(self.rare.as_ref().and_then(|it| it.reason.as_ref())),
             Some(Degradation::RequestErrors).zip(self.requests.reason.as_ref()),
         ];
         all.into_iter().flatten().max_by_key(|(cause, _)| cause.rank())
@@ -167,14 +176,14 @@ impl Symptoms {
         // While the probes of a degraded endpoint stay bad, extra probes would only add to its load.
         let is_open = match degradation {
             Some(_) => bad & 1 == 0,
-            None => !was_outlier && self.rare.reason.is_none(),
+            None => !was_outlier && self.rare.as_ref().is_none_or(|it| it.reason.is_none()),
         };
         (bad != 0 && is_open) || self.is_changing || self.requests.is_suspect()
     }
 }
 
-fn checksum(monitor: &Monitor) -> u16 {
-    crc32fast::hash(monitor.id.as_str().as_bytes()) as u16
+fn checksum(monitor: &Monitor) -> [u8; 2] {
+    (crc32fast::hash(monitor.id.as_str().as_bytes()) as u16).to_be_bytes()
 }
 
 /// Returns whether a degradation carries the usual response time of this monitor.
@@ -239,8 +248,8 @@ impl RecentProbes {
                 }
                 Some(usual_ms) => {
                     let cause = Degradation::SlowerThanUsual {
-                        usual_ms,
-                        took_ms: self.last_slow_ms,
+                        usual: RoughTime::from_ms(usual_ms),
+                        took: RoughTime::from_ms(self.last_slow_ms),
                         monitor: checksum(monitor),
                     };
                     (cause, cause.to_string())

@@ -20,7 +20,7 @@ pub(super) struct UsualTime {
     usual_ms: Option<u16>,
     sampled_at: Option<Instant>,
     /// The start of the degradation, and the last time since then at which clients avoided the endpoint.
-    slow_since: Option<(Instant, Instant)>,
+    slow_since: Option<Box<(Instant, Instant)>>,
 }
 
 impl Default for UsualTime {
@@ -79,7 +79,8 @@ impl UsualTime {
 
     /// Records a slow probe of a degraded endpoint, and accepts its time as usual if the slowness has lasted.
     pub(super) fn record_slowness(&mut self, took: Duration, keeps_clients: bool, now: Instant) {
-        let (since, avoided_at) = self.slow_since.get_or_insert((now, now));
+        let (since, avoided_at) =
+            &mut **self.slow_since.get_or_insert_with(|| Box::new((now, now)));
         if !keeps_clients {
             *avoided_at = now;
         }

@@ -339,7 +339,7 @@ fn learned_slowness_must_span_twenty_seconds_unless_it_follows_a_move() {
     target.probe("S");
     assert_eq!(
         target.verdict.degradation().unwrap().to_string(),
-        "slower than usual: 2.5 s instead of 789 ms"
+        "slower than usual: 2.5 s instead of 780 ms"
     );
     target.probe(&"xS".repeat(6));
     assert_eq!(target.verdict.degradation(), Some(FailedProbes));

@@ -5,6 +5,7 @@
 //! votes --quorum of the monitor--> degraded --unless most of the pool is degraded too--> avoided --> steering
 //! ```
 
+use super::RoughTime;
 use super::Vote;
 use crate::{EndpointState, Feature, Health, State, StateSource, Subject};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool};
@@ -24,12 +25,12 @@ pub enum Degradation {
     FailedProbes,
     /// No node can probe the endpoint, although the check passes elsewhere. It may only have old TLS ciphers.
     NoVerdict,
-    /// The probes exceed the learned limit. A node that starts continues with `usual_ms`, for the monitor whose ID has
+    /// The probes exceed the learned limit. A node that starts continues with `usual`, for the monitor whose ID has
     /// the checksum `monitor`.
     SlowerThanUsual {
-        usual_ms: u16,
-        took_ms: u16,
-        monitor: u16,
+        usual: RoughTime,
+        took: RoughTime,
+        monitor: [u8; 2],
     },
     RareErrors,
 }
@@ -87,11 +88,7 @@ impl fmt::Display for Degradation {
             Self::FailedProbes => "failed probes",
             Self::NoVerdict => "no verdict",
             Self::RareErrors => "occasional errors",
-            Self::SlowerThanUsual { usual_ms, took_ms, .. } => {
-                let [took, usual] = [*took_ms, *usual_ms].map(|ms| match ms {
-                    ..1_000 => format!("{ms} ms"),
-                    _ => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
-                });
+            Self::SlowerThanUsual { usual, took, .. } => {
                 return write!(f, "slower than usual: {took} instead of {usual}");
             }
         })

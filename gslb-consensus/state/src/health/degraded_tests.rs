@@ -1,5 +1,6 @@
 //! Tests for deriving the degraded state from votes.
 
+use super::RoughTime;
 use super::verdict_tests::{ALL, cluster, traffic};
 use crate::bench::Bench;
 use crate::command::ReportProbes;
@@ -154,8 +155,11 @@ fn abstentions_count_in_no_quorum_and_degrade_only_without_a_pass() {
     assert_eq!(bench.avoided(), "");
 }
 
-const SLOW: Degradation =
-    Degradation::SlowerThanUsual { usual_ms: 180, took_ms: 1_900, monitor: 0 };
+const SLOW: Degradation = Degradation::SlowerThanUsual {
+    usual: RoughTime::from_ms(180),
+    took: RoughTime::from_ms(1_900),
+    monitor: [0; 2],
+};
 const FRA: [&str; 2] = ["fra-1", "fra-2"];
 const IAD: [&str; 2] = ["iad-1", "iad-2"];
 const AUTO: &str = "degrade = \"auto\"";

@@ -28,6 +28,7 @@ mod put_server_shares;
 mod report_failures;
 mod report_health;
 mod report_probes;
+mod rough_time;
 mod undone_moves;
 
 #[cfg(test)]
@@ -55,6 +56,7 @@ pub use put_server_shares::PutServerShares;
 pub use report_failures::ReportFailures;
 pub use report_health::Report;
 pub use report_probes::{ProbedTarget, ReportProbes};
+pub use rough_time::RoughTime;
 pub use transitions::{HealthTransition, HealthTransitions, is_brake_reason};
 pub use undone_moves::UndoneMove;
 pub use votes::{Health, HealthTable, ProbingNode, Vote, Votes};

@@ -6,6 +6,7 @@ use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{AcceptBrake, ExpireProbingNode, PassTime, ReportProbes, SetSite};
 use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Submission};
+use gslb_state::health::RoughTime;
 use gslb_state::hosts::PutHosts;
 use gslb_state::served::{Connectivity, Contact, Facts, Failure, OwnResult, Survivor};
 use gslb_state::sites::{LocalFailover, MarkSilent, RecordFailovers, ReportUplink};
@@ -49,7 +50,11 @@ impl Mode {
             Self::Healthy => (None, None),
             Self::Slow => (
                 None,
-                Some(Degradation::SlowerThanUsual { usual_ms: 180, took_ms: 1_900, monitor: 0 }),
+                Some(Degradation::SlowerThanUsual {
+                    usual: RoughTime::from_ms(180),
+                    took: RoughTime::from_ms(1_900),
+                    monitor: [0; 2],
+                }),
             ),
             Self::RareErrors => (None, Some(Degradation::RareErrors)),
             Self::Errors => (None, Some(Degradation::RequestErrors)),
