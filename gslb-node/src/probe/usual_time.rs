@@ -14,8 +14,8 @@ const SERVED_SLOW_MAX: Duration = Duration::from_secs(1_800);
 
 #[derive(Clone, Debug)]
 pub(super) struct UsualTime {
-    /// A histogram from 1 ms to 65 s, with four buckets for each doubling.
-    counts: [u16; 64],
+    /// A histogram from 1 ms to 65 s, with one bucket for each doubling up to 16 ms, and four from there on.
+    counts: [u16; 52],
     /// The 90th percentile. Slow samples change it only once a normal one follows.
     usual_ms: Option<u16>,
     sampled_at: Option<Instant>,
@@ -25,12 +25,22 @@ pub(super) struct UsualTime {
 
 impl Default for UsualTime {
     fn default() -> Self {
-        Self { counts: [0; 64], usual_ms: None, sampled_at: None, slow_since: None }
+        Self { counts: [0; 52], usual_ms: None, sampled_at: None, slow_since: None }
     }
 }
 
 pub(super) fn millis(time: Duration) -> u16 {
     time.as_millis().try_into().unwrap_or(u16::MAX)
+}
+
+fn bucket_of(ms: u16) -> usize {
+    let doublings = f64::from(ms).log2();
+    doublings.max(doublings * 4.0 - 12.0) as usize
+}
+
+fn middle_ms(bucket: usize) -> u16 {
+    let middle = bucket as f64 + 0.5;
+    middle.min((middle + 12.0) / 4.0).exp2() as u16
 }
 
 impl UsualTime {
@@ -70,7 +80,7 @@ impl UsualTime {
                 slower += count;
                 slower > total / 10
             });
-            self.usual_ms = bucket.map(|at| ((at as f64 + 0.5) / 4.0).exp2() as u16);
+            self.usual_ms = bucket.map(middle_ms);
         }
         if total == u16::MAX || (total > 2 * SAMPLES_SHORT && interval * total.into() >= DAY * 2) {
             self.scale_to(total / 2);
@@ -97,7 +107,7 @@ impl UsualTime {
     }
 
     fn add(&mut self, ms: u16, samples: u16) {
-        if let Some(count) = self.counts.get_mut((f64::from(ms).log2() * 4.0) as usize) {
+        if let Some(count) = self.counts.get_mut(bucket_of(ms)) {
             *count += samples;
         }
     }
