@@ -46,7 +46,9 @@ fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
     for incident in incidents {
         let mut servers = run.names().flat_map(|it| run.servers(state, &it.name));
         let is_unplanned = servers.any(|it| {
-            (it.mode != Mode::Healthy || it.is_offline || it.is_deleted)
+            let sheds =
+                it.any(|step| state.error_share(&step.pool.id, &step.endpoint.region).is_some());
+            (it.mode != Mode::Healthy || it.is_offline || it.is_deleted || sheds)
                 && it.any(|step| incident.pools.contains(&step.pool.id))
         });
         require(is_unplanned, Promise::TrueCause, || incident.text)?;
