@@ -4,8 +4,8 @@ use gslb_node::Fuzzing;
 use gslb_state::command::{AcceptBrake, ClearOverride, Resume};
 use gslb_state::history::RevertTarget;
 use gslb_state::{Command, OverrideTarget, Revert, State};
-use gslb_test_model::promises::judge::Promise;
-use gslb_test_model::promises::notation::played;
+use gslb_test_model::promises::judge::{Exception, Promise};
+use gslb_test_model::promises::notation::{played, read};
 use gslb_test_model::promises::plan::Mode;
 use gslb_test_model::promises::run::{Answers, Run, Violation, require};
 use gslb_test_model::promises::{FIRST_DATABASE_SEED, FIRST_SLOW_SEED, check_seeds};
@@ -27,12 +27,23 @@ const RARE_SEEDS: [u64; 13] = [
 fn every_client_gets_the_best_permitted_endpoint() {
     match seeds(SEEDS) {
         chosen if chosen != SEEDS => drop(check_seeds(chosen, check_status)),
-        _ => check_seeds(
-            SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS),
-            check_status,
-        )
-        .assert_complete(),
+        _ => {
+            let all = SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS);
+            let (paused, mut coverage) = (failure_during_a_pause(), check_seeds(all, check_status));
+            coverage.add(&paused);
+            coverage.assert_complete();
+        }
     }
+}
+
+/// The pauses of generated plans end before the next event is checked.
+fn failure_during_a_pause() -> Run {
+    let text = format!("== pause{TWO_POOLS}--\nbriefly pause site=fra\nrefusing site=fra\n");
+    let (_, plan) = read(&text).unwrap().remove(0);
+    let mut run = Run::new(&plan).unwrap();
+    run.play(&plan.events, check_status).map_err(|it| it.detail).unwrap();
+    assert!(run.exceptions.contains(&Exception::ProbePause));
+    run
 }
 
 /// Checks that only injected failures open incidents, and that the suggested commands are safe.
