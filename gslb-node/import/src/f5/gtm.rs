@@ -31,6 +31,8 @@ impl Declared<'_> {
 #[derive(Default)]
 pub(super) struct Gtm<'g> {
     pub(super) datacenters: HashMap<&'g str, &'g Block>,
+    pub(super) servers: HashMap<&'g str, &'g Block>,
+    pub(super) prober_pools: HashMap<&'g str, &'g Block>,
     /// Virtual servers, keyed by server name and virtual server name.
     virtual_servers: HashMap<(&'g str, &'g str), VirtualServer<'g>>,
     pub(super) pools: HashMap<(&'g str, &'g str), Declared<'g>>,
@@ -68,6 +70,7 @@ impl<'g> Gtm<'g> {
         match head.as_slice() {
             ["gtm", "datacenter", _] => drop(self.datacenters.insert(name, body)),
             ["gtm", "server", _] => {
+                self.servers.insert(name, body);
                 for (virtual_name, virtual_server) in body.block("virtual-servers").entries() {
                     let found = VirtualServer { server: body, body: virtual_server };
                     self.virtual_servers.insert((name, short_name(virtual_name)), found);
@@ -86,9 +89,7 @@ impl<'g> Gtm<'g> {
                 "iRules are not supported; each wide IP that uses one has a note",
             ),
             ["gtm", "link", ..] => left_out("links are not checked, only endpoints"),
-            ["gtm", "prober-pool", ..] => {
-                draft.harmless_left_out(&origin(), "every node probes every endpoint")
-            }
+            ["gtm", "prober-pool", ..] => drop(self.prober_pools.insert(name, body)),
             ["gtm", "distributed-app", ..] => {
                 left_out(
                     "each name fails over independently; give their pools the same monitor to make them fail over \

@@ -11,6 +11,7 @@
 mod gtm;
 mod monitor;
 mod pool;
+mod probers;
 mod rankings;
 mod records;
 mod scores;

@@ -2,6 +2,7 @@
 
 use super::Reader;
 use super::gtm::{Declared, Destination, address, base_name, short_name};
+use super::probers;
 use super::rankings::Ranking;
 use super::tmsh::Block;
 use super::topology::Candidate;
@@ -200,6 +201,11 @@ impl<'r> Reader<'r> {
         if endpoint.monitor.is_some() && translation(found.body).is_some() {
             let text = "probes go to the public address; if the nodes can reach only the translation address, set `probe`";
             self.draft.harmless_guess(&self.origin, text);
+        }
+        if endpoint.monitor.is_some()
+            && let Some(reason) = probers::restriction(self.gtm, found.server)
+        {
+            self.left_out(format!("probers of {label}: {reason}"));
         }
         (candidate.datacenter, candidate.address) = (datacenter, Some(address));
         Some((endpoint, candidate))

@@ -428,6 +428,45 @@ fn syntax_errors_report_line() {
 }
 
 #[test]
+fn prober_restrictions_change_answers() {
+    let (home, far) = (Some(r#"["Oslo"]"#), Some(r#"["Ashburn", "Tokyo"]"#));
+    let others = Some(r#"["Ashburn", "Closed", "Frankfurt", "Tokyo"]"#);
+    let defaults = "prober-preference inside-datacenter prober-fallback any-available";
+    let inherit = "prober-preference inherit prober-fallback inherit prober-pool none";
+    for (datacenter, server, sites) in [
+        ("", "", None),
+        (defaults, inherit, None),
+        ("prober-pool none", "prober-pool none", None),
+        ("prober-fallback outside-datacenter", "", None),
+        ("prober-preference inside-datacenter prober-pool far", "", None),
+        ("prober-preference pool prober-fallback none prober-pool far", defaults, None),
+        ("prober-preference pool prober-pool /Common/far", inherit, far),
+        ("prober-pool far", "prober-pool none", far),
+        ("prober-pool far", "prober-pool near", home),
+        (defaults, "prober-preference pool prober-pool far", far),
+        ("prober-fallback none", inherit, home),
+        ("", "prober-preference inside-datacenter prober-fallback none", home),
+        ("prober-fallback pool prober-pool far", "", Some(r#"["Ashburn", "Oslo", "Tokyo"]"#)),
+        ("", "prober-preference outside-datacenter", others),
+        ("prober-pool missing", "", Some("[...]")),
+    ] {
+        let objects = format!(
+            "gtm datacenter Oslo {{ {datacenter} }}
+             gtm server osl {{ datacenter Oslo monitor tcp {server}
+                 virtual-servers {{ one {{ destination 10.1.0.1:443 }} }} }}
+             gtm prober-pool near {{ members {{ osl {{ }} }} }}
+             gtm prober-pool far {{ members {{ /Common/nrt {{ }} iad {{ }} fra {{ disabled }} }} }}"
+        );
+        let imported = with_pool("members { osl:one { } }", &objects);
+        let is_noted = imported.notes.iter().any(|note| note.to_string().contains("prober"));
+        assert_eq!(is_noted, sites.is_some(), "{datacenter} / {server}");
+        if let Some(sites) = sites {
+            imported.assert_changes_answers(&["outvote", &format!("`sites = {sites}`")]);
+        }
+    }
+}
+
+#[test]
 fn region_loop_is_reported() {
     let imported = with_pool(
         "members { fra:one { } }",
