@@ -8,7 +8,9 @@ use gslb_test_model::promises::judge::{Exception, Promise};
 use gslb_test_model::promises::notation::{played, read};
 use gslb_test_model::promises::plan::Mode;
 use gslb_test_model::promises::run::{Answers, Run, Violation, require};
-use gslb_test_model::promises::{FIRST_DATABASE_SEED, FIRST_SLOW_SEED, check_seeds};
+use gslb_test_model::promises::{
+    FIRST_DATABASE_SEED, FIRST_PATH_SEED, FIRST_SLOW_SEED, check_seeds,
+};
 use gslb_tests::load::random::seeds;
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ use std::sync::Arc;
 const SEEDS: Range<u64> = 0..520;
 const DATABASE_SEEDS: Range<u64> = FIRST_DATABASE_SEED..FIRST_DATABASE_SEED + 80;
 const SLOW_SEEDS: Range<u64> = FIRST_SLOW_SEED..FIRST_SLOW_SEED + 60;
+const PATH_SEEDS: Range<u64> = FIRST_PATH_SEED..FIRST_PATH_SEED + 50;
 /// Seeds with combinations that occur only once in many thousands.
 const RARE_SEEDS: [u64; 13] = [
     1_001_033, 2_000_695, 1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081,
@@ -28,7 +31,8 @@ fn every_client_gets_the_best_permitted_endpoint() {
     match seeds(SEEDS) {
         chosen if chosen != SEEDS => drop(check_seeds(chosen, check_status)),
         _ => {
-            let all = SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS);
+            let all =
+                SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS).chain(PATH_SEEDS);
             let (paused, mut coverage) = (failure_during_a_pause(), check_seeds(all, check_status));
             coverage.add(&paused);
             coverage.assert_complete();
@@ -59,7 +63,10 @@ fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
         let is_unplanned = servers.any(|it| {
             let sheds =
                 it.any(|step| state.error_share(&step.pool.id, &step.endpoint.region).is_some());
-            (it.mode != Mode::Healthy || it.is_offline || it.is_deleted || sheds)
+            (run.world.mode_in_europe(it.address) != Mode::Healthy
+                || it.is_offline
+                || it.is_deleted
+                || sheds)
                 && it.any(|step| incident.pools.contains(&step.pool.id))
         });
         require(is_unplanned, Promise::TrueCause, || incident.text)?;
@@ -255,3 +262,36 @@ fn failure_of_a_drained_single_site_opens_an_incident() {
         |file: String| diagnose(&file, &["drain site=fra", "refusing site=fra"]).0.len();
     assert_eq!([manual, single].map(incidents), [0, 1]);
 }
+
+#[test]
+fn broken_path_is_reported_with_its_clients() {
+    let diagnose = |events: &str| {
+        let (_, plan) =
+            read(&format!("== path{ONE_POOL}-- three-sites\n{events}")).unwrap().remove(0);
+        let mut run = Run::new(&plan).unwrap();
+        plan.events.iter().for_each(|it| run.world.play(it));
+        let (incidents, messages) = Fuzzing::diagnose(&run.world.served());
+        (Vec::from_iter(incidents.into_iter().map(|it| it.title)), messages.join("\n"))
+    };
+    for (events, incidents, effect) in [
+        ("cut site=fra", &["fra is unreachable from Europe"][..], "get iad instead of fra"),
+        ("cut site=fra\ndrain site=iad", &[], "still get fra"),
+        ("cut site=iad", &[], "cannot fail over to iad"),
+    ] {
+        let (titles, text) = diagnose(events);
+        assert_eq!(titles, incidents);
+        assert!(
+            text.contains(&format!("www.z.example in Europe {effect}, which is unreachable")),
+            "{text}"
+        );
+    }
+}
+
+const ONE_POOL: &str = r#"
+pools = [{ id = "a", monitor = "http", endpoints = [
+    { id = "e1", region = "fra", address = "192.0.2.1" },
+    { id = "e2", region = "iad", address = "192.0.2.2" },
+] }]
+policies = [{ id = "p", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
+names = [{ name = "www.z.example", policy = "p", pool = "a" }]
+"#;

@@ -181,6 +181,7 @@ impl Node {
             peers: Vec::new(),
             api: record.api,
             site: self.site.to_owned(),
+            continent: None,
             timers: self.timers,
             extra: Default::default(),
             space: SpaceLimits { low_bytes: 0, short_bytes: 0, stop_bytes: 0 },

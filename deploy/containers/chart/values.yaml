@@ -13,6 +13,8 @@ members:
   # Each member needs a Secret with the name of its pod: gslb-0, gslb-1 and so on. Run `gslbctl node add` before you
   # raise this number, and `gslbctl node remove` before you lower it. A change restarts the members one at a time.
   replicas: 3
+  # The continent of this Kubernetes cluster, such as EU, unless a Secret declares one. Needs version 0.7.
+  continent: ""
   resources:
     requests: { cpu: 500m, memory: 512Mi } # no CPU limit: throttling delays answers and heartbeats
     limits: { memory: 512Mi } # the budget for large changes follows this limit

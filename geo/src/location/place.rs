@@ -104,6 +104,20 @@ impl Continent {
         Self::SouthAmerica,
     ];
 
+    /// Returns the continent's English name.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Africa => "Africa",
+            Self::Antarctica => "Antarctica",
+            Self::Asia => "Asia",
+            Self::Europe => "Europe",
+            Self::NorthAmerica => "North America",
+            Self::Oceania => "Oceania",
+            Self::SouthAmerica => "South America",
+        }
+    }
+
     /// Returns the continent's two-letter code.
     #[must_use]
     pub fn as_str(self) -> &'static str {

@@ -148,6 +148,7 @@ generations! {
             region that is forced up while its probes fail.",
         AutoDegrade: "Monitors can set `degrade = \"auto\"`. Slow endpoints rank above failing ones, and get their \
             clients back if the move has spread the problem.",
+        Paths: "A broken path moves only the clients of its continent, and monitors can set `sites`.",
     ]
 }
 

@@ -46,6 +46,7 @@ pub struct ClusterConfig {
     pub api: String,
     /// The node's failure domain. Nodes that can fail together share a site name. Empty if not configured.
     pub site: String,
+    pub continent: Option<gslb_state::Continent>,
     pub timers: Timers,
     /// The daemon's own routes for other nodes and operators, served on the Raft listener.
     pub extra: Router,

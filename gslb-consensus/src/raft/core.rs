@@ -53,6 +53,7 @@ pub(crate) struct Core {
     pub(crate) peers: Vec<String>,
     pub(crate) api: String,
     pub(crate) site: String,
+    pub(crate) continent: Option<gslb_state::Continent>,
     pub(crate) view: Arc<View>,
     pub(crate) addresses: Arc<AddressBook>,
     pub(crate) messenger: Arc<Messenger>,

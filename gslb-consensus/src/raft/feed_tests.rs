@@ -58,6 +58,7 @@ fn start_at(
         peers: Vec::new(),
         api: format!("api.{name}:8053"),
         site: String::new(),
+        continent: None,
         timers: Timers::Patient,
         extra: Router::new(),
         space: SpaceLimits::default(),

@@ -80,6 +80,7 @@ pub(super) fn new_core(
         peers: config.peers.clone(),
         api: config.api.clone(),
         site: config.site.clone(),
+        continent: config.continent,
         view,
         addresses,
         emergency: EmergencyPart::open(config, &messenger)?,

@@ -184,6 +184,8 @@ impl State {
             if self.lone_voter.is_some() {
                 // This is a preview on a node without a quorum.
                 self.end_drains_as_last_resort();
+            } else {
+                self.update_unprobed(None);
             }
             if let Some(before) = &before {
                 self.update_all_held();

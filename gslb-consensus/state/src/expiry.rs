@@ -3,6 +3,7 @@
 use super::State;
 use super::audit::{AuditEntry, cluster_action};
 use super::command::change::NONE;
+use crate::sites::Unprobed;
 use std::sync::Arc;
 
 /// The descriptions of an expired object for the audit trail.
@@ -54,6 +55,7 @@ impl State {
             .into_iter()
             .chain(self.next_release_ms())
             .chain(self.next_move_retry_ms())
+            .chain(self.unprobed.values().filter_map(Unprobed::deadline_ms))
             .chain(self.active_sites.values().filter_map(|site| site.recovery_ends_ms()))
             .chain(self.settling.values().copied().min())
             .chain(self.next_kept_address_expiry())

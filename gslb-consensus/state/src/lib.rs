@@ -88,6 +88,7 @@ pub use config::{
 };
 pub use drill::{Drill, Drills};
 pub use formats::{Encoding, NewerContent, UnknownFormat, decode_message, encode_message};
+pub use geo::Continent;
 pub use gslb_model::{Feature, Generation};
 pub use health::{
     AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, Health,

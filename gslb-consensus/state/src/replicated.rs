@@ -19,6 +19,7 @@ use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{FailoverAnswers, Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
 use crate::sites::SettledFailovers;
+use crate::sites::Unprobed;
 use crate::sso::{Person, Provider};
 use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
@@ -31,7 +32,9 @@ use crate::{
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
 use crate::{ErrorShare, UndoneMove};
+use geo::Continent;
 use gslb_model::AppId;
+use gslb_model::MonitorId;
 use gslb_model::{Config, DnsName, EndpointId, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -131,6 +134,9 @@ state! {
         36 rules: Arc<BTreeMap<String, SafetyRule>>, keep;
         /// Site names by node ID, for nodes that report a site.
         37 sites: Arc<BTreeMap<u64, String>>, reset;
+        98 continents: Arc<BTreeMap<u64, Continent>>, derived;
+        /// The monitors that have no live node at their `sites`.
+        99 unprobed: Arc<BTreeMap<MonitorId, Unprobed>>, derived;
         38 health_transitions: Arc<HealthTransitions>, keep;
         /// Endpoints that failed while an operator or a drill had taken them out of service, for example during a
         /// restart. These failures do not make a region await a manual failback.

@@ -24,10 +24,14 @@ mod world;
 
 use ask::{Ask, Engine};
 use gslb_data_path::answer::{Disposition, answer};
+use gslb_data_path::compile::Compiler;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::limits::REGIONS_MAX;
+use gslb_state::sites::{Path, PathState};
+use gslb_state::{Health, State};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::sync::Arc;
 
 struct Counting;
 
@@ -104,4 +108,31 @@ fn assert_no_allocation(mut engine: Engine, kinds: Vec<(&str, Ask)>) {
             assert!(expected, "{kind}: {verdict:?}");
         }
     }
+}
+
+#[test]
+fn detours_do_not_allocate() {
+    let mut file = gslb_test_traffic::TrafficFile::default();
+    file.zone("z.example").records("@ 60 SOA ns.example. h 1 2 3 4 5\n@ 60 NS ns.example.");
+    file.place("10.1.0.0/17").string("country", "SG");
+    file.place("10.2.0.0/25").string("country", "DE");
+    file.region("fra");
+    file.pool("web");
+    file.endpoint("e1", "fra").address("192.0.2.1");
+    file.name("www.z.example", "web");
+    let config = gslb_model::document::read(&file.finish(), None, &|_| Err(String::new())).unwrap();
+    let mut state = State { config: Arc::new(config), ..State::default() };
+    let paths =
+        [((geo::Continent::Asia, None), Path { state: PathState::Broken, since_ms: 0 })].into();
+    Arc::make_mut(&mut state.health)
+        .agreed
+        .insert("e1".parse().unwrap(), Health { paths, ..Health::new(true, 0) });
+    let published = Compiler::new(1).compile(&state, &Arc::new(geo::PlaceTable::empty())).unwrap();
+    assert!(published.steered[0].table.pools().is_some());
+    let query = ask::ask("www.z.example", rtype::A).opt(1232, 0, 0);
+    let mut queries = Vec::from(
+        ["10.1.0.0/16", "10.2.0.0/24", "2001:db8::/56"].map(|it| (it, query.clone().subnet(it))),
+    );
+    queries.push(("no ECS", query));
+    assert_no_allocation(Engine { published, ..Engine::new() }, queries);
 }

@@ -1,20 +1,26 @@
 //! The demand that is assumed while there are no queries: every country counts equally.
 
+use geo::Continent;
 use gslb_data_path::demand::Cells;
 use gslb_state::{Feature, Revision, State};
 use gslb_sync::IgnorePoison;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// Demand that is uniform across all names and countries, cached until the configuration changes. The key also
-/// has the format generation, on which the ranks of the clients depend.
+/// has the format generation and the broken paths, on which the classes of the clients depend.
 #[derive(Default)]
 pub(crate) struct UniformDemand(Mutex<Option<(Key, Arc<Cells>)>>);
 
-type Key = (Revision, bool);
+type Key = (Revision, bool, BTreeSet<Continent>);
 
 impl UniformDemand {
     pub(crate) fn cells(&self, state: &State) -> Arc<Cells> {
-        let key = (state.config_revision(), state.steers_with(Feature::FullRanking));
+        let key = (
+            state.config_revision(),
+            state.steers_with(Feature::FullRanking),
+            state.continents_with_detours(),
+        );
         let mut cached = self.0.lock().ignore_poison();
         cached.take_if(|(cached_key, _)| *cached_key != key);
         let (_, cells) = cached.get_or_insert_with(|| (key, Arc::new(Cells::uniform(state))));

@@ -39,6 +39,9 @@ pub(super) struct Cli {
     /// Create the joining node's files in this directory, unless the directory already contains a node.toml
     #[arg(long, value_name = "DIR", requires = "join", conflicts_with = "config")]
     pub(super) dir: Option<PathBuf>,
+    /// Write this continent into the new node.toml: AF, AN, AS, EU, NA, OC or SA
+    #[arg(long, value_name = "CODE", requires = "dir", conflicts_with = "config")]
+    pub(super) continent: Option<geo::Continent>,
     /// Join the cluster but do not start the node, so that a service manager can start it
     #[arg(long, requires = "join")]
     pub(super) no_start: bool,
@@ -72,6 +75,9 @@ pub(super) enum Command {
         /// A line to append to the copied node.toml; repeatable
         #[arg(long, value_name = "LINE")]
         append: Vec<String>,
+        /// The node's continent, unless node.toml declares one
+        #[arg(long, value_name = "CODE")]
+        continent: Option<geo::Continent>,
     },
     /// Inspect a node's data directory
     #[command(subcommand)]

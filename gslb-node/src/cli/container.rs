@@ -13,7 +13,12 @@ const READY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Copies a node's files and makes the copies readable only by the current user. Files in a Kubernetes Secret belong to
 /// root and are group-readable, and a node rejects key files with such permissions. `settings` are appended to `node.toml`.
-pub(super) fn copy(from: &Path, to: &Path, settings: &[String]) -> Result<(), String> {
+pub(super) fn copy(
+    from: &Path,
+    to: &Path,
+    settings: &[String],
+    continent: Option<geo::Continent>,
+) -> Result<(), String> {
     let failed = |verb: &str, path: &Path, error: io::Error| {
         format!("cannot {verb} {}: {error}", path.display())
     };
@@ -36,9 +41,14 @@ pub(super) fn copy(from: &Path, to: &Path, settings: &[String]) -> Result<(), St
         // `is_file` follows symlinks, which matters because every file in a Kubernetes Secret is a symlink.
         if source.is_file() {
             let mut content = fs::read(&source).map_err(|error| failed("read", &source, error))?;
-            if entry.file_name() == "node.toml" && !settings.is_empty() {
-                content =
-                    format!("{}\n{}\n", decode_text(content), settings.join("\n")).into_bytes();
+            if entry.file_name() == "node.toml" && (continent.is_some() || !settings.is_empty()) {
+                let text = decode_text(content);
+                let is_declared =
+                    text.parse::<toml::Table>().is_ok_and(|it| it.contains_key("continent"));
+                let head =
+                    continent.filter(|_| !is_declared).map(|it| format!("continent = \"{it}\"\n"));
+                content = format!("{}{text}\n{}\n", head.unwrap_or_default(), settings.join("\n"))
+                    .into_bytes();
             }
             write_atomic(&target, &content, 0o600).map_err(|e| failed("write", &target, e))?;
         }

@@ -41,7 +41,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     }
     let cli = Cli::parse_from(with_version_flag(args));
     if let (Some(address), Some(token)) = (&cli.join, &cli.token_file) {
-        return match join(address, token, cli.config, cli.dir) {
+        return match join(address, token, cli.config, cli.dir, cli.continent) {
             Ok(file) if cli.no_start => {
                 let file = file.display();
                 print(format!("joined; to start the node: gslb-node --config {file}\n"), 0)
@@ -58,8 +58,10 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
             block_on(container::ready(&config), |_| EXIT_FAILED)
                 .map_or_else(|code| code, |lines| print(lines, 0))
         }
-        (Some(Command::Copy { from, to, append }), _) => container::copy(&from, &to, &append)
-            .map_or_else(|error| fail(error, EXIT_FAILED), |()| ExitCode::SUCCESS),
+        (Some(Command::Copy { from, to, append, continent }), _) => {
+            container::copy(&from, &to, &append, continent)
+                .map_or_else(|error| fail(error, EXIT_FAILED), |()| ExitCode::SUCCESS)
+        }
         (Some(Command::Data(Data::Verify { config, folder, json })), _) => {
             data::verify(config.as_deref(), folder, json)
         }
@@ -90,10 +92,11 @@ fn join(
     token: &Path,
     config: Option<PathBuf>,
     dir: Option<PathBuf>,
+    continent: Option<geo::Continent>,
 ) -> Result<PathBuf, ExitCode> {
     let destination = match (config, dir) {
         (Some(file), _) => Place::File(file),
-        (None, Some(dir)) => Place::Directory(dir),
+        (None, Some(dir)) => Place::Directory(dir, continent),
         (None, None) => {
             let message = "missing directory for the node's files: use --dir DIR or --config FILE";
             return Err(fail(message, EXIT_CONFIGURATION));

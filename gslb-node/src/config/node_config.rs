@@ -20,6 +20,8 @@ pub struct NodeConfig {
     pub name: Option<String>,
     /// The site at which the node runs. Empty if the file sets no site.
     pub site: String,
+    /// The continent for whose clients the node's probes stand.
+    pub continent: Option<geo::Continent>,
     /// Reference hosts, as `host:port`. The node connects to them to check that its own network works.
     pub references: Vec<String>,
     /// The client certificate that probes present to servers that request one.
@@ -94,6 +96,7 @@ impl NodeConfig {
         let timers = self.raft.timers;
         NodeSettings {
             site: self.site.clone(),
+            continent: self.continent.map(|it| it.to_string()),
             has_references: !self.references.is_empty(),
             timers: timers.name().into(),
             rtt_max_ms: u64::try_from(timers.longest_round_trip().as_millis()).unwrap_or(u64::MAX),

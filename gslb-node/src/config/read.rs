@@ -67,6 +67,7 @@ pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
         file: path.to_owned(),
         name: root.text("name").map(|name| name.trim().to_owned()),
         site: read_site(&root),
+        continent: root.parsed("continent"),
         references: read_references(&root),
         probe_certificate: root.table("probes").and_then(|fields| read_probes(&fields, dir)),
         identity: dir.join(root.text("identity").unwrap_or("identity")),
@@ -498,6 +499,7 @@ filter = \"a=b=c\"
             timers: Some("global"),
             upstreams,
             site: None,
+            continent: None,
             witness: false,
         })
     }

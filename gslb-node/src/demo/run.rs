@@ -151,6 +151,7 @@ async fn form_cluster(dir: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Resul
         let new = NewNode {
             kind: NodeKind::Member,
             site: None,
+            continent: None,
             name: name.to_owned(),
             raft: ports.raft(n).to_string(),
             api: ports.api(n).to_string(),

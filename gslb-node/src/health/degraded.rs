@@ -4,9 +4,11 @@ use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
 use gslb_data_path::compile::Reason;
+use gslb_data_path::outlook::{DetourEffect, detours};
 use gslb_model::percent::format_per_mille;
 use gslb_state::ErrorShare;
 use gslb_state::Severity;
+use gslb_state::sites::Unprobed;
 
 use gslb_data_path::compile::{Group, Lineup, names_by_group};
 use gslb_data_path::outlook::Outlook;
@@ -71,6 +73,11 @@ pub(crate) fn line(
 
 /// Returns the finding of a node, or only the cause on an observer, which has no votes.
 pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> String {
+    if let Some(monitor) =
+        state.config.monitor_by_endpoint(id).filter(|it| state.is_unprobed(id, it))
+    {
+        return Unprobed::reason(monitor);
+    }
     let own = state.votes_and_abstentions(id).map(|(_, vote)| vote);
     let addresses = state.address_health.get(id).into_iter().flat_map(|it| it.addresses.values());
     let vote = own
@@ -83,11 +90,13 @@ pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> Stri
     }
 }
 
-/// Returns the pools that shed failing requests, or have an endpoint that is degraded beyond a cooldown.
+/// Returns the pools that shed failing requests, or have a broken path or an endpoint that is degraded beyond a cooldown.
 pub(crate) fn ailing_pools(state: &State) -> impl Iterator<Item = &Pool> {
     let all = state.health.agreed.iter();
-    let ailing = all
-        .filter(|(_, health)| health.degraded.is_some_and(|it| it.cause != Degradation::Cooldown));
+    let ailing = all.filter(|(_, health)| {
+        health.degraded.is_some_and(|it| it.cause != Degradation::Cooldown)
+            || health.avoided_paths().next().is_some()
+    });
     ailing
         .filter_map(|(id, _)| -> Option<&Pool> { Some(state.config.endpoint(id)?.0) })
         .chain(shedding(state).map(|(pool, ..)| pool))
@@ -282,7 +291,14 @@ impl<'s> DegradedGroups<'s> {
         let shed = shedding(self.state).flat_map(|(pool, region, _)| {
             pool.endpoints.iter().filter(move |it| it.region == *region)
         });
-        groups.flat_map(|(_, ids)| ids).chain(shed.map(|it| &it.id)).collect()
+        let cut_off = detours(self.state, None).into_iter().filter(|it| {
+            it.effect == DetourEffect::Moved && it.cause.reason == Reason::Unreachable(it.continent)
+        });
+        groups
+            .flat_map(|(_, ids)| ids)
+            .chain(shed.map(|it| &it.id))
+            .chain(cut_off.flat_map(|it| it.endpoints))
+            .collect()
     }
 
     /// Returns notes on the endpoints that no client needs.

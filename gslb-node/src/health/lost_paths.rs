@@ -44,8 +44,8 @@ pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec
         let scope = if let [only] = *pools { format!(" --pool {only}") } else { String::new() };
         format!(
             "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
-             that site still get it from pool {}. A monitor with quorum = \"any\" fails over in this case. To \
-             move all clients now: gslbctl drain {region}{scope} --for 1h --reason \"...\"",
+             that site still get it from pool {}. To move all \
+             clients now: gslbctl drain {region}{scope} --for 1h --reason \"...\"",
             state.describe_site(site),
             format_span(now_ms.saturating_sub(since_ms) / 1_000),
             first_and_more(&pools)
@@ -77,7 +77,11 @@ fn losses<'s>(
     let losses = here.into_iter().map(|(node, vote)| {
         let mut probes = remarks.probes(id).iter();
         let fails = probes.any(|probe| probe.node == node && probe.phase == ProbePhase::Down);
-        (fails && !vote.up).then_some((vote.since_ms.max(reached_ms?), vote.reason.as_str()))
+        // `detours` reports the paths that most sites of the node's continent have lost.
+        let has_detour =
+            state.avoided_paths(id).any(|(from, _)| state.continents.get(&node) == Some(&from));
+        (fails && !vote.up && !has_detour)
+            .then_some((vote.since_ms.max(reached_ms?), vote.reason.as_str()))
     });
     losses.collect()
 }

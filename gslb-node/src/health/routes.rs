@@ -84,11 +84,11 @@ pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
     all
 }
 
-/// Returns measurements that cover every endpoint: those of this node, or of all nodes if `vantages` divides the probes,
+/// Returns measurements that cover every endpoint: those of this node, or of all nodes if a monitor divides the probes,
 /// the nodes disagree, or this node lacks a result.
 pub(crate) async fn covering_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let state = probes.context.cluster.state();
-    let is_divided = state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
+    let is_divided = state.config.monitors.values().any(|monitor| monitor.limits_probers());
     let own = (!is_divided && state.disputed.is_empty()).then(|| probes.lines());
     match own.filter(|all| {
         all.iter()

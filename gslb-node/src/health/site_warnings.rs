@@ -6,6 +6,7 @@ use gslb_api::{NodeStatus, Uplink};
 use gslb_model::Config;
 use gslb_state::State;
 use gslb_state::sites::Site;
+use gslb_state::sites::Unprobed;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long `status` reports a failover that the majority has reversed.
@@ -74,7 +75,37 @@ pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<String> {
                  have reached their `references`", region.id)
         })
     });
-    unwatched.chain(state.site_loss_obstacles(config)).collect()
+    let sites =
+        BTreeSet::from_iter(state.serving_members().filter_map(|(id, _)| state.sites.get(&id)));
+    let unknown = config.monitors.values().filter_map(|it| {
+        let site = it.sites.iter().find(|site| !sites.contains(site))?;
+        Some(format!(
+            "monitor {}: no probing node has site = {site:?}: check `sites`. Known sites: {:?}",
+            it.id,
+            Vec::from_iter(&sites)
+        ))
+    });
+    unwatched.chain(unknown).chain(state.site_loss_obstacles(config)).collect()
+}
+
+/// Returns one warning for each set of probing sites without a live node.
+pub(crate) fn unprobed_warnings(state: &State) -> Vec<String> {
+    let used = state
+        .config
+        .pools
+        .values()
+        .take_while(|_| !state.unprobed.is_empty())
+        .flat_map(|it| state.config.monitors_in(it));
+    let lost = used.filter(|it| state.unprobed.get(&it.id) == Some(&Unprobed::Degraded));
+    let by_sites = BTreeMap::from_iter(lost.map(|it| (&it.sites, it))).into_values();
+    by_sites
+        .map(|it| {
+            format!(
+                "{}, so no failure or recovery is detected. Start a node there, or change `sites`",
+                Unprobed::reason(it)
+            )
+        })
+        .collect()
 }
 
 pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<String> {

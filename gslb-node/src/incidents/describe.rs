@@ -40,12 +40,20 @@ impl Incident {
         Some(self.origin.since_ms).filter(|ms| *ms > 0)
     }
 
+    /// Returns the continents of an incident that consists only of broken paths.
+    fn continents(&self) -> Option<String> {
+        let all = sorted(self.failures.iter().flat_map(|it| &it.continents));
+        let is_local =
+            self.is_only_degraded && self.failures.iter().all(|it| !it.continents.is_empty());
+        is_local.then(|| Vec::from_iter(all.iter().map(|it| it.name())).join(" and "))
+    }
+
     pub(crate) fn title(&self) -> String {
-        let (is_down, fails) = if self.is_only_degraded {
-            ("is degraded", "is degraded")
-        } else {
-            ("is down", "fails")
-        };
+        let degraded = self
+            .continents()
+            .map_or_else(|| "is degraded".to_owned(), |it| format!("is unreachable from {it}"));
+        let (is_down, fails) =
+            if self.is_only_degraded { (&*degraded, &*degraded) } else { ("is down", "fails") };
         match (&self.cause, self.extent) {
             (Cause::Site(site), (_, 1)) => format!("{site} {is_down}"),
             (Cause::Site(site), (failed, all)) if failed == all => {
@@ -76,6 +84,12 @@ impl Incident {
         let worst = names.iter().filter(|(rank, _)| *rank == effect.rank());
         let clients = match first_and_more(worst.map(|(_, name)| without_dot(name))) {
             _ if names.is_empty() => String::new(),
+            names
+                if effect.is_healthy()
+                    && let Some(from) = self.continents() =>
+            {
+                format!("; clients of {names} in {from} get reachable endpoints where possible")
+            }
             names => format!("; clients of {names} get {}", describe_answer(&effect)),
         };
         // The oldest error of each kind is inserted last, and so replaces the others.

@@ -8,6 +8,7 @@ use super::conditions::{
     Condition, Conditions, conditions_with_pools, failed_regions, is_failing, taken_out_since,
 };
 use crate::health::degraded::{self, ailing_pools};
+use geo::Continent;
 use gslb_api::AnswerState;
 use gslb_data_path::compile::{Group, Reason};
 use gslb_data_path::outlook::shortage::stopped_standbys;
@@ -41,6 +42,8 @@ pub(crate) struct Failure {
     kind: FailureKind,
     /// The severity of a degradation, and whether its move was undone.
     degradation: Option<(Severity, bool)>,
+    /// The continents with a broken path, if only their clients are affected.
+    pub(super) continents: BTreeSet<Continent>,
     /// The app of the pool, or else the pool itself.
     pub(super) application: Cause,
     /// The error of one failed endpoint. It may be empty.
@@ -269,11 +272,18 @@ fn start_ms(state: &State, (pool, endpoint): &Origin<'_>) -> Option<u64> {
         .or(state.brakes.since(&pool.id))
         .or(health.and_then(|it| Some(it.degraded?.since_ms)))
         .or_else(|| Some(state.error_share(&pool.id, &endpoint.region)?.since_ms))
+        .or_else(|| state.avoided_paths(&endpoint.id).map(|(_, it)| it.since_ms).min())
 }
 
 fn degradation_of(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(Severity, bool)> {
     let cause = state.degraded(pool, endpoint)?.cause;
     Some((cause.severity(), state.undone_move(&pool.id, cause).is_some()))
+}
+
+fn cut_off_continents(state: &State, pool: &Pool, endpoint: &Endpoint) -> BTreeSet<Continent> {
+    let is_sound = state.degraded(pool, endpoint).is_none()
+        && state.error_share(&pool.id, &endpoint.region).is_none();
+    state.avoided_paths(&endpoint.id).filter(|_| is_sound).map(|(from, _)| from).collect()
 }
 
 /// Returns the failures of a pool. An alias to a steered name fails at the sites of the failed endpoints behind it.
@@ -334,6 +344,7 @@ fn failures(
             },
             error: endpoints.first().map(|(_, it)| error_of(state, it)).unwrap_or_default(),
             degradation: degradation_of(state, pool, first),
+            continents: cut_off_continents(state, pool, first),
             is_secondary: false,
             names: names
                 .iter()

@@ -3,6 +3,7 @@
 use super::error::JoinError;
 use super::request_join::request_join;
 use crate::config;
+use geo::Continent;
 use gslb_api::{JoinReply, TimerProfile};
 use gslb_identity::{
     Admission, ClusterKey, DNS_PORT, Identity, NodeKey, Starter, TokenFile, save_members,
@@ -18,21 +19,21 @@ pub enum Place {
     /// An existing `node.toml`, which names the identity directory.
     File(PathBuf),
     /// One directory for all files. A `node.toml` is created in it if there is none.
-    Directory(PathBuf),
+    Directory(PathBuf, Option<Continent>),
 }
 
 impl Place {
     fn file(&self) -> PathBuf {
         match self {
             Self::File(file) => file.clone(),
-            Self::Directory(dir) => dir.join("node.toml"),
+            Self::Directory(dir, _) => dir.join("node.toml"),
         }
     }
 
     fn identity_dir(&self) -> Result<PathBuf, JoinError> {
         let file = self.file();
         match self {
-            Self::Directory(dir) if !file.exists() => Ok(dir.clone()),
+            Self::Directory(dir, _) if !file.exists() => Ok(dir.clone()),
             _ => config::load(&file).map(|config| config.identity).map_err(JoinError::Config),
         }
     }
@@ -60,7 +61,7 @@ pub async fn join(address: &str, token: &Path, destination: &Place) -> Result<Pa
     addresses.extend(token.members.iter().filter(|member| *member != address).cloned());
     let reply = request_join(&token, &addresses, &key.request()?).await?;
     check_token_matches(&token, &reply.cluster_uuid, &reply.name)?;
-    if let Place::Directory(_) = destination {
+    if let Place::Directory(_, continent) = destination {
         let text = starter_file(Starter {
             name: &reply.name,
             raft: &reply.raft,
@@ -72,6 +73,7 @@ pub async fn join(address: &str, token: &Path, destination: &Place) -> Result<Pa
             timers: reply.timers.as_ref().map(TimerProfile::as_str),
             upstreams: &[],
             site: None,
+            continent: continent.map(Continent::as_str),
             witness: reply.witness,
         });
         write_new(&destination.file(), &text)

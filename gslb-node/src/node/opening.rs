@@ -100,6 +100,7 @@ pub(super) fn cluster_config(
         peers: config.raft.peers.clone(),
         api: config.api.advertise.clone(),
         site: config.site.clone(),
+        continent: config.continent,
         timers: config.raft.timers,
         extra: control::peer_routes(Arc::clone(slot)),
         space: config.space,

@@ -22,7 +22,7 @@ pub struct OwnVerdict {
     pub reason: String,
     /// The strongest evidence among the failures since the endpoint went down. Only meaningful while it is down.
     pub evidence: Evidence,
-    /// The cause, if the endpoint is up but degraded.
+    /// The cause, if the endpoint is up but degraded, or down because it is unreachable.
     pub degraded: Option<Degradation>,
 }
 
@@ -81,10 +81,15 @@ impl Rule {
         };
         let evidence = [Evidence::Refusal, Evidence::Silence].into_iter().find(is_down_by);
         // The endpoint is degraded if it would be down without its degraded probes.
-        let causes = probes.values().filter_map(|verdict| verdict.degraded);
+        let causes = probes.values().filter_map(|verdict| verdict.degraded.filter(|_| verdict.up));
         let needs_degraded =
             up && !self.invert && decides(ups - causes.clone().count()) == Some(false);
-        let degraded = causes.max_by_key(Degradation::rank).filter(|_| needs_degraded);
+        let reached =
+            probes.values().filter(|it| it.degraded != Some(Degradation::Unreachable)).count();
+        let unreachable =
+            (!self.invert && decides(reached) == Some(false)).then_some(Degradation::Unreachable);
+        let degraded =
+            causes.max_by_key(Degradation::rank).filter(|_| needs_degraded).or(unreachable);
         let downs: Vec<String> = probes
             .iter()
             .filter(|(_, verdict)| !verdict.up || verdict.degraded.is_some())

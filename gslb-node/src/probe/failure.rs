@@ -21,7 +21,9 @@ pub enum Evidence {
     Unable,
     /// The endpoint is rate limiting the probes (HTTP 429).
     TooSoon,
-    /// The endpoint may still serve its clients: it rejected only this node, or the path between them is broken.
+    /// A router has reported that it cannot reach the endpoint.
+    HostUnreachable,
+    /// The endpoint may still serve its clients, and reject only this node.
     #[default]
     Doubtful,
     /// The check timed out. The endpoint is down if this node's own network works.
@@ -80,6 +82,7 @@ impl Evidence {
             ErrorKind::TimedOut => Self::Silence,
             // These errors occur, for example, on a machine without IPv6.
             ErrorKind::NetworkUnreachable => Self::NoRoute,
+            ErrorKind::HostUnreachable => Self::HostUnreachable,
             ErrorKind::AddrNotAvailable => Self::Unable,
             _ => Self::Doubtful,
         }
@@ -114,7 +117,7 @@ mod tests {
             (ErrorKind::ConnectionRefused, Evidence::Refusal),
             (ErrorKind::ConnectionReset, Evidence::Refusal),
             (ErrorKind::TimedOut, Evidence::Silence),
-            (ErrorKind::HostUnreachable, Evidence::Doubtful),
+            (ErrorKind::HostUnreachable, Evidence::HostUnreachable),
             (ErrorKind::NetworkUnreachable, Evidence::NoRoute),
             (ErrorKind::AddrNotAvailable, Evidence::Unable),
             // `InvalidData` is the error kind of a rejected certificate.

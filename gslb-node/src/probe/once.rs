@@ -141,7 +141,7 @@ fn combine(job: &Job, observations: Vec<Observation>) -> Outcome {
         return Outcome::NoRoute(first.reason.clone());
     }
     // HTTP 429 is inconclusive too, because all nodes probe and retry at the same time.
-    let weakest = if job.lacks_secrets { Evidence::Silence } else { Evidence::Doubtful };
+    let weakest = if job.lacks_secrets { Evidence::Silence } else { Evidence::HostUnreachable };
     let mut verdicts: BTreeMap<MonitorId, OwnVerdict> = BTreeMap::new();
     let mut inconclusive = String::new();
     for (target, observation) in job.targets.iter().zip(observations) {

@@ -228,7 +228,7 @@ impl Reporter {
         let confirmed: BTreeSet<_> = confirmed.iter().map(|(id, _)| (*id).clone()).collect();
         if state.has(Feature::AddressHealth) {
             let cause = |id: &EndpointId| Some((id.clone(), degradation(state, own.get(id)?)?));
-            let degraded = known.iter().filter_map(cause).collect_map();
+            let degraded = known.union(&confirmed).filter_map(cause).collect_map();
             let report = ReportProbes::new(state, report, confirmed, addresses);
             return Command::ReportProbes(ReportProbes { degraded, ..report });
         }
@@ -414,11 +414,11 @@ fn difference(
     changes.retain(|(id, ..)| {
         state.config.endpoint(id).is_some_and(|(pool, it)| pool.is_monitored(it))
     });
-    // If any monitor limits its number of probing nodes with `vantages`, send this node's first report even if it is
+    // If any monitor limits its probing nodes with `vantages` or `sites`, send this node's first report even if it is
     // empty. Such a monitor only assigns probes to nodes that have reported.
-    let limits_vantages =
-        || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
-    let needs_report = !changes.is_empty() || (probing_node.is_none() && limits_vantages());
+    let limits_probers = || state.config.monitors.values().any(|monitor| monitor.limits_probers());
+    let needs_report =
+        !changes.is_empty() || (probing_node.is_none_or(|it| it.is_silent) && limits_probers());
     // A node that was removed, or has not been added yet, has no vote.
     (needs_report && state.nodes.contains_key(&node)).then_some(changes)
 }

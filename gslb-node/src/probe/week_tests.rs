@@ -10,6 +10,7 @@ use super::verdict::{Surroundings, Verdict};
 use gslb_model::EndpointId;
 use gslb_state::command::{PassTime, PutConfig, ReportProbes};
 use gslb_state::{Command, Generation, NodeRecord, Report, State};
+use gslb_state::{Continent, Degradation};
 use gslb_tools::random::{Random, seeds};
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -27,6 +28,8 @@ enum Cause {
     LossyProber,
     PathLoss,
     Stall,
+    /// Any cause that moves only the clients of one continent. Their node is assumed to reach other apps.
+    OneContinent,
 }
 
 struct Event {
@@ -176,12 +179,21 @@ fn cluster(setting: &str) -> State {
     let empty = State {
         generation: Generation::NEWEST,
         nodes: Arc::new((1..=3).map(node).collect()),
+        continents: Arc::new(
+            (1..).zip([Continent::Europe, Continent::NorthAmerica, Continent::Asia]).collect(),
+        ),
         ..State::default()
     };
     empty.dry_run(Command::PutConfig(PutConfig::new(Arc::new(config)))).unwrap()
 }
 
-fn vote(state: &State, site: usize, id: &EndpointId, up: bool, verdict: &Verdict) -> Command {
+fn vote(
+    state: &State,
+    site: usize,
+    id: &EndpointId,
+    up: bool,
+    cause: Option<Degradation>,
+) -> Command {
     let (node, changes) = (site as u64 + 1, vec![(id.clone(), up, String::new())]);
     let seq = state.health.probing_nodes.get(&node).map_or(1, |it| it.seq + 1);
     let report = ReportProbes::new(
@@ -190,8 +202,28 @@ fn vote(state: &State, site: usize, id: &EndpointId, up: bool, verdict: &Verdict
         [].into(),
         Vec::new(),
     );
-    let degraded = verdict.degradation().map(|it| (id.clone(), it)).into_iter().collect();
+    let degraded = cause.map(|it| (id.clone(), it)).into_iter().collect();
     Command::ReportProbes(ReportProbes { degraded, ..report })
+}
+
+/// Returns whether all clients leave a region, and whether those of some continent do.
+fn is_left(state: &State, region: usize) -> [bool; 2] {
+    let pool = &state.config.pools["web"];
+    let both @ [here, there] = [region, 1 - region].map(|at| &pool.endpoints[at]);
+    let [own, other] = both.map(|it| {
+        let cause = state.degraded(pool, it).map(|it| it.cause);
+        (
+            !state.health.is_up(&it.id),
+            cause.map(|it| it.severity()),
+            cause.is_some_and(|it| state.undone_move(&pool.id, it).is_some()),
+        )
+    });
+    [
+        own > other && !own.2,
+        state
+            .avoided_paths(&here.id)
+            .any(|(from, it)| state.path(from, &there.id, None) < Some(it.state)),
+    ]
 }
 
 /// Returns the causes of an app's needless moves during `counted`, and the number of probes.
@@ -201,8 +233,8 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         (Arc::clone(&state.config.monitors["m"]), Arc::clone(&state.config.pools["web"]));
     let slots = [0.0, 3.3, 6.7, 1.5, 4.8, 8.2];
     let (mut due, mut began, mut verdicts) = (slots, slots, slots.map(|_| Verdict::new(start)));
-    let (mut running, mut are_out, mut moves, mut probes) =
-        (slots.map(|_| None), [false; 2], Vec::new(), 0);
+    let (mut running, mut left, mut moves, mut probes) =
+        (slots.map(|_| None), [[false; 2]; 2], Vec::new(), 0);
     while let Some(n) =
         (0..6).min_by(|a, b| f64::total_cmp(&due[*a], &due[*b])).filter(|n| due[*n] < counted.end)
     {
@@ -215,9 +247,11 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         let (id, now, was_healthy) =
             (&pool.endpoints[region].id, start + Duration::from_secs_f64(at), verdict.is_healthy());
         let around = Surroundings::new(&state, &id.into(), verdict, result.ok, (at * 1e3) as u64);
+        let silence = (monitor.degrade.is_auto && result.evidence == Evidence::Silence)
+            .then_some(Degradation::Unreachable);
         let command = verdict
             .observe(&result, &monitor, around, now)
-            .map(|up| vote(&state, site, id, up, verdict));
+            .map(|up| vote(&state, site, id, up, verdict.degradation().or(silence)));
         let earliest = began[n] + 3.3;
         due[n] = match verdict.needs_confirmation() || verdict.extra_pause(&monitor, now).is_some()
         {
@@ -238,21 +272,15 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
             continue;
         };
         state = state.dry_run(command).unwrap();
-        let grades = [0, 1].map(|region| {
-            let it = &pool.endpoints[region];
-            let cause = state.degraded(&pool, it).map(|it| it.cause);
-            (
-                !state.health.is_up(&it.id),
-                cause.map(|it| it.severity()),
-                cause.is_some_and(|it| state.undone_move(&pool.id, it).is_some()),
-            )
-        });
-        for (region, was_out) in are_out.iter_mut().enumerate() {
-            let is_out = grades[region] > grades[1 - region] && !grades[region].2;
+        for (region, was_left) in left.iter_mut().enumerate() {
+            let [by_all, by_some] = is_left(&state, region);
+            let cause = app.cause(at, region).filter(|_| counted.contains(&at));
+            moves.extend(cause.filter(|_| by_all && !was_left[0]));
+            // The end of a move of all clients does not count again.
             moves.extend(
-                app.cause(at, region).filter(|_| is_out && !*was_out && counted.contains(&at)),
+                cause.filter(|_| !by_all && by_some && !was_left[1]).map(|_| Cause::OneContinent),
             );
-            *was_out = is_out;
+            *was_left = [by_all, by_all || by_some];
         }
     }
     (moves, probes)
@@ -275,6 +303,7 @@ fn learned_limit_moves_clients_at_most_half_as_often_as_a_fixed_one() {
             probes += sent;
         }
         eprintln!("{setting}: {counts:?}, {probes} probes");
+        counts.remove(&Cause::OneContinent);
         (counts.into_values().sum::<usize>(), probes)
     });
     assert!(

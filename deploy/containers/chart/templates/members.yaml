@@ -119,6 +119,9 @@ spec:
             - copy
             - /secrets/$(POD)
             - /var/lib/gslb
+            {{- with .Values.members.continent }}
+            - --continent={{ . }}
+            {{- end }}
             {{- with .Values.members.outbound }}
             - --append=[outbound]
             {{- range $key, $value := . }}

@@ -20,6 +20,8 @@ pub struct Starter<'a> {
     pub upstreams: &'a [String],
     /// The value of `site`. If `None`, the file has only a comment about the setting.
     pub site: Option<&'a str>,
+    /// The code of the node's continent. Versions before 0.7 reject the field, so it has no default.
+    pub continent: Option<&'a str>,
     /// Whether the node is a witness, which needs no settings for DNS, probes, GeoIP data or backups.
     pub witness: bool,
 }
@@ -72,10 +74,12 @@ pub fn starter_file(starter: Starter<'_>) -> String {
         [] => format!("{REFERENCES}\n[dns]\n{}{MEMBER_SECTIONS}", dns_lines(starter)),
         _ => format!("\n[dns]\n{}{}", dns_lines(starter), observer_sections(upstreams)),
     };
+    let continent =
+        starter.continent.map(|code| format!("continent = {code:?}\n")).unwrap_or_default();
     let timers = timers.map(|timers| format!("timers = {timers:?}\n")).unwrap_or_default();
     format!(
         "# Settings of node {name}. Paths are relative to this file. See docs/production-checklist.md.\n\
-         identity = \".\"\ndata = \"data\"\n{SITE_COMMENT}{site}{serving}\n[api]\n{}\n[raft]\n{}\
+         identity = \".\"\ndata = \"data\"\n{SITE_COMMENT}{site}{continent}{serving}\n[api]\n{}\n[raft]\n{}\
          {TIMERS_COMMENT}{timers}",
         listener_lines(api, listen),
         listener_lines(raft, listen),
@@ -139,6 +143,7 @@ mod tests {
             timers: None,
             upstreams: &[],
             site: None,
+            continent: None,
             witness: false,
         })
     }

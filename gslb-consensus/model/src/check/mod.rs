@@ -11,6 +11,7 @@ mod host_names;
 mod names;
 mod pool_groups;
 mod pool_weights;
+mod probing_sites;
 mod region_records;
 mod risks;
 mod same_endpoints;

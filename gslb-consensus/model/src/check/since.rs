@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 23] = [
+const FEATURES: [(Feature, Find); 24] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -158,6 +158,12 @@ const FEATURES: [(Feature, Find); 23] = [
         for monitor in config.monitors.values().filter(|monitor| monitor.degrade.is_auto) {
             let message = "\"auto\" is possible after gslbctl cluster finish-upgrade";
             errors.add(format!("monitors[{}].degrade", monitor.id), message);
+        }
+    }),
+    (Feature::Paths, |config, errors| {
+        for monitor in config.monitors.values().filter(|monitor| !monitor.sites.is_empty()) {
+            let message = "`sites` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("monitors[{}].sites", monitor.id), message);
         }
     }),
     (Feature::Switchovers, |config, errors| {

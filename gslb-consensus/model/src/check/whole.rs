@@ -101,6 +101,7 @@ pub fn check_new(config: &Config) -> Faults {
     pool_weights::check(config, &mut errors);
     super::region_records::check_regexps(config, &mut errors);
     fences::check(config, &mut errors);
+    super::probing_sites::check(config, &mut errors);
     host_names::check_aliases(config, &mut errors);
     host_names::check_addresses(config, &mut errors);
     host_names::check_names(config, &mut errors);
@@ -130,6 +131,7 @@ pub fn notes(config: &Config) -> Vec<Fault> {
         families::standbys_with_ipv6(config),
         host_names::fenced_fallbacks(config),
         super::unseen_overload::notes(config),
+        super::probing_sites::notes(config),
     ]
     .concat()
 }

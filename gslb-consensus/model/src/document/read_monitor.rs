@@ -5,6 +5,7 @@ use super::read::Sources;
 use crate::id::MonitorId;
 use crate::limits;
 use crate::monitor::{Check, DegradeLimits, Monitor, Quorum};
+use std::collections::BTreeSet;
 
 /// Fields that only probing monitors have. They are not allowed in a calculated monitor.
 const PROBE_FIELDS: &[&str] = &[
@@ -62,6 +63,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
     let quorum = quorum(fields, vantages);
     let apps = fields.list("apps").into_iter().collect();
     let degrade = DegradeLimits::read(fields, check.as_ref(), timeout_ms);
+    let sites = sites(fields, quorum);
     Some(Monitor {
         id: id?,
         check: check?,
@@ -78,7 +80,25 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
         quorum,
         degrade,
         apps,
+        sites,
     })
+}
+
+fn sites(fields: &Fields<'_, '_>, quorum: Quorum) -> BTreeSet<String> {
+    let sites =
+        BTreeSet::from_iter(fields.list::<String>("sites").iter().map(|it| it.trim().to_owned()));
+    let is_name = |it: &String| {
+        (1..=limits::SITE_LEN_MAX).contains(&it.len()) && !it.contains(char::is_control)
+    };
+    if fields.has("sites") && sites.iter().map(is_name).min() != Some(true) {
+        fields.error("sites", "expected the `site` of at least one node, such as [\"fra\"]");
+    } else if (1..quorum.min_regions.into()).contains(&sites.len()) {
+        fields.error(
+            "sites",
+            "fewer sites than min_regions requires: the endpoint could never be down",
+        );
+    }
+    sites
 }
 
 fn quorum(fields: &Fields<'_, '_>, vantages: Option<u16>) -> Quorum {

@@ -19,6 +19,9 @@ pub(super) fn monitor(out: &mut String, monitor: &Monitor) {
     if !monitor.apps.is_empty() {
         list(out, "apps", monitor.apps.iter());
     }
+    if !monitor.sites.is_empty() {
+        list(out, "sites", monitor.sites.iter());
+    }
     if let Some(vantages) = monitor.vantages {
         let _ = writeln!(out, "vantages = {vantages}");
     }

@@ -44,6 +44,9 @@ pub struct Monitor {
     /// The apps that may use this monitor of the main file although it has secrets or `allow`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub apps: BTreeSet<AppId>,
+    /// The sites whose nodes probe. Empty for all sites.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub sites: BTreeSet<String>,
 }
 
 /// A class of addresses that a monitor may probe only if it explicitly allows the class. This keeps the author of a
@@ -128,7 +131,17 @@ impl Monitor {
             quorum: Quorum::default(),
             degrade: DegradeLimits::default(),
             apps: BTreeSet::new(),
+            sites: BTreeSet::new(),
         }
+    }
+
+    /// Returns whether only some nodes may probe each endpoint.
+    pub fn limits_probers(&self) -> bool {
+        self.vantages.is_some() || !self.sites.is_empty()
+    }
+
+    pub fn probes_from(&self, site: &str) -> bool {
+        self.sites.is_empty() || self.sites.contains(site)
     }
 
     /// Returns the maximum time between the down verdicts of two endpoints that fail at the same moment, in ms.

@@ -7,7 +7,7 @@
 //!    |          \------ Calculated                         from the verdicts of other monitors
 //!    |-- rise, fall, recheck, cooldown, hold               a node's verdict from its probe results
 //!    |-- degrade, max_response_time, max_errors            whether an endpoint that is up is degraded
-//!    \-- quorum, vantages                                  the cluster's verdict from the nodes' verdicts
+//!    \-- quorum, vantages, sites                           the cluster's verdict from the nodes' verdicts
 //! ```
 //!
 //! Each kind of check has one file in this module and one entry in the registry in `table.rs`.

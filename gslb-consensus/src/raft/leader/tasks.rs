@@ -1,6 +1,7 @@
 //! Background tasks. The leader removes expired overrides and discards the health verdicts of unresponsive nodes. Each
 //! node keeps its own name and addresses in the replicated state up to date.
 
+use gslb_state::sites::SetContinent;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -139,7 +140,7 @@ impl Core {
         set.rules.is_empty() || self.propose_internal(Command::SetRules(set), actor).await
     }
 
-    /// Records this node's site if it differs from the state and all members support the command.
+    /// Records this node's site and continent if they differ from the state and all members support the commands.
     async fn record_site(self: &Arc<Self>) {
         let (state, node) = (self.view.state(), self.identity.node_id);
         let known = state.sites.get(&node).map_or("", String::as_str);
@@ -147,6 +148,13 @@ impl Core {
         if can_record && known != self.site {
             let set = SetSite { node, site: self.site.clone() };
             self.propose_internal(Command::SetSite(set), &self.actor()).await;
+        }
+        if can_record
+            && state.has(Feature::Paths)
+            && state.continents.get(&node) != self.continent.as_ref()
+        {
+            let set = SetContinent { node, continent: self.continent };
+            self.propose_internal(Command::SetContinent(set), &self.actor()).await;
         }
     }
 

@@ -96,7 +96,7 @@ impl State {
                 reason: reason.clone(),
                 is_confirmed: false,
                 is_old: false,
-                degraded: degraded.filter(|_| *up),
+                degraded: degraded.filter(|it| it.fits(*up)),
             };
             health.votes.insert(node, vote);
         }

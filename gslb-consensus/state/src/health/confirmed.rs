@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl State {
-    /// Returns whether nodes at two sites have confirmed an endpoint's failure. If only one site is alive, all its nodes
-    /// that vote on the endpoint must confirm it instead.
+    /// Returns whether nodes at two sites have confirmed an endpoint's failure. If only one probing site is alive, all
+    /// its nodes that vote on the endpoint must confirm it instead.
     pub(super) fn is_confirmed(&self, id: &EndpointId) -> bool {
         let (nodes, site) = (&self.health.probing_nodes, |node: u64| {
             self.sites.get(&node).map_or("", String::as_str)
@@ -24,8 +24,13 @@ impl State {
         let confirming =
             self.live_votes(id).filter(|(_, vote)| vote.is_confirmed).map(|(node, _)| site(node));
         let current = Vec::from_iter(self.live_votes(id).filter(|(node, _)| is_alive(node)));
+        let may_probe = |site: &&str| self.monitor_of(id).is_none_or(|it| it.probes_from(site));
         let is_alone = matches!(*current, [(node, _)] if self.lone_voter == Some(node))
-            || BTreeSet::from_iter(nodes.keys().copied().filter(is_alive).map(site)).len() == 1;
+            || BTreeSet::from_iter(
+                nodes.keys().copied().filter(is_alive).map(site).filter(may_probe),
+            )
+            .len()
+                == 1;
         BTreeSet::from_iter(confirming).len() > 1
             || (is_alone && current.iter().map(|(_, vote)| vote.is_confirmed).min() == Some(true))
     }

@@ -33,6 +33,8 @@ pub enum Degradation {
         monitor: [u8; 2],
     },
     RareErrors,
+    /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause.
+    Unreachable,
 }
 
 /// The harm that a degradation does to clients, from least to most.
@@ -42,6 +44,7 @@ pub enum Severity {
     RareErrors,
     Errors,
     Unknown,
+    Unreachable,
 }
 
 impl Degradation {
@@ -51,6 +54,7 @@ impl Degradation {
             Self::RareErrors => Severity::RareErrors,
             Self::Cooldown | Self::RequestErrors | Self::FailedProbes => Severity::Errors,
             Self::NoVerdict => Severity::Unknown,
+            Self::Unreachable => Severity::Unreachable,
         }
     }
 
@@ -64,11 +68,18 @@ impl Degradation {
         (*self != Self::Cooldown, self.severity(), *self)
     }
 
+    /// Returns whether a vote with the verdict `up` can carry this cause.
+    pub fn fits(self, up: bool) -> bool {
+        up != (self == Self::Unreachable)
+    }
+
     /// Returns the feature that a vote needs to carry this cause.
     pub fn feature(self) -> Feature {
         match self {
             Self::NoVerdict => Feature::Abstentions,
-            Self::SlowerThanUsual { .. } | Self::RareErrors => Feature::AutoDegrade,
+            Self::SlowerThanUsual { .. } | Self::RareErrors | Self::Unreachable => {
+                Feature::AutoDegrade
+            }
             _ => Feature::DegradedState,
         }
     }
@@ -87,6 +98,7 @@ impl fmt::Display for Degradation {
             Self::SlowProbes => "slow probes",
             Self::FailedProbes => "failed probes",
             Self::NoVerdict => "no verdict",
+            Self::Unreachable => "unreachable",
             Self::RareErrors => "occasional errors",
             Self::SlowerThanUsual { usual, took, .. } => {
                 return write!(f, "slower than usual: {took} instead of {usual}");
@@ -182,6 +194,15 @@ impl State {
         was_down: bool,
     ) -> Option<Degraded> {
         let current = self.health.agreed.get(id).and_then(|health| health.degraded);
+        if self.is_unprobed(id, monitor) {
+            let since_ms = current.map_or(self.time_ms, |it| it.since_ms);
+            return Some(Degraded { cause: Degradation::NoVerdict, since_ms });
+        } else if !monitor.sites.is_empty()
+            && self.votes_and_abstentions(id).all(|(_, it)| it.is_old)
+        {
+            // The servers may return later than their node.
+            return current;
+        }
         let own = self.degradation_by(
             id,
             monitor,
@@ -218,7 +239,7 @@ impl State {
         {
             return (!(was_healthy && self.is_probe_paused(id))).then_some(Degradation::NoVerdict);
         }
-        let causes = cast.filter_map(|(_, vote)| vote.degraded);
+        let causes = cast.filter_map(|(_, vote)| vote.degraded.filter(|_| vote.up));
         let mut cause = causes.clone().max()?;
         if self.has(Feature::AutoDegrade) {
             // The errors of an outvoted node do not make a slow endpoint a failing one.
@@ -249,9 +270,12 @@ impl State {
         for endpoint in &pool.endpoints {
             let id = &endpoint.id;
             let Some(monitor) = config.monitor_of(pool, endpoint) else { continue };
+            self.update_paths(id, monitor);
             let health = match self.health.agreed.get(id) {
                 Some(known) if known.up => known.clone(),
-                None if self.votes_and_abstentions(id).any(|(_, vote)| vote.abstains()) => {
+                None if self.is_unprobed(id, monitor)
+                    || self.votes_and_abstentions(id).any(|(_, vote)| vote.abstains()) =>
+                {
                     Health::new(true, self.time_ms)
                 }
                 _ => continue,

@@ -9,16 +9,16 @@ use crate::{Command, Degradation, Generation, Report, State, Unsettled};
 use Degradation::{Cooldown, FailedProbes};
 
 impl Bench {
-    fn vote_degraded(&mut self, node: u64, cause: Degradation, endpoints: &[&str]) {
+    pub(super) fn vote_degraded(&mut self, node: u64, cause: Degradation, endpoints: &[&str]) {
         let ids = || endpoints.iter().map(|id| id.parse().unwrap());
-        let changes = ids().map(|id| (id, true, cause.to_string())).collect();
+        let changes = ids().map(|id| (id, cause.fits(true), cause.to_string())).collect();
         let report = Report { node, incarnation: 1, seq: self.state.index + 1, changes };
         let report = ReportProbes::new(&self.state, report, Default::default(), Vec::new());
         let degraded = ids().map(|id| (id, cause)).collect();
         self.done(Command::ReportProbes(ReportProbes { degraded, ..report }));
     }
 
-    fn avoided(&self) -> String {
+    pub(super) fn avoided(&self) -> String {
         let [own, observed] = [&self.state, Serving::from_state(&self.state).state()]
             .map(|state| state.avoided(&state.config.pools["web"]));
         assert_eq!(own, observed);
@@ -26,7 +26,7 @@ impl Bench {
     }
 }
 
-fn healthy(nodes: u64, monitor: &str, pool: &str) -> Bench {
+pub(super) fn healthy(nodes: u64, monitor: &str, pool: &str) -> Bench {
     let mut bench = cluster(nodes, monitor, pool);
     bench.tick_ms = 1;
     (1..=nodes).for_each(|node| bench.vote(node, true, &ALL));

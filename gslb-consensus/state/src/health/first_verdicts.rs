@@ -166,9 +166,10 @@ impl State {
         {
             let is_live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|n| n.live);
             for node in nodes.iter().filter(|n| is_live(n) && among.probes(**n, id, monitor)) {
-                // One passed probe does not disprove slowness or rare errors.
+                // One probe does not disprove slowness, rare errors or a broken path.
                 let earlier = self.vote_on(&id.into(), *node).filter(|it| {
-                    it.degraded.is_some_and(|it| up && it.feature() == Feature::AutoDegrade)
+                    it.degraded
+                        .is_some_and(|it| it.fits(up) && it.feature() == Feature::AutoDegrade)
                 });
                 votes.insert(
                     *node,

@@ -40,6 +40,8 @@ mod fallback_tests;
 #[cfg(test)]
 mod first_verdict_tests;
 #[cfg(test)]
+mod path_tests;
+#[cfg(test)]
 pub(crate) mod verdict_tests;
 
 pub use accept_brake::AcceptBrake;

@@ -53,14 +53,14 @@ impl ProbingNodes {
 
     /// Returns the nodes assigned to an endpoint, or `None` if all nodes probe it.
     pub fn assigned(&self, endpoint: &EndpointId, monitor: &Monitor) -> Option<BTreeSet<u64>> {
-        let wanted = usize::from(monitor.vantages?);
-        if wanted >= self.sites.len() {
+        let wanted = monitor.vantages.map_or(usize::MAX, usize::from);
+        if wanted >= self.sites.len() && monitor.sites.is_empty() {
             return None;
         }
         let mut by_site: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
         let key =
             if self.together.contains(endpoint) { monitor.id.as_str() } else { endpoint.as_str() };
-        for (node, site) in &self.sites {
+        for (node, site) in self.sites.iter().filter(|(_, site)| monitor.probes_from(site)) {
             by_site.entry(site).or_default().push((score(key, *node), *node));
         }
         let mut ranked: Vec<(usize, std::cmp::Reverse<u64>, u64)> = Vec::new();
@@ -105,7 +105,7 @@ impl State {
         mut lost: BTreeSet<EndpointId>,
     ) -> BTreeSet<EndpointId> {
         let config = Arc::clone(&self.config);
-        if config.monitors.values().all(|monitor| monitor.vantages.is_none()) {
+        if !config.monitors.values().any(|monitor| monitor.limits_probers()) {
             return lost;
         }
         let probing_nodes = ProbingNodes::from_state(self);
@@ -120,7 +120,7 @@ impl State {
                 if votes.keys().any(|node| !assigned.contains(node)) {
                     votes.retain(|node, _| assigned.contains(node));
                 }
-                if votes.len() < assigned.len() {
+                if votes.len() < assigned.len() && monitor.is_some_and(|it| it.vantages.is_some()) {
                     lost.remove(&endpoint.id);
                 } else if votes.len() < before {
                     lost.insert(endpoint.id.clone());

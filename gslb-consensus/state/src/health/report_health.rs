@@ -80,7 +80,7 @@ impl State {
                 continue;
             }
             let mut votes = table.votes.get(endpoint).cloned().unwrap_or_default();
-            let degraded = degraded.get(endpoint).copied().filter(|_| *up);
+            let degraded = degraded.get(endpoint).copied().filter(|it| it.fits(*up));
             let same = votes.get(&report.node).filter(|v| (v.up, v.degraded) == (*up, degraded));
             let since_ms = same.map_or(now_ms, |v| v.since_ms);
             let (reason, is_confirmed) = (reason.clone(), !up && confirmed.contains(endpoint));

@@ -27,7 +27,7 @@ pub struct ReportProbes {
     pub addresses: Vec<AddressReport>,
     /// The probed target of each endpoint. A verdict is ignored if the target changed while the report was in flight.
     pub targets: BTreeMap<EndpointId, ProbedTarget>,
-    /// The endpoints in the report that are up but degraded.
+    /// The endpoints in the report that are degraded or unreachable.
     #[serde(with = "optional")]
     pub degraded: BTreeMap<EndpointId, Degradation>,
 }

@@ -3,6 +3,8 @@
 use super::degraded::{Degradation, Degraded};
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
+use crate::sites::Paths;
+use crate::sites::Unprobed;
 use crate::{Feature, HealthTransition, SharedMap, State, SwitchCause};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
@@ -31,7 +33,7 @@ pub struct Vote {
     /// Whether the node has been silent since it voted. The vote then loses ties, and changes no health by itself.
     #[serde(with = "optional")]
     pub is_old: bool,
-    /// The cause, if the node finds the endpoint up but degraded.
+    /// The cause, if the node finds the endpoint up but degraded, or down because it is unreachable.
     #[serde(with = "optional")]
     pub degraded: Option<Degradation>,
 }
@@ -93,11 +95,14 @@ pub struct Health {
     /// Set while a broken check could explain the failure. Failures until this time count as simultaneous with it.
     #[serde(with = "optional")]
     pub unconfirmed_until_ms: Option<u64>,
+    /// The paths that do not work although the endpoint is up.
+    #[serde(with = "optional")]
+    pub paths: Paths,
 }
 
 impl Health {
     pub fn new(up: bool, since_ms: u64) -> Self {
-        Self { up, since_ms, degraded: None, unconfirmed_until_ms: None }
+        Self { up, since_ms, degraded: None, unconfirmed_until_ms: None, paths: Paths::new() }
     }
 
     pub fn has_verdict(&self) -> bool {
@@ -181,14 +186,16 @@ impl State {
         self.recompute_health(&touched);
     }
 
-    /// Returns the endpoints whose quorum rule has changed since the configuration `old`. Their existing votes may now
+    /// Returns the endpoints whose quorum rule or probing sites have changed since the configuration `old`. Their existing votes may now
     /// give a different result.
     ///
     /// The result is empty in format generation 1. That generation supports only one quorum rule, and older members
     /// never recompute health after a configuration change.
     pub(crate) fn endpoints_with_changed_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
         let monitors = self.config.monitors.iter().filter(|(id, now)| {
-            old.monitors.get(*id).is_some_and(|known| known.quorum != now.quorum)
+            old.monitors
+                .get(*id)
+                .is_some_and(|known| known.quorum != now.quorum || known.sites != now.sites)
         });
         let changed: BTreeSet<_> = monitors.map(|(id, _)| id).collect();
         if changed.is_empty() {
@@ -358,10 +365,10 @@ impl State {
         let newest = supporting.max_by_key(|(node, vote)| {
             (vote.degraded == degraded, !vote.abstains(), vote.since_ms, *node)
         });
-        let reason = newest.map_or_else(
-            || worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}"),
-            |(_, vote)| vote.reason.clone(),
-        );
+        let unprobed = self.is_unprobed(endpoint, monitor).then(|| Unprobed::reason(monitor));
+        let reason = unprobed
+            .or_else(|| Some(newest?.1.reason.clone()))
+            .unwrap_or_else(|| worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}"));
         let count = |up: bool| {
             let count =
                 counted.iter().filter(|(_, vote)| vote.up == up && !vote.abstains()).count();

@@ -5,9 +5,11 @@ use crate::addresses::{DegradedAddresses, Exclusions, HostHealth};
 use crate::health::{HeldFailure, Votes};
 use crate::hosts::KeptAddresses;
 use crate::sites::LocalFailover;
+use crate::sites::Unprobed;
 use crate::{
     ActiveSite, Brake, Drill, Health, ProbePause, ProbingNode, SharedMap, SlowStart, State,
 };
+use gslb_model::MonitorId;
 use gslb_model::differing::differing;
 use gslb_model::small_code::CollectMap;
 use gslb_model::{AppId, DnsName, EndpointId, PoolId, RegionId};
@@ -124,6 +126,7 @@ tables! {
     offline_regions: RegionId, bool = offline_regions;
     slow_since: (PoolId, RegionId), u64 = slow_since;
     undone_moves: PoolId, UndoneMove = undone_moves;
+    unprobed: MonitorId, Unprobed = unprobed;
 }
 
 impl LocalChanges {

@@ -73,6 +73,9 @@ impl LocalChanges {
             copy.update_offline_regions();
         }
         copy.vote_alone(facts);
+        copy.update_unprobed(
+            (facts.contact.is_lost && !facts.contact.hears_leader).then_some(facts.node),
+        );
         copy.mark_unproven(base, &facts.results);
         if copy.release_kept_addresses() {
             copy.reconcile_addresses();

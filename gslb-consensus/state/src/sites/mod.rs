@@ -2,11 +2,15 @@
 //!
 //! ```text
 //! votes of nodes ------> voting: one opinion per site, silent nodes lose ties --> committed health
+//! votes of nodes ------> paths: most sites of a continent get no reply ---------> health for that continent
+//! lost nodes ----------> unprobed: nobody is left at a monitor's `sites` -------> degraded endpoints
 //! references ----------> uplinks: offline regions ------------------------------> endpoint states
 //! one node's probes ---> failovers: remembered, and committed later -----------> regions that await failback
 //! ```
 
 mod failovers;
+mod paths;
+mod unprobed;
 mod uplinks;
 mod voting;
 
@@ -14,6 +18,8 @@ mod voting;
 pub(crate) mod tests;
 
 pub use failovers::{LocalFailover, RecordFailovers, SettledFailover, SettledFailovers};
+pub use paths::{Path, PathState, Paths, SetContinent};
+pub use unprobed::Unprobed;
 pub use uplinks::ReportUplink;
 pub use voting::MarkSilent;
 

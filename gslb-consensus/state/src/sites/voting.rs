@@ -100,7 +100,9 @@ impl State {
         let members = || self.serving_members().map(|(id, _)| id);
         let sites = BTreeSet::from_iter(members().map(|id| self.site_of(id)));
         let used = config.pools.values().flat_map(|pool| config.monitors_in(pool));
-        let special = used.filter(|monitor| sites.len() > 1 && monitor.quorum != Quorum::default());
+        let special = used.filter(|monitor| {
+            sites.len() > 1 && monitor.quorum != Quorum::default() && monitor.sites.len() != 1
+        });
         let mut found = BTreeMap::new();
         for (id, quorum) in
             BTreeMap::from_iter(special.map(|monitor| (&monitor.id, monitor.quorum)))

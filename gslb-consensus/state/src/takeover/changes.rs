@@ -87,6 +87,7 @@ fn is_automatic(envelope: &Envelope) -> bool {
         Command::SetDesiredRole(set) => !by_operator && set.replaced_by.is_some(),
         Command::PutNode(_)
         | Command::SetSite(_)
+        | Command::SetContinent(_)
         | Command::SetLoadShedding(_)
         | Command::SkipSchedule(_) => !by_operator,
         _ => !by_operator && envelope.proposal.is_rollback(),

@@ -146,6 +146,9 @@ pub struct NodeReport {
 pub struct NodeSettings {
     /// The node's site. Empty if `site` is not set.
     pub site: String,
+    /// The code of the node's continent, such as `EU`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continent: Option<String>,
     /// Whether `references` lists at least one host.
     pub has_references: bool,
     /// The node's Raft timers: `region`, `continent`, `global` or `patient`.

@@ -135,7 +135,9 @@ string_enum! {
 impl From<Degradation> for DegradedCause {
     fn from(cause: Degradation) -> Self {
         match cause {
-            Degradation::FailedProbes | Degradation::RareErrors => Self::FailedProbes,
+            Degradation::FailedProbes | Degradation::RareErrors | Degradation::Unreachable => {
+                Self::FailedProbes
+            }
             Degradation::SlowProbes | Degradation::SlowerThanUsual { .. } => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,

@@ -160,7 +160,9 @@ fn decide_now<'a>(
     };
     let (hash, sticky_length) = pool_hash(worker, published, (steered, pools), qtype, subnet, meta);
     let query = PoolQuery { source: meta.source, subnet, qtype, hash };
-    let Some((member, pool_scope)) = pools.choose(published, &query) else {
+    let Some((member, pool_scope)) =
+        pools.choose(published, &query).or_else(|| pools.choose_by_continent(published, &query))
+    else {
         let (region, answers) = (WeightedAnswer::NO_REGION, Answers::Nodata { ttl_s: pools.ttl_s });
         return Some((Drawn { region, aaaa_region: region, answers }, 0, steered));
     };

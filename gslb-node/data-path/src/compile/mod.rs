@@ -58,6 +58,7 @@ pub use dnssec::signed_names::{SigningBacklog, SigningLimit};
 pub use maps::{Map, MissingMap};
 pub use names::{Names, NamesBuilder, SteeredId};
 pub use pool::changed_pools::changed_pools;
+pub(crate) use pool::rulings::Service;
 pub use pool::steered_records::SteeredRecords;
 pub use published::{Published, Steered};
 pub use signing::{Sign, Signing, ZoneKey, ZoneKeys};

@@ -5,9 +5,10 @@ use super::shift::{Shift, Shifts};
 use super::tally::Tally;
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Group, changed_pools, names_by_group};
+use crate::outlook::ClientClass;
 use crate::outlook::Outlook;
 use crate::outlook::{Outlooks, join_ranks};
-use crate::steer::{MapKey, MapKeys, Ranks};
+use crate::steer::{MapKey, MapKeys};
 use gslb_api::PoolForecast;
 use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, PolicyId, PoolId, RegionId};
@@ -20,8 +21,8 @@ const LARGEST_CELLS_MAX: usize = 4_096;
 /// Minimum number of queries for estimating shares. A share is then accurate to within ten percentage points.
 const QUERIES_MIN: f64 = 100.0;
 
-/// The demand of one or more nodes, by pool, policy and client class. It does not depend on health, weights or steering
-/// decisions.
+/// The demand of one or more nodes, by pool, policy and client class. It does not depend on health or weights, except
+/// that a continent with a broken path has classes of its own.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cells {
     /// The revision of the configuration that defines the client classes.
@@ -45,7 +46,7 @@ fn group_of((pool, policy, is_resolved, split): &GroupKey) -> Group<'_> {
 }
 
 /// The region ranks of a client class, and its queries per second.
-type Cell = (Ranks, f64);
+type Cell = (ClientClass, f64);
 
 /// Answers per second, by region.
 pub type Loads = BTreeMap<RegionId, f64>;
@@ -53,11 +54,12 @@ pub type Loads = BTreeMap<RegionId, f64>;
 impl Cells {
     /// Groups the measured demand by the pools, policies and client classes of `state`.
     pub fn new(tally: &Tally, state: &State) -> Self {
-        let mut projector = Projector::new(state);
-        let mut sums: HashMap<Group<'_>, HashMap<Ranks, f64>> = HashMap::new();
+        let (mut projector, detours) = (Projector::new(state), state.continents_with_detours());
+        let mut sums: HashMap<Group<'_>, HashMap<ClientClass, f64>> = HashMap::new();
         for (name, client, rate) in tally.lines() {
-            if let Some((group, ranks)) = projector.ranks(name, client) {
-                *sums.entry(group).or_default().entry(ranks).or_default() += rate;
+            if let Some((group, mut class)) = projector.ranks(name, client) {
+                class.continent.take_if(|it| !detours.contains(it));
+                *sums.entry(group).or_default().entry(class).or_default() += rate;
             }
         }
         let groups =
@@ -68,7 +70,7 @@ impl Cells {
     /// Returns synthetic demand of one query per second for each steered name, spread evenly over all countries.
     pub fn uniform(state: &State) -> Self {
         let config = &state.config;
-        let countries = geo::country::all();
+        let (countries, detours) = (geo::country::all(), state.continents_with_detours());
         // Many pools have the same regions, so rank each region set only once.
         let mut ranked: HashMap<Vec<MapKey>, Vec<Cell>> = HashMap::new();
         let (mut keys, mut groups) = (MapKeys::new(state), BTreeMap::new());
@@ -78,10 +80,13 @@ impl Cells {
             let (key, classifiers): (Vec<_>, Vec<_>) =
                 pools.map(|pool| keys.key_and_classifier(rules, pool)).unzip();
             let classes = ranked.entry(key).or_insert_with(|| {
-                let mut sums: HashMap<Ranks, f64> = HashMap::new();
+                let mut sums: HashMap<ClientClass, f64> = HashMap::new();
                 for location in &countries {
                     let ranks = Vec::from_iter(classifiers.iter().map(|it| it.ranks(location)));
-                    *sums.entry(join_ranks(&ranks)).or_default() += 1.0 / countries.len() as f64;
+                    let continent = location.continent.filter(|it| detours.contains(it));
+                    *sums
+                        .entry(ClientClass { ranks: join_ranks(&ranks), continent })
+                        .or_default() += 1.0 / countries.len() as f64;
                 }
                 cells(sums)
             });
@@ -258,7 +263,7 @@ fn add_loads(outlooks: &mut Outlooks<'_>, group: Group<'_>, cells: &[Cell], load
 
 /// Converts the query rates of client classes into cells. The cells are sorted, so that floating-point sums over them
 /// are reproducible.
-fn cells(classes: HashMap<Ranks, f64>) -> Vec<Cell> {
+fn cells(classes: HashMap<ClientClass, f64>) -> Vec<Cell> {
     let mut cells: Vec<Cell> = classes.into_iter().collect();
     cells.sort_unstable_by(|a, b| a.0.cmp(&b.0));
     cells
@@ -270,7 +275,7 @@ mod tests {
 
     #[test]
     fn largest_keeps_busiest_cells_in_any_order() {
-        let cell = |rate| (Ranks::new(), rate);
+        let cell = |rate| (ClientClass::default(), rate);
         let group = |id: &str| (id.parse().unwrap(), None, false, None);
         let groups = BTreeMap::from([
             (group("a"), vec![cell(1.0); LARGEST_CELLS_MAX + 10]),

@@ -154,6 +154,7 @@ fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
     };
     endpoints.all(|endpoint| {
         state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            && state.avoided_paths(&endpoint.id).next().is_none()
             && is_good(checks.result(pool, endpoint))
     }) && state
         .regions_in(pool)

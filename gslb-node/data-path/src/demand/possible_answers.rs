@@ -3,8 +3,8 @@
 use super::cells::Cells;
 use super::name_shares::{RegionShares, ShareSum};
 use crate::compile::names_by_group;
+use crate::outlook::ClientClass;
 use crate::outlook::{Answer, AnswerQuality, Outlooks};
-use crate::steer::Ranks;
 use gslb_model::{EndpointId, PoolId, RegionId, SteeredName, Target};
 use gslb_state::{Checks, State};
 use std::collections::BTreeMap;
@@ -45,7 +45,8 @@ pub fn possible_answers<'s>(
         let mut answers =
             PossibleAnswers { names, pools: group.shares(state), ..PossibleAnswers::default() };
         let [assumed, seen] = [uniform, measured].map(|cells| {
-            let add = |(ranks, _): &(Ranks, f64)| answers.add(&outlook.answers(ranks), checks);
+            let add =
+                |(ranks, _): &(ClientClass, f64)| answers.add(&outlook.answers(ranks), checks);
             cells.classes_of(group).iter().map(add).collect::<BTreeSet<AnswerQuality>>()
         });
         let mut sum = ShareSum::default();

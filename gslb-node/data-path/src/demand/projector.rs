@@ -1,8 +1,8 @@
 //! Predicts the regions that a query is steered to in one state.
 
 use crate::compile::{Group, Steered, names_with_groups};
+use crate::outlook::ClientClass;
 use crate::outlook::{Outlook, Shares};
-use crate::steer::Ranks;
 use gslb_model::PoolId;
 use gslb_model::{Client, DnsName, SteeredName};
 use gslb_state::State;
@@ -39,7 +39,11 @@ impl<'s> Projector<'s> {
 
     /// Returns the pool, policy and region ranks that determine the answers to a client, or `None` if the
     /// name is not steered.
-    pub(super) fn ranks(&mut self, name: u64, client: Client<'_>) -> Option<(Group<'s>, Ranks)> {
+    pub(super) fn ranks(
+        &mut self,
+        name: u64,
+        client: Client<'_>,
+    ) -> Option<(Group<'s>, ClientClass)> {
         let (group, outlook) = self.outlook(name)?;
         Some((group, outlook.ranks(client)))
     }

@@ -6,8 +6,9 @@
 //! ```
 //!
 //! The files here derive reports from these answers: clients that have `moved`, are `stuck` or `diverted`, a `shortage`
-//! of regions, and the `lost_settings` of a new configuration.
+//! of regions, the `detours` of continents, and the `lost_settings` of a new configuration.
 
+mod detours;
 mod diverted;
 mod lost_settings;
 mod moved;
@@ -16,8 +17,11 @@ mod new_rules;
 pub mod shortage;
 mod stuck;
 
-pub use crate::compile::prediction::{Answer, AnswerQuality, Outlook, SampleClient, Shares};
+pub use crate::compile::prediction::{
+    Answer, AnswerQuality, ClientClass, Outlook, SampleClient, Shares,
+};
 pub(crate) use crate::compile::prediction::{Outlooks, join_ranks, share_of};
+pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};
 pub(crate) use moved::baseline_state;

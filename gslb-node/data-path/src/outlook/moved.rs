@@ -1,5 +1,6 @@
 //! Finds clients that are steered to a different region than they would be if everything were up.
 
+use super::ClientClass;
 use super::{Outlook, SampleClient, share_of};
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Cause, names_by_group};
@@ -68,7 +69,8 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
             short.iter().filter_map(|id| state.config.regions.get_key_value(id))
         {
             let loss = |client: &SampleClient<'_>| {
-                let ranks = now.ranks(client);
+                // `detours` reports the moves of single continents.
+                let ranks = ClientClass { continent: None, ..now.ranks(client) };
                 let (before, after) = (baseline.shares(&ranks), now.shares(&ranks));
                 (share_of(&before, region) - share_of(&after, region) > SHARE_CHANGE_MIN)
                     .then_some((before, after))

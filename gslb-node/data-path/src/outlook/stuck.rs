@@ -3,7 +3,7 @@
 use super::{Answer, Outlook, SampleClient};
 use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group, names_by_group};
-use crate::steer::Ranks;
+use crate::outlook::ClientClass;
 use gslb_api::{StayingNames, StillGet};
 use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
 use gslb_state::{Dial, EndpointState, State, StateSource};
@@ -96,7 +96,7 @@ fn reduced_single_site<'s>(state: &'s State, group: Group<'_>) -> Option<&'s Reg
 fn stuck_regions<'o>(
     state: &State,
     outlook: &'o Outlook,
-    ranks: &Ranks,
+    ranks: &ClientClass,
 ) -> BTreeMap<&'o RegionId, StillGet> {
     let (answers, mut found) = (outlook.answers(ranks), BTreeMap::new());
     for answer @ Answer { kind, pools, all_down, .. } in &answers {

@@ -12,8 +12,8 @@ use std::str::FromStr;
 /// Maximum number of initial nodes. More voters slow down every change; further nodes are added later.
 const FOUNDERS_MAX: usize = 7;
 
-const FORM: &str = "expected NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS][,site=SITE], such as \
-                    fra-1=192.0.2.53 or fra-1=192.0.2.53:9053,raft=9054,dns=5353";
+const FORM: &str = "expected NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS][,site=SITE][,continent=CODE], \
+                    such as fra-1=192.0.2.53 or fra-1=192.0.2.53:9053,raft=9054,dns=5353";
 
 /// An initial node as given with `--node`. See [`FORM`] for the syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +26,7 @@ pub(super) struct FirstNode {
     dns: u16,
     listen: Option<IpAddr>,
     site: Option<String>,
+    continent: Option<geo::Continent>,
 }
 
 impl FromStr for FirstNode {
@@ -36,13 +37,17 @@ impl FromStr for FirstNode {
         let mut parts = rest.split(',').map(str::trim);
         let (host, api) = host_and_port(parts.next().unwrap_or_default())?;
         let (mut api, mut raft, mut dns, mut listen) = (api, None, DNS_PORT, None);
-        let mut site = None;
+        let (mut site, mut continent) = (None, None);
         for part in parts {
             match part.split_once('=').map(|(key, value)| (key.trim(), value.trim())) {
                 Some(("api", value)) => api = Some(port(value)?),
                 Some(("raft", value)) => raft = Some(port(value)?),
                 Some(("dns", value)) => dns = port(value)?,
                 Some(("site", value)) => site = Some(site_name(value)?),
+                Some(("continent", value)) => {
+                    continent =
+                        Some(value.parse().map_err(|error| format!("continent={value}: {error}"))?)
+                }
                 Some(("listen", value)) => {
                     let invalid = |_| format!("listen={value}: expected an address of the machine");
                     listen = Some(value.parse().map_err(invalid)?);
@@ -60,7 +65,7 @@ impl FromStr for FirstNode {
         if name.is_empty() || !is_dialable(&format!("{host}:{raft}")) {
             return Err(FORM.to_owned());
         }
-        Ok(Self { name, host, api: api.unwrap_or(API_PORT), raft, dns, listen, site })
+        Ok(Self { name, host, api: api.unwrap_or(API_PORT), raft, dns, listen, site, continent })
     }
 }
 
@@ -132,6 +137,7 @@ pub(super) fn new_nodes(dir: &Path, specs: &[FirstNode]) -> Result<Vec<NewNode>>
         listen: node.listen,
         kind: NodeKind::Member,
         site: node.site.clone(),
+        continent: node.continent,
         out: dir.join(&node.name),
     };
     Ok(specs.iter().map(new).collect())
@@ -227,6 +233,7 @@ mod tests {
             "a=h:99999",
             "a=h,x=1",
             "a=h,site=",
+            "a=h,continent=Europe",
             "a=h,site=x\ny",
             "a=h,listen=h",
             "a=https://h",

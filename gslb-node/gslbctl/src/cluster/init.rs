@@ -26,6 +26,8 @@ The parts of --node:
                   a local resolver such as systemd-resolved uses port 53
   site=SITE       the node's site, such as its data centre; the command reports
                   a site whose loss would lose the quorum
+  continent=CODE  AF, AN, AS, EU, NA, OC or SA; the node's probes then stand for
+                  the clients of that continent
 
 Examples:
   gslbctl cluster init --dir prod --name prod --node fra-1=192.0.2.53,site=fra \\
@@ -49,10 +51,7 @@ pub struct Init {
     #[arg(long, default_value = "admin")]
     admin: String,
     /// A node to create, in a subdirectory with its name; repeatable, up to 7 times.
-    #[arg(
-        long = "node",
-        value_name = "NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS][,site=SITE]"
-    )]
+    #[arg(long = "node", value_name = "NAME=HOST[:PORT][,KEY=VALUE...]")]
     nodes: Vec<FirstNode>,
     /// The Raft timers, by the highest RTT between two nodes: region (25 ms), continent (100 ms) or global (300 ms).
     /// Faster timers replace a failed leader sooner [default: global; region if all nodes have loopback addresses].

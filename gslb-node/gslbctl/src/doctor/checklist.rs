@@ -29,13 +29,18 @@ struct Item {
 }
 
 /// The items, in the order of the manual.
-const ITEMS: [Item; 12] = [
+const ITEMS: [Item; 13] = [
     Item { name: "checklist/voters", check: voters, advice: "add nodes with gslbctl node invite" },
     Item {
         name: "checklist/sites",
         check: sites,
         advice: "set `site` in node.toml, and spread the voters over at least three sites; a witness is enough for \
                  the third (gslbctl node add --witness)",
+    },
+    Item {
+        name: "checklist/continents",
+        check: continents,
+        advice: "set `continent` in node.toml, such as \"EU\", so that a broken path moves the clients behind it",
     },
     Item {
         name: "checklist/references",
@@ -207,6 +212,16 @@ fn sites(cluster: &Cluster<'_>) -> Outcome {
     Ok(format!("the quorum survives the loss of any of the {}", plural(sites, "site")))
 }
 
+/// Versions before 0.7 reject `continent`, but a cluster with `"auto"` has finished its upgrade.
+fn continents(cluster: &Cluster<'_>) -> Outcome {
+    if !cluster.config.monitors.values().any(|it| it.degrade.is_auto) {
+        return Ok("not needed: no monitor has degrade = \"auto\"".to_owned());
+    }
+    let members = cluster.select(|status| is_member(status) && status.node.serves())?;
+    require_all(&members, |node| node.settings.continent.is_some(), "`continent` is not set on")?;
+    Ok("every member declares its continent".to_owned())
+}
+
 fn references(cluster: &Cluster<'_>) -> Outcome {
     let members = cluster.select(|status| is_member(status) && status.node.serves())?;
     require_all(&members, |node| node.settings.has_references, "`references` is not set on")?;
@@ -351,6 +366,7 @@ mod tests {
                 let is_voter = id <= 3;
                 let settings = NodeSettings {
                     site: format!("site-{id}"),
+                    continent: None,
                     has_references: is_voter,
                     timers: TimerProfile::Region,
                     rtt_max_ms: 25,
@@ -410,10 +426,15 @@ mod tests {
     /// The name of an item, a mistake that misses the item, and the end of the resulting warning.
     type Mistake = (&'static str, fn(&mut Bench), &'static str);
 
-    const MISTAKES: [Mistake; 15] = [
+    const MISTAKES: [Mistake; 16] = [
         ("voters", |b| b.nodes[2].node.member = MemberKind::Learner, "stops all changes"),
         ("sites", |b| b.settings(2).site.clear(), "not set on n2"),
         ("sites", |b| b.settings(2).site = "site-1".to_owned(), "with site site-1 (2 of 3 voters)"),
+        (
+            "continents",
+            |b| b.edit("kind = \"icmp\"", "kind = \"icmp\"\ndegrade = \"auto\""),
+            "not set on n1, n2, n3",
+        ),
         ("references", |b| b.settings(3).has_references = false, "not set on n3"),
         ("timers", |b| b.settings(3).timers = TimerProfile::Global, "region on n2, global on n3"),
         ("timers", |b| b.set_rtt(2, 26), "26 ms is too high for the timers \"region\""),

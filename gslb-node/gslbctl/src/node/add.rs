@@ -42,6 +42,9 @@ pub struct Add {
     /// The machine's local address, if it is behind NAT, as in many clouds.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<IpAddr>,
+    /// The node's continent: AF, AN, AS, EU, NA, OC or SA.
+    #[arg(long, value_name = "CODE", conflicts_with_all = ["observer", "witness"])]
+    continent: Option<geo::Continent>,
     /// Add an observer, which answers queries but does not take part in Raft.
     #[arg(long)]
     observer: bool,
@@ -60,13 +63,24 @@ pub struct Add {
 
 impl Add {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { name, raft, api, listen, observer, witness, out, dir, preview } = self;
+        let Self { name, raft, api, listen, continent, observer, witness, out, dir, preview } =
+            self;
         let kind = match (observer, witness) {
             (true, _) => NodeKind::Observer,
             (_, true) => NodeKind::Witness,
             _ => NodeKind::Member,
         };
-        let new = NewNode { name, raft, api, dns_port: DNS_PORT, listen, kind, site: None, out };
+        let new = NewNode {
+            name,
+            raft,
+            api,
+            dns_port: DNS_PORT,
+            listen,
+            kind,
+            site: None,
+            continent,
+            out,
+        };
         // Without --dir, contact the servers of the given context, which may select one side of a partition.
         let context = session.context.as_deref().filter(|_| dir.is_none());
         let dir = session.cluster_dir(dir)?;

@@ -5,6 +5,7 @@ use crate::cluster::load_authority;
 use crate::context::{Context, FILE_NAME};
 use crate::unsupported::send_change;
 use crate::{CtlError, Result};
+use geo::Continent;
 use gslb_api::{
     ChangeRequest, MemberKind, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodeReport,
     NodesReply, TimerProfile,
@@ -41,6 +42,7 @@ pub struct NewNode {
     pub kind: NodeKind,
     /// The value of `site` in the generated `node.toml`.
     pub site: Option<String>,
+    pub continent: Option<Continent>,
     /// The directory to create for the node's identity.
     pub out: PathBuf,
 }
@@ -228,6 +230,7 @@ fn write_config(new: &NewNode, timers: Option<&TimerProfile>, upstreams: &[Strin
         timers,
         upstreams,
         site,
+        continent: new.continent.map(Continent::as_str),
         witness,
     });
     std::fs::write(&config, text).map_err(|error| CtlError::unwritable(&config, error))
@@ -245,6 +248,7 @@ mod tests {
             raft: "10.0.0.1:8054".into(),
             kind: NodeKind::Member,
             site: None,
+            continent: None,
             api: api.into(),
             dns_port: DNS_PORT,
             listen: None,

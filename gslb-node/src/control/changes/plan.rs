@@ -14,6 +14,7 @@ use crate::context::{Body, Operator, Result, now_ms};
 use crate::control::admission::Case;
 use crate::emergency::caveats;
 use crate::emergency::submit::{api_error, has_quorum};
+use crate::health::detours;
 use axum::Json;
 use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
 use gslb_consensus::raft::EmergencyRequest;
@@ -139,6 +140,7 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
     let work = move || {
         plan.stays = staying_after(&now, &after, region.as_ref());
         plan.notes.extend(StayingNames::describe(&plan.stays));
+        plan.notes.extend(detours::preview_notes(&now, &after));
         let has_same_config = Arc::ptr_eq(&now.config, &after.config);
         let measured = Arc::new(Cells::new(&tally, &now));
         let is_measured = measured.queries() > 0.0;

@@ -8,6 +8,7 @@ use crate::control::warnings::overrides::forced_warnings;
 use crate::control::warnings::pools::failback_warnings;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
+use crate::health::detours;
 use crate::health::warnings::frozen_alarms;
 use crate::incidents::grouping::Incident;
 use gslb_api::IncidentLine;
@@ -15,7 +16,7 @@ use gslb_state::State;
 use gslb_state::history::RecentChanges;
 
 impl crate::Fuzzing {
-    /// Returns the incidents, and the first line followed by the warnings that suggest a change.
+    /// Returns the incidents, and the first line followed by the warnings that suggest a change or concern paths.
     pub fn diagnose(state: &State) -> (Vec<IncidentLine>, Vec<String>) {
         let (answers, now_ms) = (&CurrentAnswers::from_state(state), state.time_ms);
         let suspects = &Suspects::new(&mut RecentChanges::default(), answers, now_ms);
@@ -36,6 +37,8 @@ impl crate::Fuzzing {
         let warnings = [
             suspects.warnings(state),
             frozen,
+            detours::findings(state, false),
+            detours::findings(state, true),
             failback_warnings(state, now_ms),
             forced_warnings(state, None),
         ];

@@ -198,6 +198,11 @@ impl Inputs<'_> {
         for endpoint in &pool.endpoints {
             let label = match self.state.endpoint_state(pool, endpoint) {
                 _ if self.state.degraded(pool, endpoint).is_some() => "degraded",
+                (EndpointState::Up, StateSource::Probes)
+                    if self.state.avoided_paths(&endpoint.id).next().is_some() =>
+                {
+                    "with a broken path"
+                }
                 (EndpointState::Up | EndpointState::Sick, _) => continue,
                 (_, StateSource::Drill) => "in a drill",
                 (EndpointState::Drained, _) => "drained",

@@ -128,6 +128,11 @@ impl SummaryInputs<'_> {
         Some(sentence)
     }
 
+    fn detour(&self) -> Option<String> {
+        self.sentence(&WarningCode::RegionUnreachable)
+            .filter(|_| !self.answers.state.continents_with_detours().is_empty())
+    }
+
     fn client_impact(&self) -> Option<String> {
         let causes = [
             Self::without_key,
@@ -135,6 +140,7 @@ impl SummaryInputs<'_> {
             Self::failing_names,
             Self::bypassed,
             Self::moved,
+            Self::detour,
         ];
         causes.iter().find_map(|cause| cause(self)).or_else(|| held_summary(&self.answers.state))
     }

@@ -111,6 +111,7 @@ impl TestNode {
             peers: Vec::new(),
             api: api_at,
             site: String::new(),
+            continent: None,
             timers: Timers::Patient,
             extra: peer_routes(Arc::clone(&slot)),
             space: gslb_consensus::raft::SpaceLimits::default(),

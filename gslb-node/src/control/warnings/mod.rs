@@ -114,6 +114,7 @@ impl ClusterView<'_> {
         let takeovers = Overview::new(&features.context, state);
         let file_error = features.context.cluster.emergency_file_error();
         let degraded = DegradedGroups::new(state);
+        let outvoted = lost_paths::warnings(state, self.remarks, now_ms);
         let caveats = emergency::caveats::warnings(&features.context, self.emergency);
         let parents = dnssec::warnings::parent_warnings(state, &features.dnssec.parents());
         let groups = [
@@ -143,15 +144,14 @@ impl ClusterView<'_> {
                 WarningCode::BalancerErrors,
                 balancer_errors::warnings(state, self.balancer_probes),
             ),
-            group(
-                WarningCode::RegionUnreachable,
-                lost_paths::warnings(state, self.remarks, now_ms),
-            ),
+            group(WarningCode::RegionUnreachable, health::detours::findings(state, false)),
+            group(WarningCode::RegionUnreachable, outvoted),
             group(WarningCode::PoolOut, pools::bypassed_findings(state, false)),
             group(WarningCode::RegionOut, regions::region_warnings(regions, self.app)),
             group(WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             group(WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
             group(WarningCode::Degraded, health::degraded::shedding_warnings(state)),
+            group(WarningCode::Probe, site_warnings::unprobed_warnings(state)),
             group(WarningCode::NamesStay, self.staying(false)),
             group(WarningCode::FamilyOut, pools::family_warnings(state)),
             group(WarningCode::AddressDown, health::addresses::warnings(state)),
@@ -221,6 +221,7 @@ impl ClusterView<'_> {
             ),
             group(WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
             group(WarningCode::PoolOut, pools::bypassed_findings(self.state, true)),
+            group(WarningCode::RegionUnreachable, health::detours::findings(self.state, true)),
             group(WarningCode::NamesStay, self.staying(true)),
             group(WarningCode::Diverted, health::active_sites::diversions(self.state)),
             group(WarningCode::References, site_warnings::reference_notes(self.state, self.nodes)),

@@ -131,10 +131,11 @@ impl Recorder {
                 .map(|&(name, now)| causes_of_move(state, name, self.conditions.get(name), now));
             let causes = BTreeSet::from_iter(moves.flatten());
             let is_unplanned = |it: &&Cause<'_>| {
-                matches!(
-                    it.reason,
-                    Reason::Failed | Reason::Uplink | Reason::Degraded | Reason::FailedRequests
-                )
+                it.reason.is_path()
+                    || matches!(
+                        it.reason,
+                        Reason::Failed | Reason::Uplink | Reason::Degraded | Reason::FailedRequests
+                    )
             };
             let failed = Vec::from_iter(causes.iter().filter(is_unplanned).map(|it| it.endpoint));
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns, &causes));
@@ -291,7 +292,12 @@ fn causes_of_move<'s>(
     };
     let mut found = BTreeSet::new();
     for group in Group::all_of(name, state.config.resolves_aliases(name)) {
-        for ((pool, region), causes) in group.causes(state) {
+        let continents =
+            now.abandoned.iter().flat_map(|id| state.avoided_paths(id)).map(|(from, _)| Some(from));
+        let all = BTreeSet::from_iter(continents.chain([None]))
+            .into_iter()
+            .flat_map(|it| group.causes_in(state, it));
+        for ((pool, region), causes) in all {
             let was_used = before.state.is_healthy()
                 && before.own_regions.contains(region)
                 && !before.idle.contains(pool);

@@ -323,7 +323,12 @@ impl Scheduler {
         let is_early = gap < target.interval() / 2;
         let was_rising =
             check.tasks.iter().any(|it| matches!(it.verdict.phase(), Phase::Rising(_)));
+        if result.ok && check.key.sends_probes() && !target.monitor.invert {
+            self.last_pass = self.last_pass.max(started);
+        }
         let reading = Reading {
+            started,
+            last_pass: self.last_pass,
             result,
             is_early,
             node: self.node,

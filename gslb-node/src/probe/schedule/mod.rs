@@ -13,6 +13,7 @@ mod assignment;
 mod backoff;
 mod check;
 mod outbox;
+mod path_watch;
 mod queue;
 mod task;
 #[cfg(test)]
@@ -74,6 +75,8 @@ pub struct Scheduler {
     checks: HashMap<CheckId, SharedCheck>,
     numbers: HashMap<Arc<CheckKey>, CheckId>,
     proven: task::ProvenChecks,
+    /// The start of the latest probe that got a good reply.
+    last_pass: Option<Instant>,
     turns: Turns,
     queue: Queue,
     running: JoinSet<(CheckId, Observation)>,
@@ -93,6 +96,7 @@ impl Scheduler {
             checks: HashMap::new(),
             numbers: HashMap::new(),
             proven: task::ProvenChecks::new(),
+            last_pass: None,
             turns: Turns::new(node, gslb_clock::unix_ms()),
             queue: Queue::new(workload::sockets_max()),
             running: JoinSet::new(),

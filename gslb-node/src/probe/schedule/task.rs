@@ -1,6 +1,7 @@
 //! The task of one target, which turns the results of its check into a verdict and measurements.
 
 use super::outbox::Outbox;
+use super::path_watch::PathWatch;
 use super::{Outlets, TaskId};
 use crate::probe::board::OwnVerdict;
 use crate::probe::failure::Evidence;
@@ -12,6 +13,7 @@ use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
 use gslb_state::{Degradation, Feature, State};
 use std::collections::BTreeSet;
+use tokio::time::Instant;
 
 /// The monitors that have passed on this node, each with the address family (`true` for IPv4).
 pub(super) type ProvenChecks = BTreeSet<(MonitorId, bool)>;
@@ -26,6 +28,8 @@ pub(super) struct Task {
     pub(super) may_restore: bool,
     /// The inconclusive results in a row that count towards an abstention.
     pub(super) rejections: u8,
+    /// Set only during a failure that could move the clients of this node's continent.
+    pub(super) path: Option<Box<PathWatch>>,
 }
 
 /// A probe result with its circumstances.
@@ -33,6 +37,9 @@ pub(super) struct Reading<'r> {
     pub(super) result: &'r Observation,
     /// Whether the probe closely followed another one.
     pub(super) is_early: bool,
+    /// The start of this probe, and of the latest probe of any target that got a good reply.
+    pub(super) started: Option<Instant>,
+    pub(super) last_pass: Option<Instant>,
     pub(super) node: u64,
     pub(super) state: &'r State,
     pub(super) outlets: &'r Outlets,
@@ -57,6 +64,7 @@ impl Task {
             has_passed,
             may_restore,
             rejections: 0,
+            path: None,
         }
     }
 
@@ -83,16 +91,21 @@ impl Task {
         if self.may_restore && around.can_degrade {
             self.restore(reading);
         }
+        let (was_unreachable, unreachable) = (self.unreachable(), self.watch_path(reading));
         let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
         let (before, was_healthy) = (verdict.phase(), verdict.is_healthy());
-        if let Some(up) = verdict.observe(result, monitor, around, now) {
-            let (reason, degraded) = (verdict.reason(result), verdict.degradation());
+        let new_cause =
+            (was_unreachable != unreachable && before.up() == Some(false)).then_some(false);
+        if let Some(up) = verdict.observe(result, monitor, around, now).or(new_cause) {
+            let (reason, degraded) =
+                (verdict.reason(result), if up { verdict.degradation() } else { unreachable });
             outbox.add(id, OwnVerdict { up, reason, evidence: result.evidence, degraded });
         } else if !result.ok && is_whole && before.up() == Some(false) {
             outlets.board.confirm_failure(endpoint, &monitor.id, result.evidence);
         }
         if result.ok && verdict.phase() == Phase::Up {
             outbox.release(id);
+            self.path = None;
         }
         outlets.measures.record(
             id.clone(),
@@ -119,13 +132,39 @@ impl Task {
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
     }
 
+    fn unreachable(&self) -> Option<Degradation> {
+        self.path.as_ref()?.is_broken.then_some(Degradation::Unreachable)
+    }
+
+    /// Records a result, and returns the cause that a down verdict has afterwards.
+    fn watch_path(
+        &mut self,
+        reading @ &Reading { state, node, result, .. }: &Reading<'_>,
+    ) -> Option<Degradation> {
+        // The cause is worth no log entry while the endpoint fails for all clients.
+        if !result.ok
+            && !state.is_committed_down(&self.id.0)
+            && !state.held.contains_key(&self.target.endpoint)
+        {
+            if self.target.monitor.degrade.is_auto && state.continents.contains_key(&node) {
+                let reported = state.vote_on(&self.id.0, node).and_then(|it| it.degraded);
+                let continues = self.verdict.phase().up().is_none()
+                    && reported == Some(Degradation::Unreachable);
+                self.path.get_or_insert_default().record(reading, continues);
+            } else {
+                self.path = None;
+            }
+        }
+        self.unreachable()
+    }
+
     /// Continues the degradation from before this node started. Until the node has learned a response time, it also
     /// adopts the one with which the cluster has found the endpoint slow.
     fn restore(&mut self, &Reading { state, node, .. }: &Reading<'_>) {
         let (monitor, committed) = (&*self.target.monitor, state.degradation_of(&self.id.0));
         // The votes of a node expire if it stays away for long.
         let own = state.vote_on(&self.id.0, node).map_or(committed, |vote| vote.degraded);
-        let own = own.filter(|_| self.verdict.phase() == Phase::default());
+        let own = own.filter(|it| it.fits(true) && self.verdict.phase() == Phase::default());
         if let Some(cause) = own.or_else(|| {
             state.recent_degradations(&self.id.0).find(|it| is_measured_by(*it, monitor))
         }) {

@@ -172,7 +172,7 @@ fn values_reach_other_namespaces(kubernetes: &Kubernetes) {
              --set {part}.enabled=true,{other}.enabled=false,image.pullSecrets[0].name=pull \
              --set observers.nodeSelector.gslb/edge=null,{part}.nodeSelector.role=dns \
              --set {part}.tolerations[0].operator=Exists,{part}.resources.limits.memory=2Gi \
-             --set members.expose.enabled=true,members.outbound.proxy=http://proxy:3128 \
+             --set members.continent=EU,members.expose.enabled=true,members.outbound.proxy=http://proxy:3128 \
              --set members.storage=9Gi,members.storageClassName=fast,members.service.annotations.shared=yes"
         ));
         let installed = kubernetes.installed(part);
@@ -192,7 +192,10 @@ fn values_reach_other_namespaces(kubernetes: &Kubernetes) {
         "gslb-2"
     );
     let copy = &get("statefulset/gslb")["spec"]["template"]["spec"]["initContainers"][0]["args"];
-    assert_eq!(list(copy)[3..], ["--append=[outbound]", "--append=proxy = \"http://proxy:3128\""]);
+    assert_eq!(
+        list(copy)[3..],
+        ["--continent=EU", "--append=[outbound]", "--append=proxy = \"http://proxy:3128\""]
+    );
     let claim = &get("statefulset/gslb")["spec"]["volumeClaimTemplates"][0]["spec"];
     assert_eq!(
         [&claim["storageClassName"], &claim["resources"]["requests"]["storage"]],

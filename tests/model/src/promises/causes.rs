@@ -55,6 +55,9 @@ fn is_injected(state: &State, cause: &Cause<'_>, server: &Server<'_>) -> bool {
             Reason::Capacity => state.load_shedding.contains_key(&key.1),
             Reason::SlowStart => state.slow_starts.contains_key(&key),
             Reason::AwaitsFailback | Reason::HeldBack => server.any(|step| step.is_manual()),
-            Reason::NoVerdictYet | Reason::AliasLoop => false,
+            Reason::NoVerdictYet
+            | Reason::AliasLoop
+            | Reason::Unreachable(_)
+            | Reason::PathCooldown(_) => false,
         }
 }

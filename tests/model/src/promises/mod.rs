@@ -20,6 +20,7 @@ mod examples;
 pub mod judge;
 pub mod nodes;
 pub mod notation;
+mod paths;
 pub mod plan;
 pub mod run;
 pub mod servers;
@@ -41,6 +42,8 @@ use std::collections::BTreeMap;
 pub const FIRST_DATABASE_SEED: u64 = 1_000_000;
 /// The plans from this seed on have slow servers and failing requests instead.
 pub const FIRST_SLOW_SEED: u64 = 2_000_000;
+/// The plans from this seed on have broken paths.
+pub const FIRST_PATH_SEED: u64 = 3_000_000;
 
 /// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
 #[test]
@@ -56,6 +59,7 @@ pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> C
         let mut random = Random::new(seed);
         let mut plans = std::iter::repeat_with(|| match seed {
             ..FIRST_DATABASE_SEED => Plan::generate(&mut random, 6),
+            FIRST_PATH_SEED.. => Plan::generate(&mut random, 6).with_broken_paths(&mut random),
             FIRST_SLOW_SEED.. => Plan::generate(&mut random, 6).with_slowness(&mut random),
             _ => Plan::generate(&mut random, 6).with_databases(&mut random),
         });

@@ -2,6 +2,7 @@
 
 use super::plan::{Layout, Mode, Plan};
 use crate::states::Fixture;
+use geo::Continent;
 use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{AcceptBrake, ExpireProbingNode, PassTime, ReportProbes, SetSite};
@@ -60,6 +61,7 @@ impl Mode {
             Self::Errors => (None, Some(Degradation::RequestErrors)),
             Self::Flaky => (None, Some(Degradation::FailedProbes)),
             Self::Rejecting => (None, Some(Degradation::NoVerdict)),
+            Self::Unreachable => (Some(Failure::Timeout), Some(Degradation::Unreachable)),
             Self::Missing => (Some(Failure::Doubtful), None),
             Self::Silent => (Some(Failure::Timeout), None),
             Self::Refusing => (Some(Failure::Refusal), None),
@@ -92,6 +94,11 @@ impl Nodes {
             (1..).zip(["iad", "fra", if layout == Layout::TwoSites { "fra" } else { "ams" }])
         {
             nodes.send(Command::SetSite(SetSite { node, site: site.to_owned() }));
+        }
+        for (node, continent) in [(1, Continent::NorthAmerica), (2, Continent::Europe)] {
+            if generation.has(gslb_state::Feature::Paths) && layout == Layout::ThreeSites {
+                Arc::make_mut(&mut nodes.fixture.state.continents).insert(node, continent);
+            }
         }
         Arc::make_mut(&mut nodes.fixture.state.witnesses)
             .extend((layout == Layout::Witness).then_some(3));
@@ -240,19 +247,27 @@ impl Nodes {
         }
     }
 
-    /// Lets each node vote. If two other sites can outvote it, node 2 cannot reach the `hidden` endpoints.
-    pub fn report(&mut self, probes: &Probes, hidden: &BTreeSet<EndpointId>) {
+    pub fn can_outvote(&self) -> bool {
+        self.layout == Layout::ThreeSites && self.probing.len() == 3
+    }
+
+    /// Lets each node vote. If two other sites can outvote it, node 2 has the results `in_europe`, and its probes of
+    /// the `hidden` endpoints fail.
+    pub fn report(&mut self, [probes, in_europe]: &[Probes; 2], hidden: &BTreeSet<EndpointId>) {
         let can_degrade_addresses = self.fixture.state.has(gslb_state::Feature::DegradedAddresses);
-        let is_outvoted = self.layout == Layout::ThreeSites && self.probing.len() == 3;
+        let is_outvoted = self.can_outvote();
         for node in self.probing.clone() {
-            let results = probes.iter().map(|(subject, mode)| {
-                let is_hidden = node == 2 && is_outvoted && hidden.contains(&subject.endpoint);
-                let mut result =
-                    if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode }
-                        .result();
-                result.degraded.take_if(|_| subject.address.is_some() && !can_degrade_addresses);
-                (subject.clone(), result)
-            });
+            let results =
+                if node == 2 { in_europe } else { probes }.iter().map(|(subject, mode)| {
+                    let is_hidden = node == 2 && is_outvoted && hidden.contains(&subject.endpoint);
+                    let mut result =
+                        if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode }
+                            .result();
+                    result
+                        .degraded
+                        .take_if(|_| subject.address.is_some() && !can_degrade_addresses);
+                    (subject.clone(), result)
+                });
             if node == 1 {
                 self.facts.results = results.clone().collect();
             }

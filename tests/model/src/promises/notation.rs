@@ -53,6 +53,8 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("pause", Event::Pause(scope.clone())),
         ("renumber", Event::Renumber(scope.clone())),
         ("blind", Event::Blind(scope.clone())),
+        ("cut", Event::Cut(scope.clone(), true)),
+        ("mend", Event::Cut(scope.clone(), false)),
         ("wait-hours", Event::WaitHours),
         ("wait", Event::Wait),
     ]
@@ -68,6 +70,7 @@ impl Event {
             | Self::Pause(scope)
             | Self::Renumber(scope)
             | Self::Blind(scope)
+            | Self::Cut(scope, _)
             | Self::Switchover(scope)
             | Self::DeleteAddresses(scope) => (scope, None),
             Self::Weight(scope, number) => (scope, number),

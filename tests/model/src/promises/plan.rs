@@ -21,6 +21,8 @@ pub enum Mode {
     /// The server passes its probes, but fails more requests than `max_errors` allows.
     Errors,
     Flaky,
+    /// The server works, but not for the node or client in question.
+    Unreachable,
     /// The server rejects the TLS handshakes of the probes, so the nodes abstain.
     Rejecting,
     /// The probes fail in a way that does not confirm an outage, such as HTTP 404.
@@ -66,6 +68,8 @@ pub enum Event {
     Renumber(Scope),
     /// Lets the probes of one other site fail, although the servers work.
     Blind(Scope),
+    /// Breaks the path from Europe to the servers, or repairs it if the flag is not set.
+    Cut(Scope, bool),
     /// Stops one other node, which leaves a quorum.
     KillNode,
     /// Stops all other nodes. The checked node then follows its own probes and emergency changes.

@@ -47,7 +47,7 @@ pub struct Run {
     geoip: Arc<PlaceTable>,
 }
 
-fn query((name, client, is_ipv4): &Question, draw: usize) -> Query<'_> {
+pub(super) fn query((name, client, is_ipv4): &Question, draw: usize) -> Query<'_> {
     let network = [20, 22, 10][*client as usize];
     let family = if *is_ipv4 { Family::V4 } else { Family::V6 };
     Query {
@@ -161,6 +161,9 @@ impl Run {
             if client == Client::European && !is_all_well {
                 check_predictions(&state, &places, &published, question)?;
             }
+        }
+        if !self.world.cut.is_empty() {
+            self.check_paths(&state, &published, &answers)?;
         }
         Ok(answers)
     }

@@ -19,6 +19,12 @@ pub enum Client {
     Office,
 }
 
+impl Client {
+    fn mode(self, world: &World, address: IpAddr) -> Mode {
+        if self == Self::European { world.mode_in_europe(address) } else { world.mode(address) }
+    }
+}
+
 /// One name on the way from the queried name to a server.
 #[derive(Clone, Copy)]
 pub struct Step<'w> {
@@ -241,7 +247,7 @@ impl<'w> Truth<'w> {
         let has = |kind| overrides.iter().any(|it| it.kind == kind);
         let server = |address| Server {
             path: vec![step],
-            mode: world.mode(address),
+            mode: self.client.mode(world, address),
             is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
             is_forced_up: has(OverrideKind::ForceUp)
                 && (lasts.is_none() || (step.name.single_site && !step.is_fallback)),

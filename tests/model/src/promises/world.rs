@@ -34,6 +34,8 @@ pub struct World {
     unlisted: BTreeSet<IpAddr>,
     /// The servers that node 2 cannot reach.
     blind: Option<Scope>,
+    /// The servers that neither node 2 nor the clients in Europe can reach.
+    pub cut: BTreeSet<IpAddr>,
     pub nodes: Nodes,
 }
 
@@ -102,6 +104,7 @@ impl World {
             deleted,
             unlisted,
             blind,
+            cut: BTreeSet::new(),
             nodes: Nodes::new(plan),
         };
         world.send(Command::PutConfig(PutConfig::new(Arc::clone(&world.config))));
@@ -143,6 +146,11 @@ impl World {
             return Mode::Refusing;
         }
         self.modes.get(&address).copied().unwrap_or(Mode::Healthy)
+    }
+
+    pub fn mode_in_europe(&self, address: IpAddr) -> Mode {
+        let is_cut = self.cut.contains(&address) && self.nodes.can_outvote();
+        self.mode(address).max(if is_cut { Mode::Unreachable } else { Mode::Healthy })
     }
 
     pub fn play(&mut self, event: &Event) {
@@ -191,8 +199,12 @@ impl World {
             Event::TakeOver => self.nodes.take_over(),
             _ if self.nodes.is_alone() => {}
             Event::Blind(scope) => self.blind = Some(scope.clone()),
+            Event::Cut(scope, true) => self.cut.extend(self.servers_in(scope)),
+            Event::Cut(scope, false) => {
+                self.cut = &self.cut - &self.servers_in(scope).into_iter().collect()
+            }
             Event::LoseQuorum | Event::KillNode => {
-                self.blind = None;
+                (self.blind, self.cut) = Default::default();
                 self.report();
                 self.nodes.stop_others(*event == Event::LoseQuorum);
             }
@@ -268,16 +280,19 @@ impl World {
         }
     }
 
-    fn set_mode(&mut self, scope: &Scope, mode: Mode) {
+    fn servers_in(&self, scope: &Scope) -> Vec<IpAddr> {
         let covered = self
             .config
             .endpoints()
             .filter(|(pool, it)| scope.covers(pool, it) && pool.is_monitored(it));
         let all = covered.flat_map(|(_, it)| servers(it));
-        let all = all.filter(|it| scope.is_ipv4.is_none_or(|v4| v4 == it.is_ipv4()));
+        all.filter(|it| scope.is_ipv4.is_none_or(|v4| v4 == it.is_ipv4())).collect()
+    }
+
+    fn set_mode(&mut self, scope: &Scope, mode: Mode) {
         let count = if scope.endpoint.is_some() { 1 } else { usize::MAX };
         // Nodes do not abstain after a failure.
-        let all = all.filter(|it| {
+        let all = self.servers_in(scope).into_iter().filter(|it| {
             !self.is_unlisted(*it) && (mode != Mode::Rejecting || !self.have_failed.contains(it))
         });
         let changed = Vec::from_iter(all.take(count).map(|it| (it, mode)));
@@ -358,7 +373,7 @@ impl World {
         self.nodes.finish_starting();
         let external = self.config.endpoints().filter(|(_, it)| external_host(it).is_some());
         (self.unlisted, self.blind) = (external.map(|(_, it)| servers(it)[1]).collect(), None);
-        self.modes.clear();
+        (self.modes, self.cut) = Default::default();
         self.publish(&Scope::default(), true);
         self.command_for(&Event::Uplink(Scope::default(), true));
         if !self.committed().error_shares.is_empty() {
@@ -415,23 +430,23 @@ impl World {
     }
 
     /// Returns the result of probing each endpoint, and each address behind a flattened host name.
-    fn probes(&self) -> Probes {
+    fn probes(&self, mode: fn(&Self, IpAddr) -> Mode) -> Probes {
         let state = &*self.served();
         let monitored = self.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
         let whole = monitored.map(|(_, it)| {
             let best =
-                state.answer_addresses(it).into_iter().flatten().map(|at| self.mode(at)).min();
+                state.answer_addresses(it).into_iter().flatten().map(|at| mode(self, at)).min();
             let fenced = state
                 .alias_of(it)
                 .filter(|host| state.is_fenced(host))
                 .and_then(|it| state.addresses_of(it));
-            let best = best.or_else(|| fenced?.into_iter().map(|at| self.mode(at)).min());
+            let best = best.or_else(|| fenced?.into_iter().map(|at| mode(self, at)).min());
             (Subject::from(&it.id), best.unwrap_or(Mode::Missing))
         });
         let each = state.probed_addresses().into_iter();
         whole
             .chain(each.flat_map(|(id, all)| {
-                all.into_iter().map(move |it| (Subject::at(&id, it), self.mode(it)))
+                all.into_iter().map(move |it| (Subject::at(&id, it), mode(self, it)))
             }))
             .collect()
     }
@@ -447,7 +462,10 @@ impl World {
             .endpoints()
             .filter(|(pool, it)| self.blind.iter().any(|scope| scope.covers(pool, it)));
         let hidden = hidden.map(|(_, it)| it.id.clone()).collect();
-        self.nodes.report(&self.probes(), &hidden);
+        let probes = self.probes(Self::mode);
+        let in_europe =
+            if self.cut.is_empty() { probes.clone() } else { self.probes(Self::mode_in_europe) };
+        self.nodes.report(&[probes, in_europe], &hidden);
     }
 
     fn send(&mut self, command: Command) -> bool {

@@ -3,7 +3,9 @@
 use super::facts::{Candidate, Doubt, Role};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
+use geo::Continent;
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
+use gslb_state::sites::PathState;
 use gslb_state::{EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,6 +25,8 @@ pub enum Reason {
     /// The active site has time to recover from a failure of all regions.
     HeldBack,
     ZeroWeight,
+    Unreachable(Continent),
+    PathCooldown(Continent),
     Degraded,
     FailedRequests,
     DrillRamp,
@@ -43,6 +47,12 @@ pub struct Cause<'s> {
 /// The causes for each pool and region of a name.
 pub type Causes<'s> = BTreeMap<(&'s PoolId, &'s RegionId), BTreeSet<Cause<'s>>>;
 
+impl Reason {
+    pub fn is_path(self) -> bool {
+        matches!(self, Self::Unreachable(_) | Self::PathCooldown(_))
+    }
+}
+
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -56,6 +66,10 @@ impl fmt::Display for Reason {
             Self::AwaitsFailback => "awaits failback",
             Self::HeldBack => "waits while the active site may recover",
             Self::ZeroWeight => "has the runtime weight 0",
+            Self::Unreachable(from) => return write!(f, "is unreachable from {}", from.name()),
+            Self::PathCooldown(from) => {
+                return write!(f, "was unreachable from {}, and is in its cooldown", from.name());
+            }
             Self::Degraded => "is degraded",
             Self::FailedRequests => "sheds traffic",
             Self::DrillRamp => "is on the ramp of a drill",
@@ -134,14 +148,14 @@ pub(super) fn own_cause<'s>(
 
 impl<'s> Candidate<'s> {
     /// Returns the cause that counts after the name has judged the candidate.
-    fn cause(&self, state: &State) -> Option<Cause<'s>> {
+    fn cause(&self, state: &State, from: Option<Continent>) -> Option<Cause<'s>> {
         // An alias has probes of its own, whose degradation also applies to healthy endpoints behind it.
         let is_own = self.grade.state != EndpointState::Up
-            || state
-                .health
-                .agreed
-                .get(&self.origin.id)
-                .is_some_and(|it| it.degraded.is_some() || (!it.up && self.doubt.is_some()));
+            || state.health.agreed.get(&self.origin.id).is_some_and(|it| {
+                it.degraded.is_some()
+                    || self.path > Some(PathState::Doubtful)
+                    || (!it.up && self.doubt.is_some())
+            });
         let ((pool, region), endpoint) = match is_own {
             true => (self.home, &self.origin.id),
             false => ((&self.pool.id, &self.entry.region), &self.entry.id),
@@ -154,7 +168,13 @@ impl<'s> Candidate<'s> {
             (EndpointState::Up, Some(Doubt::Brake(_))) if has_failed => {
                 Some((Reason::Failed, region))
             }
+            (EndpointState::Up, _) if self.path == Some(PathState::Broken) => {
+                Some((Reason::Unreachable(from?), region))
+            }
             (EndpointState::Up, _) if self.grade.avoidance == Avoidance::None => None,
+            (EndpointState::Up, _) if self.path == Some(PathState::Recovering) => {
+                Some((Reason::PathCooldown(from?), region))
+            }
             (EndpointState::Up, _) => Some((Reason::Degraded, region)),
             (_, Some(Doubt::Uplink)) => self
                 .origin
@@ -173,12 +193,16 @@ impl<'s> Candidate<'s> {
 
 /// Collects the causes of judged candidates. While a region has usable candidates, their causes explain its loss of
 /// clients better than those of the removed candidates.
-pub(super) fn by_region<'s>(state: &State, candidates: &[Candidate<'s>]) -> Causes<'s> {
+pub(super) fn by_region<'s>(
+    state: &State,
+    candidates: &[Candidate<'s>],
+    from: Option<Continent>,
+) -> Causes<'s> {
     let (mut usable, mut all) = (Causes::new(), Causes::new());
     for it in candidates.iter().filter(|it| it.role != Role::Fallback) {
         let is_usable =
             it.grade.state == EndpointState::Up && it.role == Role::Regular && it.is_offered;
-        if let Some(cause) = it.cause(state) {
+        if let Some(cause) = it.cause(state, from) {
             let causes = if is_usable { &mut usable } else { &mut all };
             causes.entry((&it.pool.id, &it.entry.region)).or_default().insert(cause);
         }

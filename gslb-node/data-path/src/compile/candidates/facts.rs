@@ -6,6 +6,7 @@ use crate::steer::Avoidance;
 use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
 use gslb_state::Severity;
 use gslb_state::health::HeldFailure;
+use gslb_state::sites::PathState;
 use gslb_state::{
     Degradation, Dial, EndpointState, Feature, Health, OverrideKind, State, StateSource,
 };
@@ -57,11 +58,13 @@ pub(super) struct Candidate<'s> {
     /// The avoidance that the endpoint's degradation calls for.
     pub(super) degraded: Avoidance,
     pub(super) severity: Option<Severity>,
+    /// The path from the continent for which the name is decided, unless that path works.
+    pub(super) path: Option<PathState>,
     /// Whether the candidate takes the clients of worse ones, although it is degraded.
     pub(super) stands_in: bool,
     pub(super) is_canary: bool,
-    /// Whether the brake keeps failed endpoints of the same pool in the answers.
-    pub(super) is_beside_held: bool,
+    /// Whether the candidate must not gain clients, because its path or the rest of its frozen pool fails.
+    pub(super) is_no_refuge: bool,
     /// Whether a region on the way to the candidate has the runtime weight 0.
     pub(super) is_turned_off: bool,
     /// Whether every nested name on the way gives the candidate to some client.
@@ -108,7 +111,9 @@ impl Candidate<'_> {
 pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
     pool.endpoints.iter().any(|it| {
         state.steered_target(it).is_some()
-            || state.health.agreed.get(&it.id).is_some_and(|health| health.degraded.is_some())
+            || state.health.agreed.get(&it.id).is_some_and(|health| {
+                health.degraded.is_some() || health.avoided_paths().next().is_some()
+            })
             || state.degraded_addresses.contains_key(&it.id)
             || state.unproven.contains_key(&it.id)
             || doubt(state, it).is_some()
@@ -201,8 +206,9 @@ pub(super) fn endpoints<'s>(
             degraded,
             is_canary,
             is_turned_off: region.is_some_and(|it| it.dial == Dial::ZERO),
-            is_beside_held: false,
+            is_no_refuge: false,
             stands_in: false,
+            path: None,
             is_offered: true,
             is_nested: false,
         }

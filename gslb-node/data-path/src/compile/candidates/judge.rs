@@ -8,6 +8,7 @@ use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::small_code::CollectMap;
 use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId, Target};
 use gslb_state::health::HeldFailure;
+use gslb_state::sites::PathState;
 use gslb_state::{Dial, EndpointState, State, StateSource};
 use gslb_state::{Feature, Severity};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,8 +47,10 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, s
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
             family.into_iter().partition(|it| it.role == Role::Fallback);
         if state.steers_with(Feature::AutoDegrade) {
-            prefer_least_degraded(&mut own);
-            prefer_least_degraded(&mut fallback);
+            for part in [&mut own, &mut fallback] {
+                avoid_broken_paths(part);
+                prefer_least_degraded(part);
+            }
         }
         audiences.iter().for_each(|audience| avoid_degraded(&mut own, *audience));
         avoid_degraded(&mut fallback, None);
@@ -174,7 +177,7 @@ fn keep_unproven(family: &mut [&mut Candidate<'_>], audience: Audience<'_>, stat
 fn exclude_frozen_refuges(family: &mut [&mut Candidate<'_>]) {
     let pools = BTreeSet::from_iter(family.iter().filter(|it| it.is_held()).map(|it| it.home.0));
     for it in family.iter_mut() {
-        it.is_beside_held = pools.contains(it.home.0);
+        it.is_no_refuge = pools.contains(it.home.0);
     }
 }
 
@@ -213,13 +216,44 @@ fn withdraw(
     }
 }
 
+/// Degrades the candidates that a continent cannot reach, provided that it reaches another one.
+fn avoid_broken_paths(family: &mut [&mut Candidate<'_>]) {
+    let working = || family.iter().filter(|it| it.works() && it.is_offered);
+    let is_reached = |it: &&&mut Candidate<'_>| {
+        matches!(it.path, None | Some(PathState::Recovering))
+            && it.passes
+            && it.role != Role::Short
+            && !it.is_turned_off
+            && !it.is_no_refuge
+    };
+    let Some(best) = working().filter(is_reached).map(|it| it.path).min() else { return };
+    if working().all(|it| it.path <= best.max(Some(PathState::Doubtful))) {
+        return;
+    }
+    for it in family.iter_mut() {
+        it.is_no_refuge |= it.path == Some(PathState::Doubtful);
+        let severity = match it.path.filter(|_| it.path > best) {
+            Some(PathState::Broken) => Severity::Unreachable,
+            Some(PathState::Recovering) => Severity::Errors,
+            _ => continue,
+        };
+        (it.degraded, it.grade.avoidance, it.severity) =
+            (Avoidance::Full, Avoidance::Full, it.severity.max(Some(severity)));
+    }
+}
+
 /// Lets the least degraded candidates take the clients of worse ones, if no healthy candidate can.
 fn prefer_least_degraded(family: &mut [&mut Candidate<'_>]) {
     let usable = family
         .iter()
         .filter(|it| it.works() && it.is_offered && it.role != Role::Short && !it.is_turned_off);
     let levels = BTreeSet::from_iter(
-        usable.filter(|it| it.passes || it.severity.is_some()).map(|it| it.severity),
+        usable
+            .filter(|it| {
+                (it.passes || it.severity.is_some())
+                    && !(it.is_no_refuge && it.path == Some(PathState::Doubtful))
+            })
+            .map(|it| it.severity),
     );
     let Some(&least @ Some(_)) = levels.first().filter(|_| levels.len() > 1) else { return };
     for it in family.iter_mut().filter(|it| it.severity == least) {
@@ -237,10 +271,10 @@ fn avoid_degraded(family: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
             (it.degraded == Avoidance::None || it.stands_in)
                 && it.role != Role::Short
                 && !it.is_turned_off
-                && !it.is_beside_held
+                && !it.is_no_refuge
         })
     };
-    if healthy().count() * 3 < working().filter(|it| it.severity != Some(Severity::Unknown)).count()
+    if healthy().count() * 3 < working().filter(|it| it.severity < Some(Severity::Unknown)).count()
     {
         return;
     }
@@ -316,6 +350,7 @@ impl Candidate<'_> {
                 Service::Failing
             }
             _ if self.role == Role::Fallback => Service::Fallback,
+            _ if self.path == Some(PathState::Broken) => Service::Unreachable,
             _ if self.severity.is_some() => Service::Degraded,
             _ if self.is_nested && self.passes && self.works() => Service::Passing,
             _ => Service::Healthy,
@@ -326,7 +361,7 @@ impl Candidate<'_> {
             service,
             is_refuge: self.grade.is_refuge
                 && is_healthy
-                && !self.is_beside_held
+                && !self.is_no_refuge
                 && self.grade.dial != Dial::ZERO,
             ..self.grade
         }

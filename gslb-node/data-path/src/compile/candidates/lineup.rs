@@ -3,8 +3,10 @@
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AnswerSource, Group};
 use crate::steer::{Offer, RankRows, RegionSet, Standing, Standings};
+use geo::Continent;
 use gslb_model::{AllDown, Fallback, Policy, Pool};
 use gslb_state::State;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -15,6 +17,8 @@ pub struct Lineup {
     pub pools: Vec<Contender>,
     /// The fallback for A queries, while only IPv6 keeps a pool up. A pool that is down returns the fallback by itself.
     pub ipv4_fallback: Option<Contender>,
+    /// The lineups of the continents that cannot reach an endpoint.
+    pub detours: BTreeMap<Continent, Self>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -71,7 +75,11 @@ impl Lineup {
             );
             Contender { source, share, is_canary, standings: Some(standings) }
         };
-        Self { pools: pools.into_iter().map(contender).collect(), ipv4_fallback }
+        Self {
+            pools: pools.into_iter().map(contender).collect(),
+            ipv4_fallback,
+            detours: BTreeMap::new(),
+        }
     }
 
     /// Returns the pools, followed by the fallback for A queries.

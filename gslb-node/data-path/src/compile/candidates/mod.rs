@@ -6,6 +6,8 @@
 //! candidates --[judge: which doubtful candidates the name can do without]--> rulings --> a view of each pool
 //! ```
 //!
+//! The decision is repeated for each continent that cannot reach a candidate. Such a decision is a *detour*.
+//!
 //! The result is a [`Lineup`]. For each client, `steer` then only takes the best grade that the client may get. The
 //! compiler, `explain` and all predictions start from [`Group::lineup`]. Reports read [`Group::causes`].
 
@@ -22,8 +24,10 @@ use super::pool::rulings::Rulings;
 use super::pool_view::PoolView;
 use super::{AnswerSource, Group};
 use facts::Candidate;
+use geo::Continent;
 use gslb_model::{DnsName, Failover, Policy, Pool, PoolId, RegionId};
 use gslb_state::State;
+use std::collections::BTreeSet;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -40,6 +44,10 @@ struct Decision<'s, 'v> {
     /// The number of names that were decided behind the current outermost alias.
     steps: usize,
     needs_causes: bool,
+    /// The continent whose paths count.
+    continent: Option<Continent>,
+    /// The continents that cannot reach a candidate.
+    detours: BTreeSet<Continent>,
 }
 
 impl<'s> Group<'s> {
@@ -53,7 +61,13 @@ impl<'s> Group<'s> {
         state: &'s State,
         views: &mut Views,
     ) -> Option<Lineup> {
-        Some(Decision::new(state, views).decide(self, self.is_resolved)?.0)
+        let mut decision = Decision::new(state, views);
+        let (mut lineup, _) = decision.decide(self, self.is_resolved)?;
+        for continent in std::mem::take(&mut decision.detours) {
+            decision.continent = Some(continent);
+            lineup.detours.insert(continent, decision.decide(self, self.is_resolved)?.0);
+        }
+        Some(lineup)
     }
 
     /// Returns the pools that are down, but that the names of this group keep because their check may be broken.
@@ -66,10 +80,18 @@ impl<'s> Group<'s> {
 
     /// Returns the causes for which the names of this group pass over endpoints.
     pub fn causes(self, state: &'s State) -> Causes<'s> {
+        self.causes_in(state, None)
+    }
+
+    /// Like `causes`, but includes the broken paths from a continent.
+    pub fn causes_in(self, state: &'s State, continent: Option<Continent>) -> Causes<'s> {
         let mut views = Views::default();
-        let mut decision = Decision { needs_causes: true, ..Decision::new(state, &mut views) };
+        let mut decision =
+            Decision { needs_causes: true, continent, ..Decision::new(state, &mut views) };
         let decided = decision.decide(self, self.is_resolved);
-        decided.map(|(_, candidates)| cause::by_region(state, &candidates)).unwrap_or_default()
+        decided
+            .map(|(_, candidates)| cause::by_region(state, &candidates, continent))
+            .unwrap_or_default()
     }
 }
 
@@ -82,7 +104,15 @@ pub(super) fn rulings_of_pool(state: &State, pool: &Pool, is_resolved: bool) -> 
 
 impl<'s, 'v> Decision<'s, 'v> {
     fn new(state: &'s State, views: &'v mut Views) -> Self {
-        Self { state, views, path: Vec::new(), steps: 0, needs_causes: false }
+        Self {
+            state,
+            views,
+            path: Vec::new(),
+            steps: 0,
+            needs_causes: false,
+            continent: None,
+            detours: BTreeSet::new(),
+        }
     }
 
     /// Returns the lineup of a group and its candidates. `flattens` is set if the client gets addresses, from this name

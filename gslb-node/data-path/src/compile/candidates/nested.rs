@@ -27,8 +27,15 @@ impl<'s> Decision<'s, '_> {
             None if flattens || state.alias_of(entry).is_none() => {
                 (state.answer_addresses(entry).into_iter().flatten().map(at).collect(), false)
             }
-            None => return vec![own],
+            None => return vec![self.with_path(own)],
         };
+        // The probes of an alias only repeat those of its nested name.
+        found
+            .iter_mut()
+            .filter(|it| {
+                it.origin.id == entry.id || !state.health.agreed.contains_key(&it.origin.id)
+            })
+            .for_each(|it| *it = self.with_path(*it));
         for it in found.iter_mut().filter(|it| flattens && it.grade.state == EndpointState::Up) {
             let excludes =
                 |target| state.exclusion(pool, &Endpoint { target, ..entry.clone() }).is_some();
@@ -57,6 +64,17 @@ impl<'s> Decision<'s, '_> {
             found.insert(0, Candidate { grade, is_nested, unbraked_failure: None, ..own });
         }
         found
+    }
+
+    /// Adds the path to a candidate, and notes the continents that need a decision of their own for it.
+    fn with_path(&mut self, mut own: Candidate<'s>) -> Candidate<'s> {
+        let (state, id) = (self.state, &own.entry.id);
+        if own.works() && !state.is_forced_up(own.pool, own.entry) {
+            self.detours.extend(state.avoided_paths(id).map(|(from, _)| from));
+            own.path =
+                own.path.max(self.continent.and_then(|from| state.path(from, id, own.address)));
+        }
+        own
     }
 
     /// Decides the steered name behind `alias`, and marks the candidates that it gives to some client. Returns `None`

@@ -50,7 +50,11 @@ impl AnswerSource {
     /// replaced by their addresses if the name resolves aliases.
     pub fn for_name(state: &State, name: &SteeredName) -> Option<Self> {
         let group = Group::new(name, state.config.resolves_aliases(name));
-        let lineup = name.pools.is_empty().then(|| group.lineup(state))??;
+        let lineup = name
+            .pools
+            .is_empty()
+            .then(|| group.lineup(state))?
+            .filter(|it| it.detours.is_empty())?;
         lineup.contenders().last().filter(|it| !it.is_fallback()).map(|it| it.source)
     }
 

@@ -7,6 +7,8 @@
 use super::answer_bodies::{AnswerBodies, AnswerId};
 use super::decisions::TableAndBodies;
 use crate::compile::Contender;
+use crate::compile::maps::Continents;
+use geo::Continent;
 
 use super::sticky::Candidate;
 use super::table::{Answers, Drawn, Table, TableError};
@@ -25,11 +27,17 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct PoolChoice {
     sources: Arc<Sources>,
+    /// The groups that `sources` finds. A group with detours is empty here, so other names pay for no further test.
     groups: Vec<Vec<Member>>,
+    detours: Vec<(Audience, Vec<Member>)>,
+    continents: Continents,
     pub is_sticky: bool,
     /// The TTL of the negative answer for sources without a group, in seconds.
     pub ttl_s: u32,
 }
+
+/// The position of a group, and the continent of its detour. `None` stands for all other clients.
+pub(in crate::compile) type Audience = (usize, Option<Continent>);
 
 /// Finds the group of a source address, as a position in [`SteeredName::groups`].
 #[derive(Debug)]
@@ -79,7 +87,7 @@ pub(in crate::compile) struct CompiledPool {
 #[derive(Debug)]
 pub(in crate::compile) struct CompiledPools {
     /// The pools of each group, each with the position of its answers in `bodies`.
-    groups: Vec<Vec<(CompiledPool, u32)>>,
+    groups: Vec<(Audience, Vec<(CompiledPool, u32)>)>,
     bodies: Arc<AnswerBodies>,
     sources: Arc<Sources>,
 }
@@ -140,14 +148,14 @@ impl CompiledPool {
 }
 
 impl CompiledPools {
-    /// Combines the groups of a name, which are in the order of [`SteeredName::groups`].
+    /// Combines the groups of a name, which are in the order of [`SteeredName::groups`], each after its detours.
     pub(in crate::compile) fn new(
         name: &SteeredName,
-        groups: Vec<Vec<CompiledPool>>,
+        groups: Vec<(Audience, Vec<CompiledPool>)>,
     ) -> Result<Self, TableError> {
         // Groups can share a pool, whose answers must be stored and signed only once.
         let mut distinct: Vec<Arc<AnswerBodies>> = Vec::new();
-        for CompiledPool { output: (_, own), .. } in groups.iter().flatten() {
+        for CompiledPool { output: (_, own), .. } in groups.iter().flat_map(|(_, all)| all) {
             distinct
                 .extend((!distinct.iter().any(|it| Arc::ptr_eq(it, own))).then(|| Arc::clone(own)));
         }
@@ -159,7 +167,7 @@ impl CompiledPools {
         };
         let groups = groups
             .into_iter()
-            .map(|group| group.into_iter().filter_map(placed).collect())
+            .map(|(audience, group)| (audience, group.into_iter().filter_map(placed).collect()))
             .collect();
         Ok(Self { groups, bodies: Arc::new(bodies), sources: Arc::new(Sources::new(name)) })
     }
@@ -170,9 +178,11 @@ impl CompiledPools {
         state: &State,
         name: &SteeredName,
         key: u64,
+        continents: &Continents,
     ) -> Steered {
         let bodies = || Arc::clone(&self.bodies);
-        let groups = self.groups.iter().enumerate().map(|(at, group)| {
+        let (mut groups, mut detours) = (Vec::new(), Vec::<(Audience, _)>::new());
+        for &((at, continent), ref group) in &self.groups {
             let parts = [0, 1].map(|family| {
                 let offers = group.iter().map(|(pool, _)| match &*pool.reach {
                     Reach::Same(offers) => Some((*offers.get(family)?, pool.share)),
@@ -193,12 +203,18 @@ impl CompiledPools {
                     reach: Arc::clone(&pool.reach),
                 }
             };
-            group.iter().enumerate().map(member).collect()
-        });
+            let mut members = Vec::from_iter(group.iter().enumerate().map(member));
+            if continent.is_some() || detours.last().is_some_and(|((last, _), _)| *last == at) {
+                detours.push(((at, continent), std::mem::take(&mut members)));
+            }
+            groups.extend(continent.is_none().then_some(members));
+        }
         let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
         let choice = PoolChoice {
             sources: Arc::clone(&self.sources),
-            groups: groups.collect(),
+            groups,
+            detours,
+            continents: continents.clone(),
             is_sticky: policy.is_some_and(|policy| policy.is_sticky()),
             ttl_s: name.ttl,
         };
@@ -213,11 +229,37 @@ pub(in crate::compile) fn candidate(pool: &PoolId) -> Candidate<()> {
 }
 
 impl PoolChoice {
-    /// Returns the pool for a query and the ECS scope of that choice, or `None` if no entry serves the query's source.
-    /// Never allocates or blocks.
+    /// Returns the pool for a query and the ECS scope of that choice, or `None` if no entry serves the query's source
+    /// or its group has detours. Never allocates or blocks.
     pub fn choose(&self, published: &Published, query: &PoolQuery) -> Option<(&Member, u8)> {
         let group = self.groups.get(self.sources.group_of(query.source)?)?;
         best(group, published, query, |member| member.candidate.score(query.hash))
+    }
+
+    /// Like `choose`, for a group with detours. Clients that stay get the scope of their continent too, or resolvers
+    /// would serve their answer to the clients that move.
+    #[cold]
+    #[inline(never)]
+    pub fn choose_by_continent(
+        &self,
+        published: &Published,
+        query: &PoolQuery,
+    ) -> Option<(&Member, u8)> {
+        self.detours.first()?;
+        let subnet = query.subnet.and_then(|(address, length)| Prefix::containing(address, length));
+        let (continent, scope) = self.continents.find(subnet, query.source);
+        let group = self.detour(self.sources.group_of(query.source)?, continent)?;
+        let (member, own_scope) =
+            best(group, published, query, |it| it.candidate.score(query.hash))?;
+        Some((member, scope.max(own_scope)))
+    }
+
+    fn detour(&self, group: usize, continent: Option<Continent>) -> Option<&Vec<Member>> {
+        let found = self
+            .detours
+            .iter()
+            .find(|((at, own), _)| *at == group && (own.is_none() || *own == continent));
+        found.map(|(_, members)| members)
     }
 
     /// Returns the pool with the largest share among those without `sources`.
@@ -226,12 +268,13 @@ impl PoolChoice {
         published: &Published,
         query: &PoolQuery,
     ) -> Option<&Member> {
-        let group = self.groups.get(self.sources.public?)?;
+        let at = self.sources.public?;
+        let group = self.detour(at, None).or(self.groups.get(at))?;
         Some(best(group, published, query, |_| 1.0)?.0)
     }
 
     pub(in crate::compile) fn members(&self) -> impl Iterator<Item = &Member> {
-        self.groups.iter().flatten()
+        self.groups.iter().chain(self.detours.iter().map(|(_, all)| all)).flatten()
     }
 }
 

@@ -2,11 +2,13 @@
 
 use crate::compile::decision::answer_source::{AnswerSource, Outcome};
 use crate::compile::decision::client_hash::sticky_network;
+use crate::compile::maps::Continents;
 use crate::compile::maps::{Map, OwnTable, Rankers};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::published::{Published, Steered};
 use crate::steer::{Classifier, MapKey, MapKeys, RankBuffer, Ranks};
 use crate::wire::code::rtype;
+use geo::Continent;
 use geo::{ClassTable, Country, PlaceTable, Prefix};
 use gslb_model::DnsName;
 use gslb_state::State;
@@ -51,6 +53,16 @@ impl Asker {
             Self::Prefix { subnet, .. } => Some(subnet),
             _ => Prefix::containing(self.address(), if self.address().is_ipv4() { 24 } else { 56 }),
         }
+    }
+
+    /// Returns the continent of the query, and the ECS scope that an answer for the client's subnet has.
+    pub(super) fn continent(self, geoip: &Arc<PlaceTable>) -> (Option<Continent>, u8) {
+        let all = Continents::new(geoip);
+        let (continent, scope) = all.find(self.subnet(), self.source());
+        (
+            if let Self::Source(address) = self { all.find(None, address).0 } else { continent },
+            scope,
+        )
     }
 
     pub(super) fn sticky_network(self) -> (IpAddr, u8) {

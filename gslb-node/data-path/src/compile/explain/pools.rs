@@ -42,8 +42,12 @@ impl<'q> Question<'q> {
         let position = Sources::new(name).group_of(resolver);
         let group = position.and_then(|at| Group::all_of(name, is_resolved).nth(at));
         let explained = group.unwrap_or(Group::new(name, is_resolved));
-        let all = Vec::from_iter(explained.lineup(state)?.contenders());
-        let (has_peers, mut scope) = (all.len() > 1, 0);
+        let mut lineup = explained.lineup(state)?;
+        let (continent, mut scope) =
+            if lineup.detours.is_empty() { (None, 0) } else { origin.continent(self.geoip) };
+        let detour = continent.and_then(|it| lineup.detours.remove(&it));
+        let all = Vec::from_iter(detour.unwrap_or(lineup).contenders());
+        let has_peers = all.len() > 1;
         let offers = Vec::from_iter(all.iter().map(|pool| {
             let client = pool
                 .is_fenced()
@@ -61,7 +65,7 @@ impl<'q> Question<'q> {
             false => *part,
         };
         let (best, _) = *pools.iter().rev().max_by(|a, b| score(a).total_cmp(&score(b)))?;
-        let causes = explained.causes(state);
+        let causes = explained.causes_in(state, continent);
         let listed = pools
             .iter()
             .zip(offers)
@@ -99,7 +103,7 @@ fn standing(standing: Standing, view: &PoolView) -> PoolStanding {
     match standing {
         Standing::Healthy => match up.map(|it| it.whole.service).min() {
             Some(Service::Failing) => PoolStanding::Failing,
-            Some(Service::Degraded) => PoolStanding::Degraded,
+            Some(Service::Degraded | Service::Unreachable) => PoolStanding::Degraded,
             _ => PoolStanding::Healthy,
         },
         Standing::Degraded => PoolStanding::Degraded,

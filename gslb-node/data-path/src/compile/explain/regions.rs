@@ -173,6 +173,16 @@ fn reduction_reason(
     if status.dial < state.dial(&pool.id, region) {
         return Some("leads only to endpoints with the runtime weight 0".to_owned());
     }
+    if let Some(cause) =
+        causes.get(&(&pool.id, region)).into_iter().flatten().find(|it| it.reason.is_path())
+    {
+        let is_whole = status.avoidance != Avoidance::None || status.endpoints.0 == 1;
+        return Some(if is_whole {
+            cause.reason.to_string()
+        } else {
+            format!("has the endpoint {}, which {}", cause.endpoint, cause.reason)
+        });
+    }
     if status.avoidance != Avoidance::None {
         return degradation(state, view, position).or_else(|| Some("is degraded".to_owned()));
     }

@@ -9,10 +9,12 @@
 //! database. Region sets without such a table look up each client in the shared GeoIP table. Which sets get a table
 //! depends only on the state and the GeoIP data, so all nodes make the same choice.
 
+mod continents;
 mod limits;
 mod needed;
 mod ranker;
 
+pub(super) use continents::Continents;
 pub(super) use limits::TableLimits;
 pub(super) use ranker::{Ranker, Rankers};
 

@@ -11,12 +11,14 @@ use crate::compile::decision::known_tables::KnownTables;
 use crate::compile::decision::pool_choice::{CompiledPool, CompiledPools};
 use crate::compile::decision::region_records::RegionRecordSet;
 use crate::compile::decision::table::TableError;
+use crate::compile::maps::Continents;
 use crate::compile::maps::{Classes, Maps};
 use crate::compile::published::Steered;
 use geo::PlaceTable;
 use gslb_model::{DnsName, PolicyId, PoolEntry, PoolId, RegionId, SteeredName};
 use gslb_state::State;
 use smallvec::SmallVec;
+use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -76,6 +78,8 @@ impl DeclaredNames {
             state,
             regions: regions.iter().zip(0..).collect(),
             maps,
+            geoip: &geoip,
+            continents: OnceCell::new(),
             old_tables: &self.tables,
             tables: Tables::new(),
             old_records: &self.records,
@@ -155,6 +159,8 @@ struct Build<'a> {
     state: &'a State,
     regions: HashMap<&'a RegionId, u16>,
     maps: &'a Maps,
+    geoip: &'a Arc<PlaceTable>,
+    continents: OnceCell<Continents>,
     old_tables: &'a Tables,
     tables: Tables,
     old_records: &'a RecordTables,
@@ -200,7 +206,12 @@ impl<'a> Build<'a> {
             Answered::Pool(map, (table, bodies)) => {
                 Steered { map, table, bodies, key, signed: None }
             }
-            Answered::Pools(pools) => pools.steered(self.state, name, key),
+            Answered::Pools(pools) => pools.steered(
+                self.state,
+                name,
+                key,
+                self.continents.get_or_init(|| Continents::new(self.geoip)),
+            ),
         })
     }
 
@@ -226,21 +237,27 @@ impl<'a> Build<'a> {
         table: impl Fn(&mut Self, AnswerSource, &Classes) -> Result<TableAndBodies, TableError>,
     ) -> Result<Answered, TableError> {
         let mut groups = Vec::new();
-        for group in Group::all_of(name, self.resolved.contains(&name.name)) {
+        for (at, group) in Group::all_of(name, self.resolved.contains(&name.name)).enumerate() {
             crate::compile::cost::begin_answers(group.pool, group.policy);
-            let lineup =
+            let mut lineup =
                 group.lineup_with(self.state, &mut self.views).ok_or(TableError::EmptyRow)?;
-            let is_alone = name.pools.is_empty() && lineup.ipv4_fallback.is_none();
-            let mut pools = Vec::new();
-            for pool in lineup.contenders() {
-                let classes = self.classes(name, &pool.source.view.pool.id);
-                let output = table(self, pool.source.clone(), &classes)?;
-                if is_alone {
-                    return Ok(Answered::Pool(classes.map(), output));
+            let is_alone = name.pools.is_empty()
+                && lineup.ipv4_fallback.is_none()
+                && lineup.detours.is_empty();
+            let detours =
+                std::mem::take(&mut lineup.detours).into_iter().map(|(from, it)| (Some(from), it));
+            for (continent, lineup) in detours.chain([(None, lineup)]) {
+                let mut pools = Vec::new();
+                for pool in lineup.contenders() {
+                    let classes = self.classes(name, &pool.source.view.pool.id);
+                    let output = table(self, pool.source.clone(), &classes)?;
+                    if is_alone {
+                        return Ok(Answered::Pool(classes.map(), output));
+                    }
+                    pools.push(CompiledPool::new(pool, &classes, output));
                 }
-                pools.push(CompiledPool::new(pool, &classes, output));
+                groups.push(((at, continent), pools));
             }
-            groups.push(pools);
         }
         Ok(Answered::Pools(Arc::new(CompiledPools::new(name, groups)?)))
     }

@@ -41,8 +41,8 @@ fn shares(state: &State) -> [u32; 4] {
     let outlook = Outlook::for_group(state, Group::new(name, false)).unwrap();
     let ranks = outlook.ranks(&Place::default());
     let predicted = outlook.answer(&ranks, Kind::V4).endpoints;
-    let served =
-        ClassAnswers::new(&AnswerSource::for_name(state, name).unwrap(), &ranks).address_shares();
+    let served = ClassAnswers::new(&AnswerSource::for_name(state, name).unwrap(), &ranks.ranks)
+        .address_shares();
     [1, 2, 3, 4].map(|n| {
         let own =
             predicted.iter().filter(|(it, _)| it.target.to_string() == format!("192.0.2.{n}"));

@@ -16,6 +16,7 @@ pub(crate) enum Service {
     Passing,
     Healthy,
     Degraded,
+    Unreachable,
     Fallback,
     Failing,
 }

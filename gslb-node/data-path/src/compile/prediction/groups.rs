@@ -5,6 +5,7 @@ use super::{Answer, Shares};
 use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Contender, Group, Lineup};
 use crate::steer::{Ranks, RegionStatus, pool_parts};
+use geo::Continent;
 use gslb_model::small_code::OrderBy;
 use gslb_model::{Client, Filter, Policy, RegionId};
 use gslb_state::State;
@@ -18,6 +19,14 @@ pub struct Outlook {
     pub source: AnswerSource,
     members: Vec<Member>,
     ipv4_fallback: Option<Member>,
+    pub(crate) detours: BTreeMap<Continent, Self>,
+}
+
+/// The properties of a client that determine its answers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ClientClass {
+    pub ranks: Ranks,
+    pub continent: Option<Continent>,
 }
 
 struct Member {
@@ -39,7 +48,7 @@ impl Outlook {
     /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
     /// could prefer. `SampleClient::by_fence` then covers all clients.
     pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
-        let mut lineup = group.lineup(state)?;
+        let mut lineup = Lineup { detours: BTreeMap::new(), ..group.lineup(state)? };
         for policy in lineup.pools.iter_mut().filter_map(|it| it.source.policy.as_mut()) {
             let fences = policy.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
             let (id, all_down) = (policy.id.clone(), policy.all_down.clone());
@@ -57,7 +66,14 @@ impl Outlook {
         let members = Vec::from_iter(lineup.pools.into_iter().map(member));
         let mut sources = members.iter().map(|member| &member.outlook.source);
         let source = sources.find(|source| source.view.pool.id == *group.pool)?.clone();
-        Some(Self { source, members, ipv4_fallback: lineup.ipv4_fallback.map(member) })
+        let detours =
+            lineup.detours.into_iter().map(|(from, it)| Some((from, Self::new(state, group, it)?)));
+        Some(Self {
+            source,
+            members,
+            detours: detours.collect::<Option<_>>()?,
+            ipv4_fallback: lineup.ipv4_fallback.map(member),
+        })
     }
 
     /// Returns the answer source of each pool.
@@ -70,13 +86,18 @@ impl Outlook {
         self.sources().any(|source| source.view.is_up())
     }
 
-    /// Ranks the regions for a client. Clients with equal ranks form a class.
-    pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
+    /// Ranks the regions for a client, and returns its class.
+    pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> ClientClass {
         let client = client.into();
-        match self.members.as_slice() {
+        let ranks = match self.members.as_slice() {
             [only] => only.outlook.ranks(client),
             all => join_ranks(&Vec::from_iter(all.iter().map(|it| it.outlook.ranks(client)))),
-        }
+        };
+        ClientClass { ranks, continent: client.place.continent }
+    }
+
+    pub(crate) fn detour(&self, class: &ClientClass) -> Option<&Self> {
+        self.detours.get(&class.continent?)
     }
 
     /// Returns each pool with its part of the ranks of a class.
@@ -102,7 +123,10 @@ impl Outlook {
     }
 
     /// Returns the regions that no fence forbids for a class, each with its best status in any pool.
-    pub fn allowed(&self, ranks: &Ranks) -> Vec<(&RegionId, &RegionStatus)> {
+    pub fn allowed(
+        &self,
+        ClientClass { ranks, .. }: &ClientClass,
+    ) -> Vec<(&RegionId, &RegionStatus)> {
         let pools = self.split(ranks).into_iter();
         let mut all = Vec::from_iter(pools.flat_map(|(it, ranks)| it.outlook.allowed(&ranks)));
         all.order_by_key(|(id, status)| (*id, !status.up, !status.servable));
@@ -111,7 +135,10 @@ impl Outlook {
     }
 
     /// Returns the shares of the regions in the answers to a class.
-    pub fn shares(&self, ranks: &Ranks) -> Shares {
+    pub fn shares(&self, class @ ClientClass { ranks, .. }: &ClientClass) -> Shares {
+        if let Some(detour) = self.detour(class) {
+            return detour.shares(class);
+        }
         if let ([only], None) = (self.members.as_slice(), &self.ipv4_fallback) {
             return only.outlook.shares(ranks);
         }
@@ -133,10 +160,10 @@ impl Outlook {
     }
 
     /// Returns the answers to a class, except for an address family that its regions or its fallback lack.
-    pub fn answers(&self, ranks: &Ranks) -> Vec<Answer<'_>> {
+    pub fn answers(&self, class: &ClientClass) -> Vec<Answer<'_>> {
         let is_served = |kind: &Kind| self.members.iter().any(|it| it.outlook.kinds.contains(kind));
         let kinds = [Kind::V4, Kind::V6, Kind::Alias].into_iter().filter(is_served);
-        let mut all = Vec::from_iter(kinds.map(|kind| self.answer(ranks, kind)));
+        let mut all = Vec::from_iter(kinds.map(|kind| self.answer(class, kind)));
         let has_records = |answer: &Answer<'_>| answer.targets().next().is_some();
         if all.iter().any(has_records) {
             all.retain(has_records);
@@ -144,8 +171,8 @@ impl Outlook {
         all
     }
 
-    pub fn answer(&self, ranks: &Ranks, kind: Kind) -> Answer<'_> {
-        let chosen = self.chosen(ranks, kind).into_iter();
+    pub fn answer(&self, class: &ClientClass, kind: Kind) -> Answer<'_> {
+        let chosen = self.detour(class).unwrap_or(self).chosen(&class.ranks, kind).into_iter();
         Answer::mixed(kind, chosen.map(|(pool, ranks, part)| (pool.answer(&ranks, kind), part)))
     }
 }
@@ -199,7 +226,7 @@ mod tests {
             file.endpoint(format!("i{n}"), "iad").address(format!("192.0.2.2{n}"));
         }
         let state = with_override(&state(&file.finish()), "f1", OverrideKind::Drain);
-        let (mut deciders, ranks) = (Outlooks::new(&state), Ranks::new());
+        let (mut deciders, ranks) = (Outlooks::new(&state), ClientClass::default());
         for (pool, inherited, endpoints) in
             [("p0", 0, "f0 i0"), ("p1", 0, "i1"), ("p2", 1, "f2 i2")]
         {

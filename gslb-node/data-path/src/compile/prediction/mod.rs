@@ -8,7 +8,7 @@ mod pool;
 mod sample_clients;
 
 pub use answer::{Answer, AnswerQuality};
-pub use groups::Outlook;
+pub use groups::{ClientClass, Outlook};
 pub(crate) use groups::{Outlooks, join_ranks};
 pub use pool::Shares;
 pub(crate) use pool::share_of;

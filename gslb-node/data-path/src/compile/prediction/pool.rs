@@ -128,7 +128,9 @@ impl PoolOutlook {
                 Service::Passing => AnswerQuality::Healthy,
                 _ if !grade.is_reserve => return None,
                 Service::Fallback => AnswerQuality::Fallback,
-                Service::Healthy | Service::Degraded => AnswerQuality::Healthy,
+                Service::Healthy | Service::Degraded | Service::Unreachable => {
+                    AnswerQuality::Healthy
+                }
             };
             Some(((&it.id, &it.target), quality))
         });

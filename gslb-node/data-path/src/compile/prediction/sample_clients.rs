@@ -1,7 +1,7 @@
 //! Example clients that match the rules of a policy, for predictions that need no measured queries.
 
+use super::ClientClass;
 use super::Outlook;
-use crate::steer::Ranks;
 use geo::{Place, Prefix, Selector};
 use gslb_model::small_code::OrderBy;
 use gslb_model::{Client, EndpointId, Filter, Region, RegionId, Target};
@@ -11,6 +11,8 @@ use std::sync::LazyLock;
 
 /// Maximum number of rules of one filter for which a region gets a sample client.
 const RULES_MAX: usize = 8;
+
+static COUNTRIES: LazyLock<Vec<Place>> = LazyLock::new(geo::country::all);
 
 #[derive(Clone, Debug, Default)]
 pub struct SampleClient<'p> {
@@ -70,7 +72,6 @@ impl<'p> SampleClient<'p> {
     }
 
     fn inside(mut self, selector: &Selector) -> Self {
-        static COUNTRIES: LazyLock<Vec<Place>> = LazyLock::new(geo::country::all);
         let at = &mut self.place;
         match selector.clone() {
             Selector::Anywhere => {}
@@ -94,7 +95,7 @@ type LargestShares<'o> = BTreeMap<(&'o EndpointId, Option<IpAddr>), f64>;
 
 impl Outlook {
     /// Returns the ranks of clients that together reach every region that any client gets.
-    pub(crate) fn sample_ranks(&self) -> BTreeSet<Ranks> {
+    pub(crate) fn sample_ranks(&self) -> BTreeSet<ClientClass> {
         let mut all = BTreeSet::from([self.ranks(&SampleClient::default())]);
         let located = Vec::from_iter(filters(self).filter(|it| it.depends_on_location()));
         let regions =
@@ -105,7 +106,7 @@ impl Outlook {
             {
                 all.insert(ranks.clone());
                 // Any region can have the lowest RTT for some network.
-                for (rows, source) in ranks.split_mut(Vec::is_empty).zip(self.sources()) {
+                for (rows, source) in ranks.ranks.split_mut(Vec::is_empty).zip(self.sources()) {
                     for (row, _) in rows
                         .iter_mut()
                         .zip(&located)
@@ -123,6 +124,25 @@ impl Outlook {
             }
         }
         all
+    }
+
+    /// Returns the classes of the countries of a continent, and of the listed networks, which may be anywhere.
+    pub(crate) fn classes_in(&self, continent: geo::Continent) -> BTreeSet<ClientClass> {
+        let (continent, is_located) =
+            (Some(continent), filters(self).any(Filter::depends_on_location));
+        let countries = COUNTRIES
+            .iter()
+            .filter(|it| it.continent == continent)
+            .take(if is_located { usize::MAX } else { 1 });
+        let regions = self.sources().flat_map(|it| &it.view.regions);
+        let listed = regions.flat_map(|it| SampleClient::of_region(self, it)).flatten();
+        let listed = listed.filter(|it| {
+            it.network.is_some() || it.place.asn.is_some() || it.place.continent == continent
+        });
+        countries
+            .map(|it| self.ranks(it))
+            .chain(listed.map(|it| ClientClass { continent, ..self.ranks(&it) }))
+            .collect()
     }
 
     /// Returns the endpoints that some client gets, and the fallback addresses that some client gets.

@@ -4,8 +4,8 @@ use super::survivors::Survivors;
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Group, names_by_group};
 use crate::demand::Cells;
+use crate::outlook::ClientClass;
 use crate::outlook::{Outlook, Outlooks, Shares, baseline_state};
-use crate::steer::Ranks;
 use gslb_api::{AddressFamily, SingleRegionPool, UnservedName};
 use gslb_model::small_code::OrderBy;
 use gslb_model::{Endpoint, RegionId, SteeredName, Target};
@@ -46,7 +46,7 @@ pub(super) struct Cases<'s> {
 
 /// The queries of one client class.
 struct Class<'c> {
-    ranks: &'c Ranks,
+    ranks: &'c ClientClass,
     rate: f64,
     home: Home,
     /// The current share of each region, by index.
@@ -123,7 +123,7 @@ impl<'s> Cases<'s> {
             {
                 let case = self.by_region.entry(lost).or_default();
                 for class in classes.iter().filter(|class| remaining.may_move(&class.shares)) {
-                    case.move_class(class, &remaining.shares(class.ranks));
+                    case.move_class(class, &remaining.shares(&class.ranks.ranks));
                 }
             } else if let Some(after) = after.get(lost) {
                 self.add_from_state(service, lost, after, family);
@@ -231,7 +231,7 @@ fn without_region(state: &State, region: &RegionId) -> State {
     state
 }
 
-fn home_of<'s>(ranks: &Ranks, usual: &'s Shares) -> Option<&'s RegionId> {
+fn home_of<'s>(ClientClass { ranks, .. }: &ClientClass, usual: &'s Shares) -> Option<&'s RegionId> {
     let (region, share) = usual.iter().max_by(|a, b| a.1.total_cmp(&b.1))?;
     let depends_on_location = ranks.iter().any(|row| !row.is_empty());
     (depends_on_location || *share > 0.5).then_some(region)

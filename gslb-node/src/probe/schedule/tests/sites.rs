@@ -18,6 +18,8 @@ enum Fra {
     Healthy,
     Refusing,
     Silent,
+    /// The node reaches neither region.
+    Blind,
     Slow,
     /// Limits requests to a spacing in ms and a burst size, like NGINX's `limit_req` with `nodelay`.
     Limited(u64, u32),
@@ -88,7 +90,8 @@ impl Lab {
         let checker: Checker = Arc::new(move |target| {
             let is_fra = target.endpoint.as_str().starts_with("fra");
             probes.lock().unwrap().extend(is_fra.then(Instant::now));
-            let mode = if is_fra { *fra.borrow() } else { Fra::Healthy };
+            let mode =
+                if is_fra || *fra.borrow() == Fra::Blind { *fra.borrow() } else { Fra::Healthy };
             let is_admitted = match mode {
                 Fra::Limited(ms, burst) => {
                     let (mut free_at, gap, now) =
@@ -110,7 +113,7 @@ impl Lab {
                     Fra::Refusing | Fra::Limited(..) | Fra::Flaky => {
                         return Err(Failure::status(503, String::new()));
                     }
-                    Fra::Silent => std::future::pending().await,
+                    Fra::Silent | Fra::Blind => std::future::pending().await,
                     Fra::Slow => pass(900).await,
                 }
                 Ok(Passed::with_reason(""))
@@ -434,4 +437,32 @@ async fn node_abstains_on_rejected_handshakes_once_the_upgrade_is_finished() {
     lab.fra.send_replace(Fra::Healthy);
     pass(10_000).await;
     assert_eq!(lab.avoided(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_silence_of_some_targets_is_a_broken_path() {
+    let is_unreachable = |it: &OwnVerdict| it.degraded == Some(Degradation::Unreachable);
+    for (setting, count) in [("degrade = 'auto'", 20), ("", 0)] {
+        let mut state = state(1, 20, Layout::OwnAddresses, ("http", setting));
+        state.continents = Arc::new([(1, geo::Continent::Asia)].into());
+        let lab = Lab::settled(state, Fra::Healthy).await;
+        for mode in [Fra::Blind, Fra::Healthy] {
+            lab.fra.send_replace(mode);
+            for _ in 0..300 {
+                pass(100).await;
+                assert_eq!(lab.count(is_unreachable), 0, "{mode:?}");
+            }
+        }
+        for (mode, ms, count) in
+            [(Fra::Silent, 20_000, count), (Fra::Refusing, 15_000, 0), (Fra::Silent, 35_000, count)]
+        {
+            lab.fra.send_replace(mode);
+            pass(ms).await;
+            assert_eq!(
+                (lab.count(|it| !it.up), lab.count(is_unreachable)),
+                (20, count),
+                "{mode:?}"
+            );
+        }
+    }
 }

@@ -1,0 +1,67 @@
+//! Draws broken paths, and checks that they move only the clients in Europe. For those, the judge treats an unreachable
+//! server as a degraded one.
+
+use super::judge::Promise;
+use super::plan::{Event, Layout, Plan};
+use super::run::{Answers, Run, Violation, query, require};
+use super::servers::Client;
+use gslb_data_path::answer::Worker;
+use gslb_data_path::compile::Published;
+use gslb_state::State;
+use gslb_tools::random::Random;
+use std::sync::Arc;
+
+impl Plan {
+    /// Turns half of the failures into broken paths. Only three sites can outvote one, so few plans lose a node.
+    pub(super) fn with_broken_paths(mut self, random: &mut Random) -> Self {
+        self.events.retain(|it| match it {
+            Event::LoseQuorum | Event::KillNode => random.below(5) == 0,
+            _ => !matches!(it, Event::Blind(_)),
+        });
+        for event in &mut self.events {
+            if let Event::Set(scope, _) = event
+                && random.below(2) == 0
+            {
+                *event = Event::Cut(scope.clone(), random.below(8) > 0);
+            }
+        }
+        Self { layout: Layout::ThreeSites, ..self }
+    }
+}
+
+impl Run {
+    pub(super) fn check_paths(
+        &self,
+        state: &State,
+        published: &Published,
+        answers: &Answers,
+    ) -> Result<(), Violation> {
+        let (mut whole, worker) = (state.clone(), &mut Worker::new(Arc::default()));
+        Arc::make_mut(&mut whole.health).agreed.values_mut().for_each(|it| it.paths.clear());
+        for (question @ &(ref name, client, is_ipv4), usual) in &self.answers_in(&whole) {
+            let got = &answers[question];
+            let detail = || format!("{question:?} gets {got:?} instead of {usual:?}");
+            if got == usual {
+                continue;
+            }
+            let reaches_some = self
+                .servers(state, name)
+                .iter()
+                .any(|it| it.works() && !self.world.cut.contains(&it.address));
+            require(client == Client::European && reaches_some, Promise::Boundaries, detail)?;
+            for client in [Client::European, Client::American] {
+                let question = (name.clone(), client, is_ipv4);
+                let response = query(&question, 0).send(worker, published);
+                let is_valid = response.signature.is_none()
+                    || response.addresses.is_empty()
+                    || query(&question, 0).verifies(&response);
+                // Each continent has a /8.
+                let is_narrow = response.cached_scope().is_none_or(|it| it >= 8);
+                require(is_valid && is_narrow, Promise::Boundaries, || {
+                    format!("{question:?}: {response:?}")
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
