@@ -3,7 +3,7 @@
 //! Each client queries its own name below the service's wildcard. It thereby has its own cache entry, as if it used
 //! its own resolver.
 
-use crate::incident::TTL_S;
+use crate::incident::{Incident, TTL_S};
 use crate::network::{Network, Site};
 use crate::peers;
 use crate::plan::{COUNTED, Demand, Server, Service};
@@ -59,7 +59,8 @@ pub(crate) async fn run(
             clients.push((server, receiver));
         }
     }
-    if let Some(standby) = service.tiers[1].iter().find(|endpoint| endpoint.has_haproxy) {
+    if service.incident == Incident::Hidden && service.has_haproxy() {
+        let standby = service.tiers[1][0];
         background.spawn(visit(Arc::clone(&network), standby.site, standby.address));
     }
     let groups = clients.chunks(if demand == Demand::Load { 1 } else { clients.len() });

@@ -1,4 +1,4 @@
-//! The incidents, and the setting of each server in them.
+//! The incidents.
 
 use clap::ValueEnum;
 use std::time::Duration;
@@ -35,48 +35,7 @@ pub(crate) enum Incident {
     Control,
 }
 
-/// The one setting in which gslb differs from its defaults.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Setting {
-    #[default]
-    None,
-    MaxResponseTime,
-    MaxErrors,
-    Capacity,
-    AnyQuorum,
-}
-
-/// The one setting in which gdnsd and PowerDNS differ from the common probe. Neither has a limit on response time,
-/// errors or load, and each of their name servers acts on its own probes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum PeerSetting {
-    #[default]
-    None,
-    /// The shortest timeout that the peers accept, which is also the clients' deadline.
-    ShortTimeout,
-    /// Probes request the same page as the clients.
-    ClientPage,
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Settings {
-    pub(crate) gslb: Setting,
-    pub(crate) peers: PeerSetting,
-}
-
 impl Incident {
-    /// Returns the settings for this incident, or `None` if every server must handle it without a setting.
-    pub(crate) fn settings(self) -> Option<Settings> {
-        let (gslb, peers) = match self {
-            Self::Slow | Self::Loss => (Setting::MaxResponseTime, PeerSetting::ShortTimeout),
-            Self::Hidden => (Setting::MaxErrors, PeerSetting::ClientPage),
-            Self::Overload => (Setting::Capacity, PeerSetting::None),
-            Self::Continent => (Setting::AnyQuorum, PeerSetting::None),
-            _ => return None,
-        };
-        Some(Settings { gslb, peers })
-    }
-
     pub(crate) fn title(self) -> &'static str {
         match self {
             Self::Refuse => "endpoint refuses",
@@ -112,45 +71,5 @@ impl Incident {
     /// Returns the time after which a client gives up a request.
     pub(crate) fn deadline(self) -> Duration {
         Duration::from_secs(if matches!(self, Self::Slow | Self::Loss) { 1 } else { 5 })
-    }
-}
-
-impl Setting {
-    /// Returns the line that the setting adds to the monitor, if any.
-    pub(crate) fn monitor_field(self) -> Option<&'static str> {
-        match self {
-            Self::MaxResponseTime => Some("max_response_time = \"800ms\""),
-            Self::MaxErrors => Some("max_errors = \"2%\""),
-            Self::AnyQuorum => Some("quorum = \"any\""),
-            Self::None | Self::Capacity => None,
-        }
-    }
-
-    pub(crate) fn describe(self) -> String {
-        let field = self.monitor_field().unwrap_or_default();
-        match self {
-            Self::None => "none".to_owned(),
-            Self::Capacity => "`capacity`".to_owned(),
-            Self::MaxErrors => format!("`haproxy` monitor, `{field}`"),
-            Self::MaxResponseTime | Self::AnyQuorum => format!("`{field}`"),
-        }
-    }
-}
-
-impl PeerSetting {
-    pub(crate) fn timeout_s(self) -> u32 {
-        if self == Self::ShortTimeout { 1 } else { 3 }
-    }
-
-    pub(crate) fn path(self) -> &'static str {
-        if self == Self::ClientPage { "/" } else { "/health" }
-    }
-
-    pub(crate) fn describe(self) -> String {
-        match self {
-            Self::None => "none".to_owned(),
-            Self::ShortTimeout => format!("`timeout` of {} s", self.timeout_s()),
-            Self::ClientPage => format!("probe `{}`", self.path()),
-        }
     }
 }

@@ -4,7 +4,7 @@
 //! client --> Unbound --> a name server in each of three sites --> probes --> HTTP endpoints
 //!    `-------------------------------- requests --------------------------------^
 //!
-//! incident   the incidents, and the setting of each server in them
+//! incident   the incidents
 //! plan       the names, endpoints and start times of one run
 //! network    three network namespaces, and a relay that adds their RTTs
 //! endpoints  HTTP servers that fail according to the plan
@@ -35,7 +35,7 @@ mod traffic;
 use clap::{Parser, ValueEnum as _};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::programs::{self, Programs};
-use incident::{Incident, Settings};
+use incident::Incident;
 use network::Network;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -47,6 +47,9 @@ const PACKAGES: &str =
     "unbound gdnsd pdns-backend-bind haproxy iproute2 nftables ethtool util-linux";
 
 /// Counts the client requests that fail during incidents, with gslb, gdnsd and PowerDNS.
+///
+/// Each column has one configuration for all incidents. gslb probes `/health` with `degrade = "auto"`, with and without
+/// the statistics of HAProxy. gdnsd and PowerDNS probe the clients' page with a timeout of 1 s.
 ///
 /// Needs root. A run takes six minutes, and all its traffic stays in its own network namespaces. A run whose clients
 /// or relay were late is void: it is left out of the table, and the exit code is 1.
@@ -63,9 +66,10 @@ struct Options {
     /// Use the gslb-node and gslbctl in this directory, instead of building them.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
-    /// Give no server a setting in the rows that are marked with *.
-    #[arg(long)]
-    no_settings: bool,
+    /// Number of failed probes after which gdnsd takes an endpoint down, 1 to 3. The default equals `fall` in gslb.
+    #[arg(long, value_name = "PROBES", default_value_t = peers::FALL)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=3))]
+    gdnsd_down_thresh: u32,
     /// Save the nodes' logs, the health history and the audit trail of each run in this directory.
     #[arg(long, value_name = "DIRECTORY")]
     logs: Option<PathBuf>,
@@ -75,13 +79,10 @@ struct Options {
 }
 
 impl Options {
-    /// Returns the selected incidents with their settings, in the order of the table.
-    fn rows(&self) -> Vec<(Incident, Settings)> {
-        let settings = |incident: Incident| incident.settings().filter(|_| !self.no_settings);
+    /// Returns the selected incidents, in the order of the table.
+    fn rows(&self) -> Vec<Incident> {
         let all = Incident::value_variants().iter().copied();
-        all.filter(|incident| self.only.is_empty() || self.only.contains(incident))
-            .map(|incident| (incident, settings(incident).unwrap_or_default()))
-            .collect()
+        all.filter(|incident| self.only.is_empty() || self.only.contains(incident)).collect()
     }
 }
 
@@ -127,7 +128,8 @@ fn measure(options: &Options) -> bool {
     for number in 1..=options.runs {
         eprintln!("run {number} of {}, about six minutes ...", options.runs);
         let logs = options.logs.as_ref().map(|directory| directory.join(format!("run-{number}")));
-        let outcome = run::run(&network, &programs, &rows, logs.as_deref());
+        let outcome =
+            run::run(&network, &programs, &rows, options.gdnsd_down_thresh, logs.as_deref());
         eprintln!("run {number}: {outcome}");
         if options.runs > 1 || outcome.is_void() {
             eprintln!("{}", report::table(std::slice::from_ref(&outcome.scores), &rows));

@@ -42,6 +42,14 @@ impl Site {
         ["fra", "iad", "sin"][self.index()]
     }
 
+    pub(crate) fn continent(self) -> &'static str {
+        ["EU", "NA", "AS"][self.index()]
+    }
+
+    pub(crate) fn country(self) -> &'static str {
+        ["DE", "US", "SG"][self.index()]
+    }
+
     /// Returns an address in the site's /24. Every address in that network is local to the site.
     pub(crate) fn address(self, number: u8) -> Ipv4Addr {
         Ipv4Addr::new(10, 78, self as u8, number)

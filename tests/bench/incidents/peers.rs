@@ -7,10 +7,16 @@ use crate::plan::{APEX, Endpoint, PROBE_INTERVAL, Plan, Server};
 use gslb_tests::client::Query;
 use gslb_tests::process::Process;
 use gslb_tests::{programs, wait};
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
+
+/// The default of `fall` in gslb.
+pub(crate) const FALL: u32 = 3;
+/// gdnsd and PowerDNS cannot read a load balancer's error counters, so they probe the page that the clients request.
+const PROBE_PATH: &str = "/";
+/// gdnsd and PowerDNS have no limit on response time, so they use the shortest timeout that they accept.
+const PROBE_TIMEOUT_S: u32 = 1;
 
 /// Returns the address of a site's Unbound.
 pub(crate) fn resolver(site: Site) -> SocketAddr {
@@ -25,31 +31,38 @@ pub(crate) struct Peers<'a> {
 }
 
 impl<'a> Peers<'a> {
-    /// Starts all servers, and waits until each zone resolves in each site.
-    pub(crate) fn start(network: &'a Network, directory: &'a Path, plan: &Plan) -> Self {
+    /// Starts all servers.
+    pub(crate) fn start(
+        network: &'a Network,
+        directory: &'a Path,
+        plan: &Plan,
+        gdnsd_down_thresh: u32,
+    ) -> Self {
         let mut peers = Self { network, directory, processes: Vec::new() };
         for endpoint in plan.endpoints.iter().filter(|endpoint| endpoint.has_haproxy) {
             peers.haproxy(endpoint);
         }
         for site in Site::ALL {
-            peers.gdnsd(site, plan);
+            peers.gdnsd(site, plan, gdnsd_down_thresh);
             peers.power_dns(site, plan);
             peers.unbound(site);
             // Independent servers do not probe in step.
             wait::let_time_pass(PROBE_INTERVAL / 3);
         }
         peers.assert_running();
+        peers
+    }
+
+    /// Waits until each zone resolves in each site.
+    pub(crate) fn wait_for_zones(&self) {
         for site in Site::ALL {
-            network.enter(site);
+            self.network.enter(site);
             for server in Server::ALL {
                 let soa = Query::new(&format!("{}.", server.zone()), "SOA");
-                soa.until((peers.name_server(server, site), 53).into(), |reply| {
-                    reply.authoritative
-                });
+                soa.until((self.name_server(server, site), 53).into(), |reply| reply.authoritative);
                 soa.recursive().until(resolver(site), |reply| !reply.answers.is_empty());
             }
         }
-        peers
     }
 
     /// Panics with the log of a server that has exited.
@@ -61,7 +74,9 @@ impl<'a> Peers<'a> {
 
     fn name_server(&self, server: Server, site: Site) -> IpAddr {
         match server {
-            Server::Gslb => self.network.hosts.address(site.index()),
+            Server::Gslb | Server::GslbWithoutStatistics => {
+                self.network.hosts.address(site.index())
+            }
             Server::Gdnsd => site.address(3).into(),
             Server::PowerDns => site.address(4).into(),
         }
@@ -94,33 +109,31 @@ impl<'a> Peers<'a> {
         self.processes.push(Process::start(name, &mut command, Path::new(&log)));
     }
 
-    /// Starts gdnsd. Its `down_thresh` and its shortest TTL equal the defaults of `fall` and `ttl_min` in gslb.
-    fn gdnsd(&mut self, site: Site, plan: &Plan) {
+    /// Starts gdnsd. Its shortest TTL equals the default of `ttl_min` in gslb.
+    fn gdnsd(&mut self, site: Site, plan: &Plan, down_thresh: u32) {
+        // gdnsd limits the TTL to its detection time, so a lower threshold would also shorten the TTL of healthy names.
+        let ttl_min = if down_thresh < FALL { TTL_S } else { 10 };
         let (home, interval) = (self.path(site, "gdnsd"), PROBE_INTERVAL.as_secs());
-        let (mut zone, mut monitors, mut resources) =
-            (APEX.to_owned(), BTreeMap::new(), String::new());
+        let (mut zone, mut resources) = (APEX.to_owned(), String::new());
         for service in plan.services_of(Server::Gdnsd) {
-            let (label, setting) = (&service.label, service.settings.peers);
-            let (path, timeout) = (setting.path(), setting.timeout_s());
-            let monitor = format!(
-                "{setting:?} => {{ plugin => http_status, url_path => {path}, interval => {interval}, \
-                 timeout => {timeout}, down_thresh => 3 }}\n"
-            );
-            monitors.insert(setting, monitor);
+            let label = &service.label;
             let order: Vec<&str> = service.tiers.iter().map(|tier| tier[0].site.name()).collect();
             let tier =
                 |tier: &Vec<Endpoint>| format!("{} => [{}] ", tier[0].site.name(), addresses(tier));
             let map: String = service.tiers.iter().map(tier).collect();
             resources += &format!(
-                "{label} => {{ service_types => {setting:?}, datacenters => {order:?}, dcmap => {{ {map} }} }}\n"
+                "{label} => {{ service_types => web, datacenters => {order:?}, dcmap => {{ {map} }} }}\n"
             );
-            zone += &format!("*.{label} {TTL_S}/10 DYNA metafo!{label}\n");
+            zone += &format!("*.{label} {TTL_S}/{ttl_min} DYNA metafo!{label}\n");
         }
-        let monitors: String = monitors.into_values().collect();
+        let monitor = format!(
+            "web => {{ plugin => http_status, url_path => {PROBE_PATH}, interval => {interval}, \
+             timeout => {PROBE_TIMEOUT_S}, down_thresh => {down_thresh} }}"
+        );
         let config = format!(
             "options => {{ listen => {}, run_dir => \"{home}/run\", state_dir => \"{home}/state\", \
              udp_threads => 1, tcp_threads => 1 }}\n\
-             service_types => {{ {monitors} }}\nplugins => {{ metafo => {{ resources => {{ {resources} }} }} }}\n",
+             service_types => {{ {monitor} }}\nplugins => {{ metafo => {{ resources => {{ {resources} }} }} }}\n",
             self.name_server(Server::Gdnsd, site)
         );
         self.write(site, &format!("gdnsd/zones/{}", Server::Gdnsd.zone()), &zone);
@@ -132,13 +145,12 @@ impl<'a> Peers<'a> {
     fn power_dns(&mut self, site: Site, plan: &Plan) {
         let mut zone = APEX.to_owned();
         for service in plan.services_of(Server::PowerDns) {
-            let (label, setting) = (&service.label, service.settings.peers);
-            let (path, timeout) = (setting.path(), setting.timeout_s());
+            let label = &service.label;
             let tier = |tier: &Vec<Endpoint>| format!("{{{}}},", addresses(tier).replace('"', "'"));
             let tiers: String = service.tiers.iter().map(tier).collect();
             zone += &format!(
-                "*.{label} {TTL_S} LUA A \"ifurlup('http://shop.example{path}', {{{tiers}}}, \
-                 {{timeout={timeout}, selector='all', backupSelector='all'}})\"\n"
+                "*.{label} {TTL_S} LUA A \"ifurlup('http://shop.example{PROBE_PATH}', {{{tiers}}}, \
+                 {{timeout={PROBE_TIMEOUT_S}, selector='all', backupSelector='all'}})\"\n"
             );
         }
         let (name, file) = (Server::PowerDns.zone(), self.write(site, "pdns/zone", &zone));
@@ -187,7 +199,7 @@ impl<'a> Peers<'a> {
              backend web\n option httpchk GET /health\n server one {address}:{BACKEND_PORT} check\n\
              frontend statistics\n bind {address}:8404\n stats uri /stats\n stats show-legends\n"
         );
-        let file = self.write(site, "haproxy.cfg", &config);
+        let file = self.write(site, &format!("haproxy-{address}.cfg"), &config);
         self.spawn(site, "haproxy", &["-f", &file]);
     }
 }

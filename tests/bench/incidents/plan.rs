@@ -1,6 +1,6 @@
 //! The names, endpoints and start times of one run.
 
-use crate::incident::{Incident, Settings};
+use crate::incident::Incident;
 use crate::network::Site;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -20,20 +20,27 @@ const REPEATS: u32 = 8;
 /// The last byte of the first endpoint address. Lower numbers belong to the DNS servers.
 const FIRST_ENDPOINT: u8 = 10;
 
-/// A traffic manager under test.
+/// A traffic manager under test, with one configuration for all incidents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Server {
+    /// Also reads the statistics of HAProxy, in the incidents with load.
     Gslb,
+    /// The same cluster with only the HTTP monitor.
+    GslbWithoutStatistics,
     Gdnsd,
     PowerDns,
 }
 
 impl Server {
-    pub(crate) const ALL: [Self; 3] = [Self::Gslb, Self::Gdnsd, Self::PowerDns];
+    pub(crate) const ALL: [Self; 4] =
+        [Self::Gslb, Self::GslbWithoutStatistics, Self::Gdnsd, Self::PowerDns];
+    /// The configurations that the cluster serves.
+    pub(crate) const IN_CLUSTER: [Self; 2] = [Self::Gslb, Self::GslbWithoutStatistics];
 
     pub(crate) fn zone(self) -> &'static str {
         match self {
             Self::Gslb => "gslb.example",
+            Self::GslbWithoutStatistics => "probes.example",
             Self::Gdnsd => "gdnsd.example",
             Self::PowerDns => "pdns.example",
         }
@@ -88,7 +95,6 @@ impl Demand {
 pub(crate) struct Service {
     pub(crate) label: String,
     pub(crate) incident: Incident,
-    pub(crate) settings: Settings,
     pub(crate) servers: Vec<Server>,
     /// The endpoints of each region, in failover order.
     pub(crate) tiers: Vec<Vec<Endpoint>>,
@@ -96,6 +102,12 @@ pub(crate) struct Service {
     pub(crate) home: Site,
     pub(crate) demand: Demand,
     pub(crate) start: Instant,
+}
+
+impl Service {
+    pub(crate) fn has_haproxy(&self) -> bool {
+        self.tiers[0][0].has_haproxy
+    }
 }
 
 #[derive(Debug)]
@@ -106,14 +118,13 @@ pub(crate) struct Plan {
 
 impl Plan {
     /// Plans incidents that begin within one probe interval after `start`.
-    pub(crate) fn new(rows: &[(Incident, Settings)], start: Instant) -> Self {
+    pub(crate) fn new(rows: &[Incident], start: Instant) -> Self {
         let mut plan = Self { services: Vec::new(), endpoints: Vec::new() };
         let standby = plan.endpoint(Site::Iad, Role::Healthy, start, false);
-        for &(incident, settings) in rows {
+        for &incident in rows {
             let service = Service {
                 label: format!("{incident:?}").to_lowercase(),
                 incident,
-                settings,
                 servers: Server::ALL.to_vec(),
                 tiers: Vec::new(),
                 home: if incident == Incident::Continent { Site::Sin } else { Site::Fra },
@@ -124,8 +135,9 @@ impl Plan {
                 Incident::Overload => plan.add_overload(&service),
                 Incident::Hidden => {
                     plan.add_behind_haproxy(&service);
-                    // The peers get their own endpoints, so that their clients do not change HAProxy's counters.
-                    let servers = vec![Server::Gdnsd, Server::PowerDns];
+                    // The other servers get their own endpoints, so their clients do not change HAProxy's counters.
+                    let servers =
+                        vec![Server::GslbWithoutStatistics, Server::Gdnsd, Server::PowerDns];
                     plan.add_repeats(&Service { servers, ..service }, standby);
                 }
                 _ => plan.add_repeats(&service, standby),
@@ -172,11 +184,12 @@ impl Plan {
         let failing = Role::Failing(base.incident);
         let roles = [(Site::Fra, failing), (Site::Iad, Role::Limited), (Site::Sin, Role::Healthy)];
         for server in Server::ALL {
+            let has_haproxy = server == Server::Gslb;
             let tiers =
-                roles.map(|(site, role)| vec![self.endpoint(site, role, base.start, false)]);
+                roles.map(|(site, role)| vec![self.endpoint(site, role, base.start, has_haproxy)]);
             for home in [Site::Fra, Site::Iad] {
                 self.services.push(Service {
-                    label: format!("{}-{}", base.label, home.name()),
+                    label: format!("{}-{}-{}", base.label, home.name(), server as u8),
                     servers: vec![server],
                     tiers: tiers[home.index()..].to_vec(),
                     home,

@@ -1,6 +1,6 @@
 //! The counters of a run, and the table of results.
 
-use crate::incident::{Incident, Settings};
+use crate::incident::Incident;
 use crate::plan::{COUNTED, Server};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,8 +12,11 @@ const MAX_LATE_REQUESTS: f64 = 0.01;
 /// A run is void if the relay sent a larger share of its frames late.
 const MAX_LATE_FRAMES: f64 = 0.02;
 /// A run is void if its clients ran for less time before the incidents. Every cache entry must be renewed once,
-/// because PowerDNS starts to probe only at the first query.
+/// because PowerDNS starts to probe only at the first query. `degrade = "auto"` also needs five probe intervals.
 const MIN_WARM_UP: Duration = Duration::from_secs(65);
+
+/// The figures of one row: the TTL alone, and then each server.
+type Figures = [f64; 5];
 
 /// Counts how many scheduled events happened late.
 #[derive(Debug, Default)]
@@ -89,38 +92,37 @@ impl Scores {
     }
 
     /// Returns the figures of one row, scaled to a client that sends one request per second.
-    fn figures(&self, incident: Incident, part: fn(&Count) -> u32) -> [f64; 4] {
-        let [gslb, gdnsd, power_dns] = Server::ALL.map(|server| {
+    fn figures(&self, incident: Incident, part: fn(&Count) -> u32) -> Figures {
+        let [gslb, without_statistics, gdnsd, power_dns] = Server::ALL.map(|server| {
             let count = &self.0[&(incident, server)];
             COUNTED.as_secs_f64() * f64::from(part(count)) / f64::from(count.sent)
         });
-        [incident.ttl_alone(), gslb, gdnsd, power_dns]
+        [incident.ttl_alone(), gslb, without_statistics, gdnsd, power_dns]
     }
 }
 
 /// Formats the medians of some runs as a Markdown table. The control is not part of the sum.
-pub(crate) fn table(runs: &[Scores], rows: &[(Incident, Settings)]) -> String {
+pub(crate) fn table(runs: &[Scores], rows: &[Incident]) -> String {
     let mut text = format!(
-        "| failed requests of {} | TTL alone | gslb | gdnsd | PowerDNS | setting of gslb | setting of the peers |\n\
-         |---|---|---|---|---|---|---|\n",
+        "| failed requests of {} | TTL alone | gslb | gslb without statistics | gdnsd | PowerDNS |\n\
+         |---|---|---|---|---|---|\n",
         COUNTED.as_secs()
     );
-    let (mut sums, mut control) = (vec![[0.0; 4]; runs.len()], String::new());
-    for &(incident, settings) in rows {
+    let (mut sums, mut control) = (vec![[0.0; 5]; runs.len()], String::new());
+    for &incident in rows {
         let figures = |part| Vec::from_iter(runs.iter().map(|run| run.figures(incident, part)));
         let (title, failed) = (incident.title(), figures(|count| count.failed));
         if incident == Incident::Control {
             let diverted = figures(|count| count.diverted);
-            control =
-                row(title, &failed, None) + &row("control: sent to the standby", &diverted, None);
+            control = row(title, &failed) + &row("control: sent to the standby", &diverted);
             continue;
         }
-        text += &row(title, &failed, incident.settings().map(|_| settings));
+        text += &row(title, &failed);
         for (sum, failed) in sums.iter_mut().zip(failed) {
             *sum = std::array::from_fn(|column| sum[column] + failed[column]);
         }
     }
-    text + &row("**sum**", &sums, None) + &control
+    text + &row("**sum**", &sums) + &control
 }
 
 fn median(mut values: Vec<f64>) -> f64 {
@@ -128,14 +130,9 @@ fn median(mut values: Vec<f64>) -> f64 {
     values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
 }
 
-/// Formats the medians of one row. A row that allows settings is marked with *.
-fn row(title: &str, runs: &[[f64; 4]], settings: Option<Settings>) -> String {
+/// Formats the medians of one row.
+fn row(title: &str, runs: &[Figures]) -> String {
     let figure = |column: usize| median(runs.iter().map(|run| run[column]).collect());
-    let figures = [0, 1, 2, 3].map(|column| figure(column).round().to_string()).join(" | ");
-    match settings {
-        None => format!("| {title} | {figures} | | |\n"),
-        Some(Settings { gslb, peers }) => {
-            format!("| {title} * | {figures} | {} | {} |\n", gslb.describe(), peers.describe())
-        }
-    }
+    let figures = [0, 1, 2, 3, 4].map(|column| figure(column).round().to_string()).join(" | ");
+    format!("| {title} | {figures} |\n")
 }

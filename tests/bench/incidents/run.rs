@@ -1,6 +1,6 @@
 //! One run, in which all selected incidents happen at once on different names.
 
-use crate::incident::{Incident, Settings};
+use crate::incident::Incident;
 use crate::network::{Network, Site};
 use crate::peers::Peers;
 use crate::plan::{Endpoint, Plan, Role};
@@ -22,7 +22,8 @@ const LEAD: Duration = Duration::from_secs(95);
 pub(crate) fn run(
     network: &Arc<Network>,
     programs: &Programs,
-    rows: &[(Incident, Settings)],
+    rows: &[Incident],
+    gdnsd_down_thresh: u32,
     logs: Option<&Path>,
 ) -> Outcome {
     let mut cluster = traffic::form_cluster(network, programs);
@@ -35,9 +36,12 @@ pub(crate) fn run(
     for endpoint in &plan.endpoints {
         runtime.spawn(endpoints::serve(Arc::clone(network), *endpoint, Random::new(seeds.draw())));
     }
-    cluster.apply(&traffic::file(&plan));
     let directory = cluster.directory().to_owned();
-    let mut peers = Peers::start(network, &directory, &plan);
+    let mut peers = Peers::start(network, &directory, &plan, gdnsd_down_thresh);
+    // HAProxy must listen before the first probe, or its endpoints would start with a failure.
+    network.enter(Site::Fra);
+    cluster.apply(&traffic::file(network, &plan));
+    peers.wait_for_zones();
     for site in Site::ALL {
         network.drop_packets(site, "iifname eth0", 1);
     }

@@ -1,13 +1,32 @@
 //! The cluster under test, and its traffic file.
 
-use crate::incident::{Setting, TTL_S};
 use crate::network::{Network, Site};
 use crate::peers;
-use crate::plan::{APEX, CAPACITY, Demand, Endpoint, Plan, Role, Server, Service};
+use crate::plan::{APEX, Demand, Endpoint, Plan, Server, Service};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::programs::Programs;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// The monitors of the tutorial. Endpoints behind HAProxy use `web`, and all other endpoints use `http`.
+const MONITORS: &str = r#"
+[[monitors]]
+id = "http"
+kind = "http"
+path = "/health"
+degrade = "auto"
+
+[[monitors]]
+id = "haproxy"
+kind = "haproxy"
+backend = "web"
+degrade = "auto"
+
+[[monitors]]
+id = "web"
+kind = "calculated"
+of = ["http", "haproxy"]
+"#;
 
 /// Forms a cluster with one node in each site.
 pub(crate) fn form_cluster(network: &Network, programs: &Programs) -> Cluster {
@@ -27,7 +46,7 @@ pub(crate) fn form_cluster(network: &Network, programs: &Programs) -> Cluster {
             // The harness shortens `stale_after`, but the benchmark measures the defaults.
             let kept = text.lines().filter(|line| !line.starts_with("stale_after"));
             let text = kept.collect::<Vec<_>>().join("\n").replacen("[dns]\n", &resolvers, 1);
-            format!("site = {:?}\n{text}\n", site.name())
+            format!("site = {:?}\ncontinent = {:?}\n{text}\n", site.name(), site.continent())
         });
     }
     cluster.start();
@@ -35,48 +54,46 @@ pub(crate) fn form_cluster(network: &Network, programs: &Programs) -> Cluster {
 }
 
 /// Returns the traffic file. The probe interval, the timeout and the TTL are the defaults.
-pub(crate) fn file(plan: &Plan) -> String {
-    let zone = Server::Gslb.zone();
-    let mut text = format!("[[zones]]\nname = {zone:?}\nrecords = {APEX:?}\n");
-    let mut regions = BTreeMap::new();
-    for service in plan.services_of(Server::Gslb) {
-        text += &steered_name(service);
-        for first in service.tiers.iter().map(|tier| &tier[0]) {
-            let is_declared =
-                service.settings.gslb == Setting::Capacity && first.role == Role::Limited;
-            regions.insert(
-                region(service, first),
-                if is_declared { capacity() } else { String::new() },
-            );
+pub(crate) fn file(network: &Network, plan: &Plan) -> String {
+    let mut text = MONITORS.to_owned();
+    let (mut pools, mut regions) = (BTreeSet::new(), BTreeSet::new());
+    for server in Server::IN_CLUSTER {
+        let zone = server.zone();
+        text += &format!("[[zones]]\nname = {zone:?}\nrecords = {APEX:?}\n");
+        for service in plan.services_of(server) {
+            let id = &service.label;
+            text +=
+                &format!("[[names]]\nname = \"*.{id}.{zone}\"\npool = {id:?}\npolicy = {id:?}\n");
+            // Both configurations are equal in the incidents without load, so their names share a pool.
+            pools.insert(pool_and_policy(service));
+            regions.extend(service.tiers.iter().map(|tier| region(service, &tier[0])));
         }
     }
-    text.extend(regions.iter().map(|(id, fields)| format!("[[regions]]\nid = {id:?}\n{fields}")));
+    text.extend(pools);
+    text.extend(regions.iter().map(|id| format!("[[regions]]\nid = {id:?}\n")));
+    text.extend(Site::ALL.map(|site| location(network, site)));
     text
 }
 
-/// Returns the ID of an endpoint's region. Load is measured per region, so incidents with load have their own regions.
+/// Returns the entry that locates a site's resolver and clients. Both send from the address of the site's host.
+fn location(network: &Network, site: Site) -> String {
+    let (address, country) = (network.hosts.address(site.index()), site.country());
+    format!("[[places]]\nprefix = \"{address}/32\"\ncountry = {country:?}\n")
+}
+
+/// Returns the ID of an endpoint's region. Load is measured per region, so each server has its own regions in each
+/// incident with load.
 fn region(service: &Service, endpoint: &Endpoint) -> String {
+    let (site, incident) = (endpoint.site.name(), service.incident);
     match service.demand {
-        Demand::Sampled => endpoint.site.name().to_owned(),
-        Demand::Load => format!("{}-{:?}", endpoint.site.name(), service.incident).to_lowercase(),
+        Demand::Sampled => site.to_owned(),
+        Demand::Load => format!("{site}-{incident:?}-{}", service.servers[0] as u8).to_lowercase(),
     }
 }
 
-/// Returns the fields that declare the capacity, with a margin of 10 %. Both are whole numbers, so they count tenths
-/// of a request.
-fn capacity() -> String {
-    let per_answer = f64::from(TTL_S + 1) / Demand::Load.interval().as_secs_f64();
-    format!("capacity = {}\nclients_per_answer = {:.0}\n", CAPACITY * 9, per_answer * 10.0)
-}
-
-/// Returns the monitor, pool, policy and name of a service.
-fn steered_name(service: &Service) -> String {
-    let (id, zone, setting) = (&service.label, Server::Gslb.zone(), service.settings.gslb);
-    let kind = match setting {
-        Setting::MaxErrors => "kind = \"haproxy\"\nbackend = \"web\"",
-        _ => "kind = \"http\"\npath = \"/health\"",
-    };
-    let field = setting.monitor_field().unwrap_or_default();
+/// Returns the pool and the policy of a service.
+fn pool_and_policy(service: &Service) -> String {
+    let (id, monitor) = (&service.label, if service.has_haproxy() { "web" } else { "http" });
     let order: Vec<String> = service.tiers.iter().map(|tier| region(service, &tier[0])).collect();
     let endpoint = |(number, endpoint): (usize, &Endpoint)| {
         let (region, address) = (region(service, endpoint), endpoint.address);
@@ -84,9 +101,7 @@ fn steered_name(service: &Service) -> String {
     };
     let endpoints: String = service.tiers.iter().flatten().enumerate().map(endpoint).collect();
     format!(
-        "[[monitors]]\nid = {id:?}\n{kind}\n{field}\n\
-         [[pools]]\nid = {id:?}\nmonitor = {id:?}\nendpoints = [{endpoints}]\n\
-         [[policies]]\nid = {id:?}\nfilters = [{{ kind = \"failover\", order = {order:?} }}]\n\
-         [[names]]\nname = \"*.{id}.{zone}\"\npool = {id:?}\npolicy = {id:?}\n"
+        "[[pools]]\nid = {id:?}\nmonitor = {monitor:?}\nendpoints = [{endpoints}]\n\
+         [[policies]]\nid = {id:?}\nfilters = [{{ kind = \"failover\", order = {order:?} }}]\n"
     )
 }
