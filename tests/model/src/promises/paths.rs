@@ -3,10 +3,10 @@
 
 use super::judge::Promise;
 use super::plan::{Event, Layout, Plan};
-use super::run::{Answers, Run, Violation, query, require};
+use super::run::{Answers, DRAWS, Run, Violation, query, require, resolve};
 use super::servers::Client;
 use gslb_data_path::answer::Worker;
-use gslb_data_path::compile::Published;
+use gslb_data_path::compile::{Compiler, Published};
 use gslb_state::State;
 use gslb_tools::random::Random;
 use std::sync::Arc;
@@ -38,16 +38,18 @@ impl Run {
     ) -> Result<(), Violation> {
         let (mut whole, worker) = (state.clone(), &mut Worker::new(Arc::default()));
         Arc::make_mut(&mut whole.health).agreed.values_mut().for_each(|it| it.paths.clear());
-        for (question @ &(ref name, client, is_ipv4), usual) in &self.answers_in(&whole) {
-            let got = &answers[question];
+        let without = Compiler::new(1).compile(&whole, &self.geoip).unwrap();
+        for question @ &(ref name, client, is_ipv4) in answers.keys() {
+            // The draws of a worker depend on its earlier queries.
+            let [got, usual] = [published, &without]
+                .map(|it| resolve(question, DRAWS, &mut Worker::new(Arc::default()), it));
             let detail = || format!("{question:?} gets {got:?} instead of {usual:?}");
             if got == usual {
                 continue;
             }
-            let reaches_some = self
-                .servers(state, name)
-                .iter()
-                .any(|it| it.works() && !self.world.cut.contains(&it.address));
+            let reaches_some = self.servers(state, name).iter().any(|it| {
+                !it.is_dead() && (it.is_forced_up || !self.world.cut.contains(&it.address))
+            });
             require(client == Client::European && reaches_some, Promise::Boundaries, detail)?;
             for client in [Client::European, Client::American] {
                 let question = (name.clone(), client, is_ipv4);

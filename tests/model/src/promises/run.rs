@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The number of queries for each name, client and address family.
-const DRAWS: usize = 16;
+pub(super) const DRAWS: usize = 16;
 
 #[derive(Debug)]
 pub struct Violation {
@@ -44,7 +44,7 @@ pub struct Run {
     pub exceptions: BTreeSet<Exception>,
     pub reasons: BTreeSet<Reason>,
     compiler: Compiler,
-    geoip: Arc<PlaceTable>,
+    pub(super) geoip: Arc<PlaceTable>,
 }
 
 pub(super) fn query((name, client, is_ipv4): &Question, draw: usize) -> Query<'_> {
@@ -228,7 +228,7 @@ impl Run {
 }
 
 /// Repeats a query, and follows CNAME records as a resolver does.
-fn resolve(
+pub(super) fn resolve(
     question: &Question,
     draws: usize,
     worker: &mut Worker,
