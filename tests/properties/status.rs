@@ -275,7 +275,7 @@ fn broken_path_is_reported_with_its_clients() {
     };
     for (events, incidents, effect) in [
         ("cut site=fra", &["fra is unreachable from Europe"][..], "get iad instead of fra"),
-        ("cut site=fra\ndrain site=iad", &[], "still get fra"),
+        ("cut site=fra\ndrain site=iad", &["fra is unreachable from Europe"], "still get fra"),
         ("cut site=iad", &[], "cannot fail over to iad"),
     ] {
         let (titles, text) = diagnose(events);

@@ -46,6 +46,7 @@ impl State {
             .chain(self.staged.next_expiry())
             .chain(self.drills.next_ms())
             .chain(self.next_health_step_ms())
+            .chain(self.path_confirmations.first().copied())
             .chain(self.next_rollback_ms())
             .min()
     }
@@ -97,6 +98,7 @@ impl State {
         }
         self.advance_drills();
         self.advance_health();
+        self.confirm_paths();
         // Check the abort conditions of drills here, right after cluster time has advanced. The usual check after a
         // command is skipped if that command is refused or is a retry.
         self.evaluate_drills();

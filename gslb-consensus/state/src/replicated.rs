@@ -135,6 +135,8 @@ state! {
         /// Site names by node ID, for nodes that report a site.
         37 sites: Arc<BTreeMap<u64, String>>, reset;
         98 continents: Arc<BTreeMap<u64, Continent>>, derived;
+        /// The times at which new broken paths are confirmed.
+        100 path_confirmations: BTreeSet<u64>, derived;
         /// The monitors that have no live node at their `sites`.
         99 unprobed: Arc<BTreeMap<MonitorId, Unprobed>>, derived;
         38 health_transitions: Arc<HealthTransitions>, keep;

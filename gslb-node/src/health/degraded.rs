@@ -8,6 +8,7 @@ use gslb_data_path::outlook::{DetourEffect, detours};
 use gslb_model::percent::format_per_mille;
 use gslb_state::ErrorShare;
 use gslb_state::Severity;
+use gslb_state::sites::PathState;
 use gslb_state::sites::Unprobed;
 
 use gslb_data_path::compile::{Group, Lineup, names_by_group};
@@ -155,13 +156,14 @@ impl Effect {
         };
         Some(match () {
             () if state.undone_move(&pool.id, cause).is_some() => Self::Undone,
+            () if view.is_single_site && !avoids(lineup, endpoint) => Self::ManualFailback,
             () if cause.is_mild() && !avoids(lineup, endpoint) && avoids_any() => {
                 Self::OthersAreWorse
             }
             () if !avoids(lineup, endpoint) => Self::MostAreDegraded,
             () if healthy.clone().any(|(it, _)| it.id == endpoint.region) => Self::EndpointAvoided,
             () if !has_region && others.iter().any(|it| it.is_refuge()) => Self::PoolAvoided,
-            () if !has_region => Self::NoHealthyRegion,
+            () if !has_region && !view.is_single_site => Self::NoHealthyRegion,
             () if state.has_manual_failback(&pool.id) => Self::ManualFailback,
             () => Self::RegionAvoided,
         })
@@ -280,7 +282,7 @@ impl<'s> DegradedGroups<'s> {
     }
 
     /// Returns the endpoints whose clients have moved to other regions or pools, even if that was undone. A cooldown does
-    /// not count, because it follows a failure that is over.
+    /// not count, because it follows a failure that is over. A confirmed broken path also counts if its clients stay.
     pub(crate) fn abandoned(self) -> BTreeSet<&'s EndpointId> {
         let groups = self.groups.into_iter().filter(|((effect, _, cause), _)| {
             matches!(
@@ -291,14 +293,13 @@ impl<'s> DegradedGroups<'s> {
         let shed = shedding(self.state).flat_map(|(pool, region, _)| {
             pool.endpoints.iter().filter(move |it| it.region == *region)
         });
-        let cut_off = detours(self.state, None).into_iter().filter(|it| {
-            it.effect == DetourEffect::Moved && it.cause.reason == Reason::Unreachable(it.continent)
-        });
-        groups
-            .flat_map(|(_, ids)| ids)
-            .chain(shed.map(|it| &it.id))
-            .chain(cut_off.flat_map(|it| it.endpoints))
-            .collect()
+        let cut_off = detours(self.state, None)
+            .into_iter()
+            .filter(|it| it.effect <= DetourEffect::Moved)
+            .flat_map(|it| it.endpoints);
+        let cut_off = cut_off
+            .filter(|id| self.state.avoided_paths(id).any(|(_, it)| it.state == PathState::Broken));
+        groups.flat_map(|(_, ids)| ids).chain(shed.map(|it| &it.id)).chain(cut_off).collect()
     }
 
     /// Returns notes on the endpoints that no client needs.
@@ -319,6 +320,9 @@ impl<'s> DegradedGroups<'s> {
             let verb = if ids.len() == 1 { "is" } else { "are" };
             let (pool, endpoint) = self.state.config.endpoint(first)?;
             let advice = match effect {
+                Effect::ManualFailback if self.state.is_single_site(&pool.id) || self.state.config.monitor_by_endpoint(first).is_some_and(|it| self.state.is_unprobed(first, it)) => {
+                    "; they need a `switchover`".to_owned()
+                }
                 Effect::ManualFailback => format!("; to move those of pool {0}: gslbctl drain {region} --pool {0} --for 1h --reason \"...\"", pool.id),
                 _ => String::new(),
             };

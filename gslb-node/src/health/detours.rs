@@ -13,7 +13,7 @@ pub(crate) fn findings(state: &State, are_harmless: bool) -> Vec<Finding> {
         .into_iter()
         .filter(|it| (it.effect > DetourEffect::Moved) == are_harmless);
     let finding = |it: Detour<'_>| match it.effect {
-        DetourEffect::Moved => {
+        DetourEffect::Stuck | DetourEffect::Moved => {
             Finding::about(it.cause.pool, Some(it.cause.region), describe(state, &it))
         }
         _ => describe(state, &it).into(),
@@ -49,15 +49,19 @@ fn describe(
     let error = error(state, cause.endpoint).map(|it| format!(": {it}")).unwrap_or_default();
     let problem = format!("which {reason} ({}{error})", first_and_more(endpoints));
     match effect {
+        DetourEffect::Stuck if state.has_manual_failback(cause.pool) => format!(
+            "{clients} still get {region}, {problem}. Names with manual failback do not switch."
+        ),
         DetourEffect::Stuck => format!(
-            "{clients} still get {region}, {problem}. No reachable endpoint may take them, for example because of a drain, \
-             a fence, a capacity or manual failback."
+            "{clients} still get {region}, {problem}. Their other endpoints are missing, unreachable, full or not permitted."
         ),
         DetourEffect::Moved => {
             let instead = format_list(&Vec::from_iter(instead), "or", "regions");
             format!("{clients} get {instead} instead of {region}, {problem}. Other clients stay.")
         }
-        DetourEffect::MovedWithinRegion => format!("{clients} avoid a part of {region}, {problem}"),
+        DetourEffect::MovedWithinRegion => {
+            format!("{clients} get other addresses than those in {region}, {problem}")
+        }
         DetourEffect::Unused => format!("{clients} cannot fail over to {region}, {problem}"),
     }
 }

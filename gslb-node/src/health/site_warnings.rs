@@ -78,9 +78,14 @@ pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<String> {
     let sites =
         BTreeSet::from_iter(state.serving_members().filter_map(|(id, _)| state.sites.get(&id)));
     let unknown = config.monitors.values().filter_map(|it| {
-        let site = it.sites.iter().find(|site| !sites.contains(site))?;
+        it.sites.first()?;
+        let probers = state.serving_members().filter(|(id, _)| state.sites.get(id).is_some_and(|site| it.probes_from(site)));
+        if (1..it.quorum.min_vantages.into()).contains(&probers.count()) {
+            return Some(format!("monitor {}: min_vantages prevents every failover, because its `sites` have fewer nodes", it.id));
+        }
+        let site = it.sites.iter().find(|site| !sites.iter().any(|it| it.eq_ignore_ascii_case(site)))?;
         Some(format!(
-            "monitor {}: no probing node has site = {site:?}: check `sites`. Known sites: {:?}",
+            "monitor {}: no probing node has site = {site:?}, and endpoints without a prober lose their clients. Known sites: {:?}",
             it.id,
             Vec::from_iter(&sites)
         ))
@@ -101,7 +106,7 @@ pub(crate) fn unprobed_warnings(state: &State) -> Vec<String> {
     by_sites
         .map(|it| {
             format!(
-                "{}, so no failure or recovery is detected. Start a node there, or change `sites`",
+                "{}, so no failure or recovery is detected. Check the nodes there, or change `sites`",
                 Unprobed::reason(it)
             )
         })

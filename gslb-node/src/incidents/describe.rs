@@ -84,11 +84,9 @@ impl Incident {
         let worst = names.iter().filter(|(rank, _)| *rank == effect.rank());
         let clients = match first_and_more(worst.map(|(_, name)| without_dot(name))) {
             _ if names.is_empty() => String::new(),
-            names
-                if effect.is_healthy()
-                    && let Some(from) = self.continents() =>
-            {
-                format!("; clients of {names} in {from} get reachable endpoints where possible")
+
+            names if let Some(from) = self.continents() => {
+                format!("; clients of {names} in {from} get {}", describe_answer(&effect))
             }
             names => format!("; clients of {names} get {}", describe_answer(&effect)),
         };

@@ -9,6 +9,7 @@ use super::observation::{Observation, Passed};
 use super::verdict::{Surroundings, Verdict};
 use gslb_model::EndpointId;
 use gslb_state::command::{PassTime, PutConfig, ReportProbes};
+use gslb_state::sites::PathState;
 use gslb_state::{Command, Generation, NodeRecord, Report, State};
 use gslb_state::{Continent, Degradation};
 use gslb_tools::random::{Random, seeds};
@@ -220,9 +221,11 @@ fn is_left(state: &State, region: usize) -> [bool; 2] {
     });
     [
         own > other && !own.2,
-        state
-            .avoided_paths(&here.id)
-            .any(|(from, it)| state.path(from, &there.id, None) < Some(it.state)),
+        state.avoided_paths(&here.id).any(|(from, it)| match state.path(from, &there.id, None) {
+            None => true,
+            Some(PathState::Impaired) => it.state == PathState::Broken,
+            other => other == Some(PathState::Recovering) && it.state > PathState::Recovering,
+        }),
     ]
 }
 
@@ -267,7 +270,8 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         }
         state.time_ms = (at * 1e3) as u64;
         let is_due =
-            state.undone_moves.values().any(|it| !it.is_over && it.until_ms <= state.time_ms);
+            state.undone_moves.values().any(|it| !it.is_over && it.until_ms <= state.time_ms)
+                || state.path_confirmations.first().is_some_and(|ms| *ms <= state.time_ms);
         let Some(command) = command.or(is_due.then_some(Command::PassTime(PassTime {}))) else {
             continue;
         };

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn check(config: &Config, errors: &mut Faults) {
     for monitor in config.monitors.values() {
         for part in config.leaves(monitor).into_iter().filter(|it| !it.sites.is_empty()) {
-            if monitor.sites.is_empty() || !monitor.sites.is_subset(&part.sites) {
+            if monitor.sites.is_empty() || !monitor.sites.iter().all(|it| part.probes_from(it)) {
                 let message = format!(
                     "one node runs all parts of a calculated monitor: set the same `sites` as in {}",
                     part.id

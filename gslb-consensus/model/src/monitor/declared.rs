@@ -141,7 +141,7 @@ impl Monitor {
     }
 
     pub fn probes_from(&self, site: &str) -> bool {
-        self.sites.is_empty() || self.sites.contains(site)
+        self.sites.is_empty() || self.sites.iter().any(|it| it.eq_ignore_ascii_case(site))
     }
 
     /// Returns the maximum time between the down verdicts of two endpoints that fail at the same moment, in ms.

@@ -270,7 +270,6 @@ impl State {
         for endpoint in &pool.endpoints {
             let id = &endpoint.id;
             let Some(monitor) = config.monitor_of(pool, endpoint) else { continue };
-            self.update_paths(id, monitor);
             let health = match self.health.agreed.get(id) {
                 Some(known) if known.up => known.clone(),
                 None if self.is_unprobed(id, monitor)
@@ -296,6 +295,7 @@ impl State {
                 self.start_settling(id);
             }
         }
+        pool.endpoints.iter().for_each(|it| self.update_paths(&it.id));
         self.watch_moves(pool);
     }
 }

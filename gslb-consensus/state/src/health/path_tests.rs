@@ -41,6 +41,8 @@ fn path_is_broken_for_most_sites_of_a_continent() {
     ] {
         let mut bench = with_asia(sites);
         (1..=nodes).for_each(|node| bench.vote_degraded(node, Unreachable, &["fra-1"]));
+        assert_eq!(from_asia(&bench), is_broken.then_some(PathState::JustBroken), "{sites:?}");
+        bench.pass(11_000);
         assert_eq!(from_asia(&bench), is_broken.then_some(PathState::Broken), "{sites:?}");
         assert_eq!((&*bench.avoided(), bench.down().len()), ("", 0));
     }
@@ -52,8 +54,8 @@ fn path_needs_current_timeouts_and_has_a_cooldown() {
     bench.vote(1, false, &["fra-1"]);
     assert_eq!(from_asia(&bench), Some(PathState::Doubtful));
     for (cause, path) in [
-        (Cooldown, None),
-        (Unreachable, Some(PathState::Broken)),
+        (Cooldown, Some(PathState::Impaired)),
+        (Unreachable, Some(PathState::JustBroken)),
         (Cooldown, Some(PathState::Recovering)),
     ] {
         bench.vote_degraded(1, cause, &["fra-1"]);
@@ -77,7 +79,7 @@ fn with_private_endpoint() -> Bench {
     (1..).zip(["fra", "iad", "sin"]).for_each(|(node, site)| bench.site(node, site));
     (2..=3).for_each(|node| bench.vote(node, false, &["fra-1"]));
     assert_eq!(bench.down(), ["fra-1"]);
-    bench.put(&traffic("sites = ['fra']", ""));
+    bench.put(&traffic("sites = ['FRA']", ""));
     bench
 }
 

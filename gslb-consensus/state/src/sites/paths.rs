@@ -4,19 +4,27 @@ use crate::addresses::AddressVerdict;
 use crate::command::change::{Change, Sender};
 use crate::{Degradation, Generation, Health, Reply, State, Vote};
 use geo::Continent;
-use gslb_model::{EndpointId, Monitor};
+use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+/// The time after which other sites would have reported a failure of the endpoint itself, in ms. A lossy prober also
+/// recovers sooner.
+const CONFIRMATION_MS: u64 = 10_000;
+
 /// The result of most sites of a continent. The order is part of the stored formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PathState {
+    /// The check passes badly, so only a confirmed break elsewhere moves clients here.
+    Impaired,
     /// The check fails, but clients may not be affected. They stay, and no others are moved here.
     Doubtful,
     /// The path was broken, and its cooldown has not ended.
     Recovering,
+    /// Clients move, but no incident opens yet.
+    JustBroken,
     Broken,
 }
 
@@ -88,7 +96,7 @@ impl State {
         Some(paths.get(&(from, address)).or_else(|| paths.get(&(from, None)))?.state)
     }
 
-    pub(crate) fn update_paths(&mut self, id: &EndpointId, monitor: &Monitor) {
+    pub(crate) fn update_paths(&mut self, id: &EndpointId) {
         let Some(health) = self.health.agreed.get(id).filter(|it| it.up) else { return };
         if (self.continents.is_empty() && health.paths.is_empty()) || self.is_probe_paused(id) {
             return;
@@ -111,13 +119,30 @@ impl State {
             paths.extend(whole.map(|it| ((from, None), it)));
         }
         // A failure that the brake holds is no matter of paths.
-        if !paths.is_empty() && self.voted_health(id, monitor) == Some(false) {
+        if !paths.is_empty()
+            && self.monitor_of(id).and_then(|it| self.voted_health(id, it)) == Some(false)
+        {
             paths.clear();
         }
         if paths != health.paths
             && let Some(health) = Arc::make_mut(&mut self.health).agreed.get_mut(id)
         {
+            let new = paths.values().filter(|it| it.state == PathState::JustBroken);
+            self.path_confirmations
+                .extend(new.map(|it| (it.since_ms + CONFIRMATION_MS).next_multiple_of(1_000)));
             health.paths = paths;
+        }
+    }
+
+    pub(crate) fn confirm_paths(&mut self) {
+        if self.path_confirmations.first().is_some_and(|at_ms| *at_ms <= self.time_ms) {
+            self.path_confirmations.retain(|at_ms| *at_ms > self.time_ms);
+
+            for (id, _) in
+                Arc::clone(&self.health).agreed.iter().filter(|(_, it)| !it.paths.is_empty())
+            {
+                self.update_paths(id);
+            }
         }
     }
 
@@ -142,13 +167,25 @@ impl State {
             && health.degraded.is_none_or(|it| it.cause.is_mild());
         let state = match () {
             () if most_sites(|it| it.degraded == Some(Degradation::Unreachable)) => {
-                PathState::Broken
+                let since_ms = known
+                    .filter(|it| it.state >= PathState::JustBroken)
+                    .map_or(self.time_ms, |it| it.since_ms);
+                let state = if self.time_ms < since_ms + CONFIRMATION_MS {
+                    PathState::JustBroken
+                } else {
+                    PathState::Broken
+                };
+                return Some(Path { state, since_ms });
             }
+
             () if most_sites(|it| !it.up) => PathState::Doubtful,
             () if was_broken
                 && most_sites(|it| !it.up || it.degraded.is_some_and(|it| !it.is_mild())) =>
             {
                 PathState::Recovering
+            }
+            () if health.degraded.is_none() && most_sites(|it| !it.is_healthy()) => {
+                PathState::Impaired
             }
             () => return None,
         };

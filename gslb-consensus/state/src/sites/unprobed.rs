@@ -45,7 +45,7 @@ impl State {
         };
         let monitors = self.config.monitors.values().filter(|it| {
             !it.sites.is_empty()
-                && !self.sites.iter().any(|(node, site)| it.sites.contains(site) && is_live(node))
+                && !self.sites.iter().any(|(node, site)| it.probes_from(site) && is_live(node))
         });
         let now = BTreeMap::from_iter(monitors.map(|it| {
             let known = self

@@ -3,6 +3,7 @@
 
 use super::cells::Cells;
 use crate::compile::{Group, names_by_group};
+use crate::outlook::ClientClass;
 use crate::outlook::{Answer, AnswerQuality, Outlooks, baseline_state, share_of};
 use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
@@ -99,6 +100,15 @@ impl ClientAnswers {
                 // A dual-stack client queries all address families.
                 let answers = now.answers(ranks);
                 answers.iter().for_each(|it| found.count(it, checks, part / answers.len() as f64));
+                // An endpoint behind a broken path passes its checks.
+                let usual = ranks
+                    .continent
+                    .map(|_| now.answers(&ClientClass { continent: None, ..ranks.clone() }));
+                for answer in usual.unwrap_or(answers) {
+                    let rated = answer.endpoints.iter().zip(answer.qualities(checks));
+                    let failing = rated.filter(|(_, (it, _))| *it == AnswerQuality::Failing);
+                    found.failing.extend(failing.map(|((it, _), _)| it.id.clone()));
+                }
                 let Some(before) = before else { continue };
                 let (now, before) = (now.shares(ranks), before.shares(ranks));
                 let lost =
@@ -110,7 +120,7 @@ impl ClientAnswers {
     }
 
     fn count(&mut self, answer: &Answer<'_>, checks: &Checks, part: f64) {
-        for (at, (quality, share)) in answer.qualities(checks).into_iter().enumerate() {
+        for (quality, share) in answer.qualities(checks) {
             *match quality {
                 AnswerQuality::Healthy => &mut self.shares.healthy,
                 AnswerQuality::Unchecked => &mut self.shares.unchecked,
@@ -118,8 +128,6 @@ impl ClientAnswers {
                 AnswerQuality::Failing => &mut self.shares.failing,
                 AnswerQuality::Nodata | AnswerQuality::Servfail => &mut self.shares.unanswered,
             } += part * share;
-            let failing = answer.endpoints.get(at).filter(|_| quality == AnswerQuality::Failing);
-            self.failing.extend(failing.map(|(endpoint, _)| endpoint.id.clone()));
         }
     }
 }

@@ -93,9 +93,9 @@ fn effect(
         let sources = outlook.detour(class).into_iter().flat_map(Outlook::sources);
         let (before, now) = (served(&usual), served(class));
         if now.iter().any(|it| {
-            sources
-                .clone()
-                .any(|source| source.view.rulings.grade(it).service == Service::Unreachable)
+            sources.clone().any(|source| {
+                matches!(source.view.rulings.grade(it).service, Service::Unreachable { .. })
+            })
         }) {
             return (DetourEffect::Stuck, Vec::new());
         } else if before.iter().any(|old| now.iter().all(|it| it.target != old.target)) {

@@ -239,6 +239,7 @@ fn build_reply(
 fn uses_address(state: &State, decision: &Explanation) -> bool {
     let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
     decision.sticky.is_some()
+        || decision.scope > 0
         || policy.is_some_and(|policy| policy.filters.iter().any(Filter::depends_on_location))
 }
 

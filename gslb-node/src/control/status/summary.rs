@@ -128,6 +128,11 @@ impl SummaryInputs<'_> {
         Some(sentence)
     }
 
+    fn harmful_detour(&self) -> Option<String> {
+        self.answers.incidents.first().filter(|it| it.line().harms_clients())?;
+        self.detour()
+    }
+
     fn detour(&self) -> Option<String> {
         self.sentence(&WarningCode::RegionUnreachable)
             .filter(|_| !self.answers.state.continents_with_detours().is_empty())
@@ -138,6 +143,7 @@ impl SummaryInputs<'_> {
             Self::without_key,
             Self::zone_servfail,
             Self::failing_names,
+            Self::harmful_detour,
             Self::bypassed,
             Self::moved,
             Self::detour,

@@ -168,7 +168,7 @@ impl<'s> Candidate<'s> {
             (EndpointState::Up, Some(Doubt::Brake(_))) if has_failed => {
                 Some((Reason::Failed, region))
             }
-            (EndpointState::Up, _) if self.path == Some(PathState::Broken) => {
+            (EndpointState::Up, _) if self.path >= Some(PathState::JustBroken) => {
                 Some((Reason::Unreachable(from?), region))
             }
             (EndpointState::Up, _) if self.grade.avoidance == Avoidance::None => None,

@@ -218,6 +218,10 @@ fn withdraw(
 
 /// Degrades the candidates that a continent cannot reach, provided that it reaches another one.
 fn avoid_broken_paths(family: &mut [&mut Candidate<'_>]) {
+    let is_confirmed = family.iter().any(|it| it.path == Some(PathState::Broken));
+    for it in family.iter_mut().filter(|it| is_confirmed && it.path == Some(PathState::Impaired)) {
+        it.path = None;
+    }
     let working = || family.iter().filter(|it| it.works() && it.is_offered);
     let is_reached = |it: &&&mut Candidate<'_>| {
         matches!(it.path, None | Some(PathState::Recovering))
@@ -231,9 +235,9 @@ fn avoid_broken_paths(family: &mut [&mut Candidate<'_>]) {
         return;
     }
     for it in family.iter_mut() {
-        it.is_no_refuge |= it.path == Some(PathState::Doubtful);
+        it.is_no_refuge |= it.path.is_some_and(|it| it <= PathState::Doubtful);
         let severity = match it.path.filter(|_| it.path > best) {
-            Some(PathState::Broken) => Severity::Unreachable,
+            Some(PathState::JustBroken | PathState::Broken) => Severity::Unreachable,
             Some(PathState::Recovering) => Severity::Errors,
             _ => continue,
         };
@@ -251,7 +255,7 @@ fn prefer_least_degraded(family: &mut [&mut Candidate<'_>]) {
         usable
             .filter(|it| {
                 (it.passes || it.severity.is_some())
-                    && !(it.is_no_refuge && it.path == Some(PathState::Doubtful))
+                    && !(it.is_no_refuge && it.path.is_some_and(|it| it <= PathState::Doubtful))
             })
             .map(|it| it.severity),
     );
@@ -350,7 +354,9 @@ impl Candidate<'_> {
                 Service::Failing
             }
             _ if self.role == Role::Fallback => Service::Fallback,
-            _ if self.path == Some(PathState::Broken) => Service::Unreachable,
+            _ if self.path >= Some(PathState::JustBroken) => {
+                Service::Unreachable { is_confirmed: self.path == Some(PathState::Broken) }
+            }
             _ if self.severity.is_some() => Service::Degraded,
             _ if self.is_nested && self.passes && self.works() => Service::Passing,
             _ => Service::Healthy,

@@ -103,7 +103,7 @@ fn standing(standing: Standing, view: &PoolView) -> PoolStanding {
     match standing {
         Standing::Healthy => match up.map(|it| it.whole.service).min() {
             Some(Service::Failing) => PoolStanding::Failing,
-            Some(Service::Degraded | Service::Unreachable) => PoolStanding::Degraded,
+            Some(Service::Degraded | Service::Unreachable { .. }) => PoolStanding::Degraded,
             _ => PoolStanding::Healthy,
         },
         Standing::Degraded => PoolStanding::Degraded,

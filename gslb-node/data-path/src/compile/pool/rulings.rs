@@ -16,7 +16,9 @@ pub(crate) enum Service {
     Passing,
     Healthy,
     Degraded,
-    Unreachable,
+    Unreachable {
+        is_confirmed: bool,
+    },
     Fallback,
     Failing,
 }

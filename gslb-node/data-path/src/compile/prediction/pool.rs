@@ -124,11 +124,13 @@ impl PoolOutlook {
         let rated = endpoints.iter().filter_map(|&(it, _)| {
             let grade = view.rulings.grade(it);
             let quality = match grade.service {
-                Service::Failing => AnswerQuality::Failing,
+                Service::Failing | Service::Unreachable { is_confirmed: true } => {
+                    AnswerQuality::Failing
+                }
                 Service::Passing => AnswerQuality::Healthy,
                 _ if !grade.is_reserve => return None,
                 Service::Fallback => AnswerQuality::Fallback,
-                Service::Healthy | Service::Degraded | Service::Unreachable => {
+                Service::Healthy | Service::Degraded | Service::Unreachable { .. } => {
                     AnswerQuality::Healthy
                 }
             };
