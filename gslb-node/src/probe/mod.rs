@@ -31,6 +31,7 @@ mod network;
 mod observation;
 mod once;
 mod pace;
+mod path_watch;
 mod references;
 mod reporter;
 #[cfg(test)]

@@ -6,6 +6,7 @@
 
 use super::failure::{Evidence, Failure};
 use super::observation::{Observation, Passed};
+use super::path_watch::PathWatch;
 use super::verdict::{Surroundings, Verdict};
 use gslb_model::EndpointId;
 use gslb_state::command::{PassTime, PutConfig, ReportProbes};
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const DAY: f64 = 86_400.0;
+const CONTINENTS: [Continent; 3] = [Continent::Europe, Continent::NorthAmerica, Continent::Asia];
 const RTT: [[f64; 3]; 2] = [[0.001, 0.09, 0.16], [0.09, 0.001, 0.23]];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -153,6 +155,22 @@ impl App {
         Observation::failed(Failure { reason: String::new(), evidence }, time)
     }
 
+    /// Returns the causes of the needless moves since `left` was last updated.
+    fn new_moves(&self, state: &State, at: f64, left: &mut [[bool; 2]; 2]) -> Vec<Cause> {
+        let mut moves = Vec::new();
+        for (region, was_left) in left.iter_mut().enumerate() {
+            let [by_all, by_some] = is_left(state, region);
+            let cause = self.cause(at, region);
+            moves.extend(cause.filter(|_| by_all && !was_left[0]));
+            // The end of a move of all clients does not count again.
+            moves.extend(
+                cause.filter(|_| !by_all && by_some && !was_left[1]).map(|_| Cause::OneContinent),
+            );
+            *was_left = [by_all, by_all || by_some];
+        }
+        moves
+    }
+
     /// Returns the cause of a move, or `None` after a stall or path loss of 30 s, which is a real incident.
     fn cause(&self, at: f64, region: usize) -> Option<Cause> {
         let end =
@@ -180,9 +198,7 @@ fn cluster(setting: &str) -> State {
     let empty = State {
         generation: Generation::NEWEST,
         nodes: Arc::new((1..=3).map(node).collect()),
-        continents: Arc::new(
-            (1..).zip([Continent::Europe, Continent::NorthAmerica, Continent::Asia]).collect(),
-        ),
+        continents: Arc::new((1..).zip(CONTINENTS).collect()),
         ..State::default()
     };
     empty.dry_run(Command::PutConfig(PutConfig::new(Arc::new(config)))).unwrap()
@@ -223,7 +239,6 @@ fn is_left(state: &State, region: usize) -> [bool; 2] {
         own > other && !own.2,
         state.avoided_paths(&here.id).any(|(from, it)| match state.path(from, &there.id, None) {
             None => true,
-            Some(PathState::Impaired) => it.state == PathState::Broken,
             other => other == Some(PathState::Recovering) && it.state > PathState::Recovering,
         }),
     ]
@@ -238,6 +253,7 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
     let (mut due, mut began, mut verdicts) = (slots, slots, slots.map(|_| Verdict::new(start)));
     let (mut running, mut left, mut moves, mut probes) =
         (slots.map(|_| None), [[false; 2]; 2], Vec::new(), 0);
+    let mut paths = slots.map(|_| None);
     while let Some(n) =
         (0..6).min_by(|a, b| f64::total_cmp(&due[*a], &due[*b])).filter(|n| due[*n] < counted.end)
     {
@@ -250,11 +266,23 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         let (id, now, was_healthy) =
             (&pool.endpoints[region].id, start + Duration::from_secs_f64(at), verdict.is_healthy());
         let around = Surroundings::new(&state, &id.into(), verdict, result.ok, (at * 1e3) as u64);
-        let silence = (monitor.degrade.is_auto && result.evidence == Evidence::Silence)
-            .then_some(Degradation::Unreachable);
-        let command = verdict
+        let (path, was_down) = (&mut paths[n], verdict.phase().up() == Some(false));
+        let before = path.as_ref().and_then(PathWatch::cause);
+        if monitor.degrade.is_auto && (!result.ok || was_down) {
+            let is_avoided = state.path(CONTINENTS[site], id, None) > Some(PathState::Doubtful);
+            path.get_or_insert_with(|| PathWatch::new(verdict, &monitor, is_avoided)).record(
+                &result,
+                Some(start),
+                Some(now),
+            );
+        }
+        let after = path.as_ref().and_then(PathWatch::cause);
+        let up = verdict
             .observe(&result, &monitor, around, now)
-            .map(|up| vote(&state, site, id, up, verdict.degradation().or(silence)));
+            .or((was_down && before != after).then_some(false));
+        let command =
+            up.map(|up| vote(&state, site, id, up, if up { verdict.degradation() } else { after }));
+        path.take_if(|_| result.ok && verdict.phase().up() == Some(true));
         let earliest = began[n] + 3.3;
         due[n] = match verdict.needs_confirmation() || verdict.extra_pause(&monitor, now).is_some()
         {
@@ -270,22 +298,14 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         }
         state.time_ms = (at * 1e3) as u64;
         let is_due =
-            state.undone_moves.values().any(|it| !it.is_over && it.until_ms <= state.time_ms)
-                || state.path_confirmations.first().is_some_and(|ms| *ms <= state.time_ms);
+            state.undone_moves.values().any(|it| !it.is_over && it.until_ms <= state.time_ms);
         let Some(command) = command.or(is_due.then_some(Command::PassTime(PassTime {}))) else {
             continue;
         };
         state = state.dry_run(command).unwrap();
-        for (region, was_left) in left.iter_mut().enumerate() {
-            let [by_all, by_some] = is_left(&state, region);
-            let cause = app.cause(at, region).filter(|_| counted.contains(&at));
-            moves.extend(cause.filter(|_| by_all && !was_left[0]));
-            // The end of a move of all clients does not count again.
-            moves.extend(
-                cause.filter(|_| !by_all && by_some && !was_left[1]).map(|_| Cause::OneContinent),
-            );
-            *was_left = [by_all, by_all || by_some];
-        }
+        moves.extend(
+            app.new_moves(&state, at, &mut left).into_iter().filter(|_| counted.contains(&at)),
+        );
     }
     (moves, probes)
 }

@@ -54,7 +54,7 @@ fn path_needs_current_timeouts_and_has_a_cooldown() {
     bench.vote(1, false, &["fra-1"]);
     assert_eq!(from_asia(&bench), Some(PathState::Doubtful));
     for (cause, path) in [
-        (Cooldown, Some(PathState::Impaired)),
+        (Cooldown, None),
         (Unreachable, Some(PathState::JustBroken)),
         (Cooldown, Some(PathState::Recovering)),
     ] {

@@ -10,15 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The time after which other sites would have reported a failure of the endpoint itself, in ms. A lossy prober also
-/// recovers sooner.
+/// The time after which other sites would have reported a failure of the endpoint itself, in ms.
 const CONFIRMATION_MS: u64 = 10_000;
 
 /// The result of most sites of a continent. The order is part of the stored formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PathState {
-    /// The check passes badly, so only a confirmed break elsewhere moves clients here.
-    Impaired,
     /// The check fails, but clients may not be affected. They stay, and no others are moved here.
     Doubtful,
     /// The path was broken, and its cooldown has not ended.
@@ -183,9 +180,6 @@ impl State {
                 && most_sites(|it| !it.up || it.degraded.is_some_and(|it| !it.is_mild())) =>
             {
                 PathState::Recovering
-            }
-            () if health.degraded.is_none() && most_sites(|it| !it.is_healthy()) => {
-                PathState::Impaired
             }
             () => return None,
         };

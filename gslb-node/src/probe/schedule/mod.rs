@@ -13,7 +13,6 @@ mod assignment;
 mod backoff;
 mod check;
 mod outbox;
-mod path_watch;
 mod queue;
 mod task;
 #[cfg(test)]

@@ -1,16 +1,17 @@
 //! The task of one target, which turns the results of its check into a verdict and measurements.
 
 use super::outbox::Outbox;
-use super::path_watch::PathWatch;
 use super::{Outlets, TaskId};
 use crate::probe::board::OwnVerdict;
 use crate::probe::failure::Evidence;
 use crate::probe::observation::Observation;
+use crate::probe::path_watch::PathWatch;
 use crate::probe::symptoms::is_measured_by;
 use crate::probe::target::Target;
 use crate::probe::verdict::{Phase, Surroundings, Verdict};
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
+use gslb_state::sites::PathState;
 use gslb_state::{Degradation, Feature, State};
 use std::collections::BTreeSet;
 use tokio::time::Instant;
@@ -133,27 +134,31 @@ impl Task {
     }
 
     fn unreachable(&self) -> Option<Degradation> {
-        self.path.as_ref()?.is_broken.then_some(Degradation::Unreachable)
+        self.path.as_ref()?.cause()
     }
 
     /// Records a result, and returns the cause that a down verdict has afterwards.
     fn watch_path(
         &mut self,
-        reading @ &Reading { state, node, result, .. }: &Reading<'_>,
+        &Reading { state, node, result, started, last_pass, .. }: &Reading<'_>,
     ) -> Option<Degradation> {
+        let Self {
+            id: (subject, _), target: Target { endpoint, monitor, .. }, verdict, path, ..
+        } = self;
+        let Some(&from) = state.continents.get(&node).filter(|_| monitor.degrade.is_auto) else {
+            *path = None;
+            return None;
+        };
         // The cause is worth no log entry while the endpoint fails for all clients.
-        if !result.ok
-            && !state.is_committed_down(&self.id.0)
-            && !state.held.contains_key(&self.target.endpoint)
+        if (!result.ok || path.is_some())
+            && !state.is_committed_down(subject)
+            && !state.held.contains_key(endpoint)
         {
-            if self.target.monitor.degrade.is_auto && state.continents.contains_key(&node) {
-                let reported = state.vote_on(&self.id.0, node).and_then(|it| it.degraded);
-                let continues = self.verdict.phase().up().is_none()
-                    && reported == Some(Degradation::Unreachable);
-                self.path.get_or_insert_default().record(reading, continues);
-            } else {
-                self.path = None;
-            }
+            let is_avoided =
+                state.path(from, endpoint, subject.address) > Some(PathState::Doubtful);
+            let watch =
+                path.get_or_insert_with(|| Box::new(PathWatch::new(verdict, monitor, is_avoided)));
+            watch.record(result, started.map(Instant::into_std), last_pass.map(Instant::into_std));
         }
         self.unreachable()
     }

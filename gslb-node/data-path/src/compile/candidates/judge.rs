@@ -218,10 +218,6 @@ fn withdraw(
 
 /// Degrades the candidates that a continent cannot reach, provided that it reaches another one.
 fn avoid_broken_paths(family: &mut [&mut Candidate<'_>]) {
-    let is_confirmed = family.iter().any(|it| it.path == Some(PathState::Broken));
-    for it in family.iter_mut().filter(|it| is_confirmed && it.path == Some(PathState::Impaired)) {
-        it.path = None;
-    }
     let working = || family.iter().filter(|it| it.works() && it.is_offered);
     let is_reached = |it: &&&mut Candidate<'_>| {
         matches!(it.path, None | Some(PathState::Recovering))
@@ -235,7 +231,7 @@ fn avoid_broken_paths(family: &mut [&mut Candidate<'_>]) {
         return;
     }
     for it in family.iter_mut() {
-        it.is_no_refuge |= it.path.is_some_and(|it| it <= PathState::Doubtful);
+        it.is_no_refuge |= it.path == Some(PathState::Doubtful);
         let severity = match it.path.filter(|_| it.path > best) {
             Some(PathState::JustBroken | PathState::Broken) => Severity::Unreachable,
             Some(PathState::Recovering) => Severity::Errors,
@@ -255,7 +251,7 @@ fn prefer_least_degraded(family: &mut [&mut Candidate<'_>]) {
         usable
             .filter(|it| {
                 (it.passes || it.severity.is_some())
-                    && !(it.is_no_refuge && it.path.is_some_and(|it| it <= PathState::Doubtful))
+                    && !(it.is_no_refuge && it.path == Some(PathState::Doubtful))
             })
             .map(|it| it.severity),
     );
