@@ -20,7 +20,7 @@ pub struct NodeConfig {
     pub name: Option<String>,
     /// The site at which the node runs. Empty if the file sets no site.
     pub site: String,
-    /// The continent for whose clients the node's probes stand.
+    /// The continent of the site. The node detects broken paths for the clients there.
     pub continent: Option<geo::Continent>,
     /// Reference hosts, as `host:port`. The node connects to them to check that its own network works.
     pub references: Vec<String>,
