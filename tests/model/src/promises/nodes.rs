@@ -10,6 +10,7 @@ use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Sub
 use gslb_state::health::RoughTime;
 use gslb_state::hosts::PutHosts;
 use gslb_state::served::{Connectivity, Contact, Facts, Failure, OwnResult, Survivor};
+use gslb_state::sites::SetContinent;
 use gslb_state::sites::{LocalFailover, MarkSilent, RecordFailovers, ReportUplink};
 use gslb_state::takeover::{Author, TakeoverId, TakeoverRequest};
 use gslb_state::{
@@ -97,7 +98,8 @@ impl Nodes {
         }
         for (node, continent) in [(1, Continent::NorthAmerica), (2, Continent::Europe)] {
             if generation.has(gslb_state::Feature::Paths) && layout == Layout::ThreeSites {
-                Arc::make_mut(&mut nodes.fixture.state.continents).insert(node, continent);
+                nodes
+                    .send(Command::SetContinent(SetContinent { node, continent: Some(continent) }));
             }
         }
         Arc::make_mut(&mut nodes.fixture.state.witnesses)
