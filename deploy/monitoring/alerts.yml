@@ -214,8 +214,17 @@ groups:
           severity: warning
         annotations:
           summary: "A certificate of node {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Only nodes that joined with a token renew their certificates automatically. For other nodes, run `gslbctl node renew`. If the alert has the label of=dns, replace the files configured in [dns.tls]."
-          runbook: docs/nodes.md
+          description: "`gslbctl status` has the command that renews it. If the alert has the label of=dns, replace the files configured in [dns.tls]."
+          runbook: docs/certificates.md
+      - alert: GslbRenewalDue
+        expr: 'max by (job, cluster, kind, name) (gslb_expiry_left_seconds{kind!="dns"}) < 14 * 86400'
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A credential ({{ $labels.kind }} {{ $labels.name }}) expires in {{ $value | humanizeDuration }}"
+          description: "Nothing renews it automatically. `gslbctl status` has the command."
+          runbook: docs/certificates.md
       - alert: GslbSignaturesEnd
         expr: "min by (job, cluster, instance) (gslb_dnssec_signatures_left_seconds) < 7 * 86400"
         for: 10m

@@ -6,6 +6,7 @@ use crate::anycast::Anycast;
 use crate::audit::AuditTrail;
 use crate::backups::Backups;
 use crate::capacity::Capacity;
+use crate::certificates::expiries::Expiries;
 use crate::context::Context;
 use crate::dns::server::Dns;
 use crate::dnssec::Dnssec;
@@ -34,6 +35,7 @@ pub(crate) struct Features {
     pub(crate) certificates: watch::Receiver<CertificateReport>,
     pub(crate) dns: Arc<Dns>,
     pub(crate) dnssec: Arc<Dnssec>,
+    pub(crate) expiries: Arc<Expiries>,
     pub(crate) geoip: Arc<Geoip>,
     pub(crate) host_names: Arc<HostNames>,
     pub(crate) incidents: Arc<Incidents>,

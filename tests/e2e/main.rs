@@ -4,6 +4,7 @@
 
 use gslb_tests::traffic;
 
+mod ageing;
 mod anycast;
 mod cli;
 mod cluster;

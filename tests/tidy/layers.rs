@@ -43,7 +43,7 @@ const NODE: &[Row] = &[
     ("tsig", &["context"]),
     ("incidents", &["context", "day_files", "health", "probe"]),
     ("sso", &["config", "context", "outbound"]),
-    ("webhooks", &["context", "incidents", "outbound"]),
+    ("webhooks", &["certificates", "context", "incidents", "outbound"]),
     ("dns", &["config", "context", "probe", "query_log", "telemetry"]),
     (
         "dnssec",
@@ -95,6 +95,7 @@ const NODE: &[Row] = &[
             "audit",
             "backups",
             "capacity",
+            "certificates",
             "context",
             "dns",
             "dnssec",

@@ -36,7 +36,7 @@ mod tls;
 pub use secrets::token;
 
 pub use admin::AdminIdentity;
-pub use ca::authority::Authority;
+pub use ca::authority::{Authority, USER_LIFETIME};
 pub use ca::issued::{AdminFiles, NodeFiles};
 pub use ca::issuing_key::{IssuingKey, NodeName};
 pub use ca::validity::Validity;

@@ -149,6 +149,8 @@ generations! {
         AutoDegrade: "Monitors can set `degrade = \"auto\"`. Slow endpoints rank above failing ones, and get their \
             clients back if the move has spread the problem.",
         Paths: "A broken path moves only the clients of its continent, and monitors can set `sites`.",
+        LongCertificates: "The certificates of joined nodes last as long as the issuer key, and webhooks announce \
+            expiries.",
     ]
 }
 

@@ -254,6 +254,18 @@ impl Cluster {
         handed.await.unwrap_or_else(|error| Err(TransferError::Failed(error.to_string())))
     }
 
+    /// Returns the current cluster time in ms, for comparisons with times in the replicated state.
+    pub fn time_ms(&self) -> u64 {
+        self.core.estimated_time_ms()
+    }
+
+    /// Returns whether a member or observer has been removed, so that its certificate must be refused.
+    pub fn has_removed(&self, id: u64) -> bool {
+        self.core.has_removed(id)
+    }
+
+    /// Returns the time of the voters' clocks in ms, for times that others compare with their own clocks. It is behind
+    /// cluster time after the clocks have been set back.
     pub fn voters_ms(&self) -> u64 {
         self.core.time.clock.voters_ms()
     }

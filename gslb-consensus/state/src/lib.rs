@@ -75,7 +75,7 @@ mod restore;
 mod revision;
 mod shared_map;
 
-pub use access::{Access, Grant, Role, Token, User};
+pub use access::{Access, Credential, Credentials, Grant, NoteCredentials, Role, Token, User};
 pub use addresses::Subject;
 pub use audit::{Audit, AuditEntry, AuditHash};
 pub use audit_text::Removal;

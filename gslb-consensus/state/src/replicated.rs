@@ -31,7 +31,7 @@ use crate::{
     HealthTable, HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
-use crate::{ErrorShare, UndoneMove};
+use crate::{Credentials, ErrorShare, UndoneMove};
 use geo::Continent;
 use gslb_model::AppId;
 use gslb_model::MonitorId;
@@ -123,6 +123,8 @@ state! {
         29 sessions: Arc<Sessions>, keep;
         30 audit: Arc<Audit>, keep;
         31 access: Arc<Access>, keep;
+        /// The certificates and long-lived tokens that have been used.
+        101 credentials: Arc<Credentials>, derived;
         32 desired_roles: Arc<DesiredRoles>, reset;
         /// Invitations and the issuing key that let new nodes join on their own.
         33 joining: Arc<Joining>, keep;

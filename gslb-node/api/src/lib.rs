@@ -24,6 +24,7 @@ pub const OPENAPI: &str = include_str!("openapi.json");
 mod string_enum;
 
 pub mod released_text;
+pub mod shell;
 pub mod version;
 
 mod applied;

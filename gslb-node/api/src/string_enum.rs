@@ -126,6 +126,10 @@ mod tests {
             crate::PoolStanding::KNOWN,
             "healthy, degraded, turned-off, failing, out, absent",
         );
+        assert_released(
+            crate::ExpiryKind::KNOWN,
+            "ca, issuer, node, user, token, dns, probe, trusted_ca",
+        );
         assert_released(StepFilter::KNOWN, "failover, weighted");
         assert_released(TimerProfile::KNOWN, "region, continent, global, patient");
     }
@@ -155,7 +159,7 @@ mod tests {
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
-             secondary, secondary_answers, zone_keys, certificate, xdp, upgrade_unfinished, \
+             secondary, secondary_answers, zone_keys, certificate, expiry, invalid_signatures, cluster_time, xdp, upgrade_unfinished, \
              uplink_down, references, site_loss, failover_split, witness_memory, webhook",
         );
         assert_released(

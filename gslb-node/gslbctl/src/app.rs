@@ -23,7 +23,7 @@ commands! {
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(crate) struct InApp {
-    /// Fail unless this concerns the given app.
+    /// Fail unless the target belongs to this app.
     #[arg(long)]
     app: Option<AppId>,
 }

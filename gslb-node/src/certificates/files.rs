@@ -5,8 +5,10 @@
 //!                                 | invalid: keep the old ones; report in log, status and metrics
 //! ```
 
-use gslb_identity::Identity;
+use crate::config::NodeConfig;
+use gslb_identity::{Identity, Validity};
 use gslb_serve::Tls;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -24,16 +26,28 @@ pub(crate) struct Certificates {
     identity: Arc<Identity>,
     files: WatchedFiles,
     dns: Option<DnsCertificate>,
+    /// The client certificate for probes, which read it for each handshake.
+    probe: Option<PathBuf>,
     pub(crate) reports: watch::Sender<CertificateReport>,
 }
 
 impl Certificates {
     pub(crate) fn new(identity: Arc<Identity>, dns: Option<DnsCertificate>) -> Self {
         let files = WatchedFiles::new(identity.files());
-        let dns_report = dns.as_ref().map(|dns| dns.report.clone());
-        let reports =
-            watch::Sender::new(CertificateReport { dns: dns_report, ..report_of(&identity) });
-        Self { identity, files, dns, reports }
+        let mut report = CertificateReport {
+            dns: dns.as_ref().map(|dns| dns.report.clone()),
+            ..Default::default()
+        };
+        update(&mut report, &identity, None);
+        Self { identity, files, dns, probe: None, reports: watch::Sender::new(report) }
+    }
+
+    /// Also reports the expiry of the other certificates in `node.toml`.
+    pub(crate) fn with_supplied(self, config: &NodeConfig) -> Self {
+        let ca = config.outbound.ca.as_ref().and_then(|pem| Validity::from_pem(pem.as_bytes()));
+        self.reports
+            .send_modify(|report| report.outbound_ca_ends_s = ca.map(|it| it.authority_ends_s));
+        Self { probe: config.probe_certificate.clone().map(|files| files.certificate), ..self }
     }
 
     pub(crate) fn tls(&self) -> Option<Tls> {
@@ -50,6 +64,12 @@ impl Certificates {
             };
             if self.files.poll_replaced() || got_sighup {
                 self.load().await;
+            }
+            if let Some(path) = self.probe.clone() {
+                let read =
+                    tokio::task::spawn_blocking(|| Validity::from_pem(&std::fs::read(path).ok()?));
+                let ends_s = read.await.ok().flatten().map(|it| it.ends_s);
+                self.reports.send_modify(|report| report.probe_ends_s = ends_s);
             }
             if let Some(dns) = &mut self.dns
                 && (dns.watched.poll_replaced() || got_sighup)
@@ -81,12 +101,7 @@ impl Certificates {
                 tracing::error!(%reason, "new certificate files rejected; still using the old ones");
             }
         }
-        let dns = self.dns.as_ref().map(|dns| dns.report.clone());
-        self.reports.send_replace(CertificateReport {
-            refused: reason,
-            dns,
-            ..report_of(&self.identity)
-        });
+        self.reports.send_modify(|report| update(report, &self.identity, reason));
     }
 }
 
@@ -97,10 +112,10 @@ async fn next_hangup(hangups: &mut Option<Signal>) {
     }
 }
 
-fn report_of(identity: &Identity) -> CertificateReport {
+fn update(report: &mut CertificateReport, identity: &Identity, refused: Option<String>) {
     let validity = identity.validity();
-    let (ends_s, authority_ends_s) = (validity.ends_s, validity.authority_ends_s);
-    CertificateReport { ends_s, authority_ends_s, refused: None, dns: None }
+    (report.ends_s, report.authority_ends_s) = (validity.ends_s, validity.authority_ends_s);
+    (report.renews, report.refused) = (identity.is_signed_by_nodes(), refused);
 }
 
 #[cfg(test)]

@@ -3,14 +3,17 @@
 //! warnings and metrics.
 //!
 //! ```text
-//! renewal -> issuing, on a member -> identity directory -> files -> report -> warnings, metrics
-//! files of [dns.tls] -> dns_over_tls -------------------------^
+//! renewal -> issuing, on a member -> identity directory -> files -> report -> expiries -> warnings, metrics, webhooks
+//! files of [dns.tls] -> dns_over_tls -------------------------^                  ^
+//! API requests -> used -> replicated state --------------------------------------'
 //! ```
 
 pub(crate) mod dns_over_tls;
+pub(crate) mod expiries;
 pub(crate) mod files;
 pub(crate) mod issuing;
 pub(crate) mod renewal;
+mod used;
 pub(crate) mod warnings;
 
 use crate::telemetry::{Exposition, by};

@@ -1,6 +1,7 @@
 //! Renews this node's certificate with a new key before it expires, if the cluster issued the certificate.
 
 use gslb_identity::{Identity, NodeKey, Validity};
+use gslb_state::{Feature, State};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -11,17 +12,21 @@ use std::sync::Arc;
 
 /// Interval between checks of whether the certificate is due for renewal.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// Time before its expiry at which a 90-day certificate is renewed, in seconds. `status` warns a day later.
+const RENEW_BEFORE_S: i64 = 31 * 86_400;
 /// Pause after each renewal attempt.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Requests a new certificate whenever two thirds of the current certificate's lifetime have passed.
+/// Requests a new certificate whenever one is due.
 pub(crate) async fn run(context: Arc<Context>) {
     let identity = &context.identity;
     let mut ticks = clock::ticks(POLL_INTERVAL);
     loop {
         ticks.tick().await;
-        let now_s = i64::try_from(clock::unix_ms() / 1_000).unwrap_or(i64::MAX);
-        if !identity.is_signed_by_nodes() || !is_due(identity.validity(), now_s) {
+        let now_s = i64::try_from(context.cluster.voters_ms() / 1_000).unwrap_or(i64::MAX);
+        if !identity.is_signed_by_nodes()
+            || !is_due(identity.validity(), &context.cluster.state(), now_s)
+        {
             continue;
         }
         match renew(&context, identity).await {
@@ -33,9 +38,12 @@ pub(crate) async fn run(context: Arc<Context>) {
     }
 }
 
-fn is_due(validity: Validity, now_s: i64) -> bool {
-    let lifetime_s = validity.ends_s.saturating_sub(validity.begins_s);
-    now_s.saturating_sub(validity.begins_s) >= lifetime_s / 3 * 2
+/// Returns whether a new certificate would last longer, and is either needed soon or would be the last one.
+fn is_due(own: Validity, state: &State, now_s: i64) -> bool {
+    let issuer_ends_s = state.joining.issuer.as_ref().map_or(0, |it| it.ends_s.cast_signed());
+    // An issuer that outlasts this node's CAs belongs to a new CA, which the node does not trust yet.
+    let is_last = state.has(Feature::LongCertificates) && issuer_ends_s <= own.authority_ends_s;
+    issuer_ends_s > own.ends_s && (is_last || own.ends_s.saturating_sub(now_s) <= RENEW_BEFORE_S)
 }
 
 /// Generates a key, obtains a certificate for it from the cluster, and replaces the key and certificate files.
@@ -49,17 +57,25 @@ async fn renew(context: &Context, identity: &Identity) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_state::Generation;
+    use gslb_state::joining::SealedIssuer;
 
     #[test]
-    fn renewal_is_due_after_two_thirds_of_lifetime() {
-        let validity = Validity { begins_s: 100, ends_s: 400, authority_ends_s: 9_000 };
-        for (now_s, due) in [(0, false), (299, false), (300, true), (400, true), (9_000, true)] {
-            assert_eq!(is_due(validity, now_s), due, "{now_s}");
-        }
-        // A certificate that the cluster issues is valid for 90 days. Its renewal is due 30 days before expiry, so it
-        // is renewed before the status shows a warning.
+    fn renewal_needs_a_longer_certificate_from_a_trusted_ca() {
         let day = 86_400;
-        let granted = Validity { begins_s: -day, ends_s: 90 * day, authority_ends_s: 0 };
-        assert!(!is_due(granted, 59 * day) && is_due(granted, 60 * day));
+        let own = Validity { begins_s: -day, ends_s: 90 * day, authority_ends_s: 900 * day };
+        let (old, new) = (Generation::LAST_AUTOMATIC, Generation::NEWEST);
+        for (generation, issuer_days, today, due) in [
+            (old, 900, 58, false),
+            (old, 900, 59, true),
+            (new, 900, 0, true),
+            (new, 901, 0, false),
+            (new, 90, 89, false),
+        ] {
+            let mut state = State { generation, ..State::default() };
+            let issuer = SealedIssuer { sealed: Vec::new(), ends_s: issuer_days * 86_400 };
+            Arc::make_mut(&mut state.joining).issuer = Some(issuer);
+            assert_eq!(is_due(own, &state, today * day), due, "{issuer_days} {today}");
+        }
     }
 }

@@ -60,6 +60,7 @@ impl Control {
             authenticator: Arc::new(Authenticator {
                 context,
                 metrics,
+                expiries: Arc::clone(&features.expiries),
                 throttle: Throttle::default(),
                 sso,
             }),

@@ -4,6 +4,7 @@
 use crate::context::text::format_span;
 use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
 use gslb_model::DnsName;
+use gslb_model::limits::CACHED_MS_MAX;
 use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZone};
 use gslb_state::{Command, State};
 use std::collections::BTreeMap;
@@ -13,18 +14,20 @@ pub(crate) fn disable_steps(
     state: &State,
     parents: &BTreeMap<DnsName, ParentLine>,
     now_ms: u64,
+    steady_ms: u64,
 ) -> Vec<Command> {
     let step = |(zone, signed): (&DnsName, &SignedZone)| {
         let disabling = signed.disabling?;
         let at_parent = parents.get(zone).filter(|line| line.failed.is_none() && line.seen_ms > 0);
         let has_ds = at_parent.map(|line| !line.keys.is_empty());
+        let wait_ms = |until: u64| until.saturating_sub(disabling.since_ms).min(CACHED_MS_MAX);
         let (step, reason) = match (disabling.until_ms, has_ds) {
             (None, _) if ds_seen_absent(disabling, at_parent) => {
                 let ttl_ms = ds_ttl_ms(state, zone, at_parent);
                 (DisableStep::DsRemoved { ttl_ms }, "the parent has no DS record any more")
             }
             (Some(_), Some(true)) => (DisableStep::DsBack, "the parent has a DS record again"),
-            (Some(until), _) if until <= now_ms => {
+            (Some(until), _) if until <= now_ms && wait_ms(until) <= steady_ms => {
                 (DisableStep::End, "caches have forgotten the DS record and the keys")
             }
             _ => return None,
@@ -94,7 +97,7 @@ mod tests {
         let mut due = |until_ms: Option<Option<u64>>, parents: &BTreeMap<_, _>| {
             let disabling = until_ms.map(|until_ms| Disabling { since_ms: 5, until_ms });
             Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().disabling = disabling;
-            let steps = disable_steps(&state, parents, 1_000);
+            let steps = disable_steps(&state, parents, 1_000, 995);
             assert!(steps.len() < 2);
             steps.into_iter().next().map(|command| match command {
                 Command::DisableZone(disable) => disable.step,
@@ -123,6 +126,7 @@ mod tests {
         assert_eq!(due(Some(Some(1_000)), &present), Some(DisableStep::DsBack));
         assert_eq!(due(Some(Some(1_000)), &gone), Some(DisableStep::End));
         assert_eq!(due(Some(Some(1_000)), &BTreeMap::new()), Some(DisableStep::End));
+        assert_eq!(disable_steps(&state, &gone, 1_000, 994), [], "the clocks have jumped");
         let warning = disabling_warnings(&state, 400)[0].clone();
         assert!(warning.contains("stays signed for another 1 s,"), "{warning}");
     }

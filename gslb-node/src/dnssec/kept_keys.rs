@@ -3,6 +3,7 @@
 use gslb_api::ParentLine;
 use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
+use gslb_model::limits::CACHED_MS_MAX;
 use gslb_state::dnssec::{KeptKey, ReleaseKeptKeys, SignedZone};
 use gslb_state::{Command, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ pub(super) fn releases(
     state: &State,
     parents: &BTreeMap<DnsName, ParentLine>,
     now_ms: u64,
+    steady_ms: u64,
 ) -> Vec<Command> {
     let release = |(zone, signed): (&DnsName, &SignedZone)| {
         let parent = parents.get(zone).filter(|parent| parent.failed.is_none());
@@ -27,7 +29,8 @@ pub(super) fn releases(
         let is_due =
             !without_ds.is_empty() || signed.kept_keys.iter().any(|key| key.has_expired(now_ms));
         let ds_ttl_ms = parent.map_or(0, |parent| u64::from(parent.ttl_s) * 1_000);
-        is_due.then(|| ReleaseKeptKeys { zone: zone.clone(), without_ds, ds_ttl_ms })
+        (is_due && state.longest_ttl_ms(zone).max(ds_ttl_ms).min(CACHED_MS_MAX) <= steady_ms)
+            .then(|| ReleaseKeptKeys { zone: zone.clone(), without_ds, ds_ttl_ms })
     };
     state.dnssec.iter().filter_map(release).map(Command::ReleaseKeptKeys).collect()
 }
@@ -46,9 +49,12 @@ mod tests {
         let tag = key_tag(&key.dnskey());
         let mut released = |key: &KeptKey, tags: &[u16], failed: Option<&str>, now_ms| {
             Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().kept_keys = vec![key.clone()];
+            let failed_lookup = failed.is_some();
             let (keys, failed) = (tags.to_vec(), failed.map(str::to_owned));
             let parent = ParentLine { keys, ttl_s: 60, seen_ms: 1, failed };
-            match releases(&state, &[(zone.clone(), parent)].into(), now_ms).pop()? {
+            let parents = [(zone.clone(), parent)].into();
+            assert!(failed_lookup || releases(&state, &parents, now_ms, 59_999).is_empty());
+            match releases(&state, &parents, now_ms, u64::MAX).pop()? {
                 Command::ReleaseKeptKeys(release) => {
                     Some((release.without_ds.len(), release.ds_ttl_ms))
                 }

@@ -100,9 +100,14 @@ impl Keyring {
 
     /// Returns whether a zone lacks its key or is due to be signed for a new validity period.
     pub(crate) fn need_renewal(&self, state: &State, keys: &ZoneKeys) -> bool {
+        keys.values().any(Option::is_none) || self.has_new_period(state, keys)
+    }
+
+    /// Returns whether any of `keys` would now sign for another validity period.
+    pub(crate) fn has_new_period(&self, state: &State, keys: &ZoneKeys) -> bool {
         let time = self.signing_time(state);
         keys.iter().any(|(zone, key)| {
-            key.as_ref().is_none_or(|key| (key.inception, key.expiration) != time.validity(zone))
+            key.as_ref().is_some_and(|key| (key.inception, key.expiration) != time.validity(zone))
         })
     }
 
@@ -168,14 +173,19 @@ impl Keyring {
     }
 
     fn signing_time(&self, state: &State) -> SigningTime {
-        // Never use a time before the cluster time, because a clock that is behind the cluster time is wrong.
-        let seconds = |ms: u64| ms.max(state.time_ms) / 1_000;
-        if let Some(now_s) = self.0.clock.confirmed_ms().map(seconds) {
+        let (clock, cluster_s) = (&self.0.clock, state.time_ms / 1_000);
+        // Clocks that are behind the start of this node's certificate were never set, even if they agree.
+        let issued_s =
+            self.0.identity.as_ref().map_or(0, |it| it.validity().begins_s.unsigned_abs());
+        if let Some(now_s) = clock.confirmed_ms().map(|ms| ms / 1_000).filter(|s| *s >= issued_s) {
             self.0.confirmed_s.store(now_s, Ordering::Relaxed);
-            return SigningTime { now_s, confirmed_s: now_s };
+            return SigningTime::covering(now_s, &[cluster_s.max(now_s)]);
         }
-        let confirmed_s = seconds(self.0.confirmed_s.load(Ordering::Relaxed) * 1_000);
-        SigningTime { now_s: seconds(self.0.clock.voters_ms()), confirmed_s }
+        let last_s = Some(self.0.confirmed_s.load(Ordering::Relaxed))
+            .filter(|s| *s > 0)
+            .unwrap_or(cluster_s);
+        let own_s = clock.voters_ms() / 1_000;
+        SigningTime::covering(own_s.max(last_s), &[own_s, last_s, cluster_s.max(last_s)])
     }
 
     /// Decrypts a key of another side. If that fails, the key is only published, and the zone is still served.

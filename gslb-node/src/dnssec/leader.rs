@@ -14,6 +14,7 @@ use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
 use gslb_state::dnssec::{ConfirmDs, SetZoneSigning, SignedZone, Stage, StartRollover, Zsk};
 use gslb_state::{Command, Revision, State};
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -54,15 +55,17 @@ fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> V
     state.dnssec.iter().filter_map(confirm).collect()
 }
 
-/// Returns the due steps that depend on the DS records of the parent zones.
+/// Returns the due steps that depend on the DS records of the parent zones. `steady_ms` is the time for which
+/// cluster time has not jumped.
 fn steps_after_parents(
     state: &State,
     parents: &BTreeMap<DnsName, ParentLine>,
     now_ms: u64,
+    steady_ms: u64,
 ) -> Vec<Command> {
     let mut commands = ds_confirmations(state, parents);
-    commands.extend(disable_steps(state, parents, now_ms));
-    commands.extend(releases(state, parents, now_ms));
+    commands.extend(disable_steps(state, parents, now_ms, steady_ms));
+    commands.extend(releases(state, parents, now_ms, steady_ms));
     commands.retain(|command| !state.is_paused_step(command));
     commands
 }
@@ -85,11 +88,18 @@ pub(crate) async fn run<F: Future<Output = bool>>(
         sleep(POLL_INTERVAL).await;
         let (state, raft) = (context.cluster.state(), context.cluster.status());
         let parents = dnssec.parents();
-        for command in steps_after_parents(&state, &parents, context.cluster.voters_ms()) {
+        let now_ms = context.cluster.time_ms();
+        let since_jump =
+            dnssec.clock_jumps.lock().ignore_poison().since_last(now_ms, Instant::now());
+        // The clocks may also have jumped while this node was down.
+        let steady_ms = since_jump.unwrap_or_else(|| context.started.elapsed()).as_millis() as u64;
+        for command in steps_after_parents(&state, &parents, now_ms, steady_ms) {
             context.propose_automatic(command).await;
         }
-        let checks_schedule =
-            last_schedule_check.is_none_or(|at| at.elapsed() >= SCHEDULE_CHECK_INTERVAL);
+        let checks_schedule = [last_schedule_check.map(|at| at.elapsed()), since_jump]
+            .into_iter()
+            .flatten()
+            .all(|age| age >= SCHEDULE_CHECK_INTERVAL);
         if checks_schedule && !state.rollovers_paused() {
             last_schedule_check = Some(Instant::now());
             for command in planned_keys(context, &state) {
@@ -122,7 +132,8 @@ pub(crate) async fn run<F: Future<Output = bool>>(
         nodes.extend(observers);
         let Some(own) = dnssec.keys.report() else { continue };
         for step in steps {
-            let is_due = step.at_ms <= context.cluster.voters_ms()
+            let is_due = step.at_ms <= now_ms
+                && step.wait_ms() <= steady_ms
                 && nodes.iter().all(|node| step.blocking_reason(&own, node).is_none());
             if all_serve((step.zone.clone(), step.since_ms), &nodes) && is_due {
                 context.propose_automatic(step.command).await;
@@ -134,13 +145,13 @@ pub(crate) async fn run<F: Future<Output = bool>>(
 /// Returns the commands that finish a rotation of the cluster key, or `None` if no rotation is in progress. During a
 /// rotation, secrets are encrypted for both the old and the new cluster key.
 ///
-/// Also returns the expiry time of the certificate issuing key, which identifies the rotation.
+/// Also returns the ID of the certificate issuing key, which identifies the rotation.
 fn finish_cluster_key_rotation(context: &Context, state: &State) -> Option<(u64, Vec<Command>)> {
     let (issuer, identity) = (state.joining.issuer.as_ref()?, &context.identity);
     let zone_keys = seal_for_one(state, identity).map(Command::SealZoneKeys);
     let tsig_keys = tsig::keys::seal_for_one(state, identity).map(Command::SealTsigKeys);
     let commands: Vec<Command> = zone_keys.into_iter().chain(tsig_keys).collect();
-    (!commands.is_empty()).then_some((issuer.ends_s, commands))
+    (!commands.is_empty()).then_some((issuer.id(), commands))
 }
 
 fn planned_keys(context: &Context, state: &State) -> Vec<Command> {
@@ -231,9 +242,12 @@ mod tests {
         let keys = vec![key_tag(&state.dnssec[&zone].dnskey())];
         signed_zone_mut(&mut state, &zone).rollover = Some(previous());
         let parents = [(zone, ParentLine { keys, ttl_s: 60, seen_ms: 1, failed: None })].into();
-        assert!(matches!(steps_after_parents(&state, &parents, 0)[..], [Command::ConfirmDs(_)]));
+        assert!(matches!(
+            steps_after_parents(&state, &parents, 0, u64::MAX)[..],
+            [Command::ConfirmDs(_)]
+        ));
         Arc::make_mut(&mut state.takeovers).lost.insert(2);
-        assert!(steps_after_parents(&state, &parents, 0).is_empty());
+        assert!(steps_after_parents(&state, &parents, 0, u64::MAX).is_empty());
     }
 
     #[test]

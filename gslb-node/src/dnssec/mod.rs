@@ -11,6 +11,7 @@
 //!                               ^-- parent_watch: the DS records at the parents -> routes, warnings
 //! ```
 
+mod clock_jumps;
 pub(crate) mod cluster_key;
 pub(crate) mod disable;
 mod kept_keys;
@@ -26,23 +27,28 @@ pub(crate) mod warnings;
 
 use crate::context::Context;
 use crate::telemetry::Exposition;
+use clock_jumps::ClockJumps;
 use gslb_state::State;
 use keyring::Keyring;
 use parent_watch::ParentRecords;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 pub(crate) struct Dnssec {
     context: Arc<Context>,
     pub(crate) keys: Keyring,
     /// The DS records at the parents of the zones.
     pub(crate) parent_records: watch::Sender<ParentRecords>,
+    clock_jumps: Mutex<ClockJumps>,
 }
 
 impl Dnssec {
     pub(crate) fn new(context: Arc<Context>, keys: Keyring) -> Self {
-        Self { context, keys, parent_records: watch::Sender::default() }
+        let clock_jumps = ClockJumps::new(context.cluster.time_ms(), Instant::now()).into();
+        Self { context, keys, clock_jumps, parent_records: watch::Sender::default() }
     }
 
     /// Returns the DS records at the parents of the zones. The map is empty unless this node watches the parents.

@@ -2,7 +2,6 @@
 
 use futures::stream::{self, StreamExt};
 use gslb_api::ParentLine;
-use gslb_clock as clock;
 use gslb_dns_client::parent::ds_at_parent;
 use gslb_model::DnsName;
 use gslb_state::State;
@@ -15,6 +14,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::config::DnsServer;
+use crate::context::now_ms;
 
 /// The two intervals between DS lookups. The first is the normal interval, and the second applies while a DS record is
 /// expected to change.
@@ -41,7 +41,7 @@ pub(crate) async fn run(
         let lookups = zones(&state).into_iter().map(async |zone| {
             let found = ds_at_parent(&zone.to_string(), &fixed).await;
             let last = before.get(&zone).cloned().unwrap_or_default();
-            (zone, merge_lookup(last, found))
+            (zone, merge_lookup(last, found, now_ms(&state)))
         });
         let found =
             stream::iter(lookups).buffer_unordered(CONCURRENT_LOOKUPS).collect::<BTreeMap<_, _>>();
@@ -67,13 +67,17 @@ fn zones(state: &State) -> BTreeSet<DnsName> {
 }
 
 /// Merges the result of a lookup into `last`, the previous observation.
-fn merge_lookup(last: ParentLine, found: Result<(BTreeSet<u16>, u32), String>) -> ParentLine {
+fn merge_lookup(
+    last: ParentLine,
+    found: Result<(BTreeSet<u16>, u32), String>,
+    seen_ms: u64,
+) -> ParentLine {
     match found {
         // Keep the longest TTL seen, because caches may still hold an earlier record with that TTL.
         Ok((keys, ttl_s)) => ParentLine {
             keys: keys.into_iter().collect(),
             ttl_s: ttl_s.max(last.ttl_s),
-            seen_ms: clock::unix_ms(),
+            seen_ms,
             failed: None,
         },
         Err(reason) => ParentLine { failed: Some(reason), ..last },
@@ -86,12 +90,12 @@ mod tests {
 
     #[test]
     fn failed_lookup_keeps_records_and_longest_ttl() {
-        let first = merge_lookup(ParentLine::default(), Ok((BTreeSet::from([7]), 3_600)));
+        let first = merge_lookup(ParentLine::default(), Ok((BTreeSet::from([7]), 3_600)), 1);
         assert_eq!((&first.keys[..], first.ttl_s, &first.failed), (&[7][..], 3_600, &None));
-        let silent = merge_lookup(first.clone(), Err("no answer".to_owned()));
+        let silent = merge_lookup(first.clone(), Err("no answer".to_owned()), 2);
         assert_eq!((&silent.keys, silent.seen_ms), (&first.keys, first.seen_ms));
         assert_eq!(silent.failed.as_deref(), Some("no answer"));
-        let gone = merge_lookup(silent, Ok((BTreeSet::new(), 0)));
+        let gone = merge_lookup(silent, Ok((BTreeSet::new(), 0)), 3);
         assert_eq!((gone.keys.len(), gone.ttl_s, gone.failed), (0, 3_600, None));
     }
 }

@@ -80,6 +80,8 @@ impl ServedKeys {
             changed.map(|(zone, at)| ServedZone { zone: zone.to_string(), for_s: for_s(*at) });
         Some(SigningReport {
             keys: hex(&sha256(&hash_input)),
+            valid_from_s: self.keys.values().flatten().map(|key| key.inception.into()).max(),
+            valid_until_s: Some(ends_s),
             ends_in_s: ends_s.saturating_sub(time_s),
             for_s: self.since.map_or(0, for_s),
             changed: changed.collect(),

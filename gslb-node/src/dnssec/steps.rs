@@ -25,7 +25,7 @@ pub(crate) struct Step<'s> {
 
 impl Step<'_> {
     /// Returns how long every node must have served the new keys, in ms.
-    fn wait_ms(&self) -> u64 {
+    pub(super) fn wait_ms(&self) -> u64 {
         self.at_ms.saturating_sub(self.since_ms).min(CACHED_MS_MAX)
     }
 
@@ -82,7 +82,7 @@ pub(crate) fn steps(state: &State) -> Vec<Step<'_>> {
 /// Returns warnings about key steps that have waited too long for the parent zone or for a node.
 pub(crate) fn key_warnings(dnssec: &Dnssec, state: &State, nodes: &[NodeStatus]) -> Vec<String> {
     let cluster = &dnssec.context.cluster;
-    let now_ms = cluster.voters_ms();
+    let now_ms = cluster.time_ms();
     let mut warnings = stalled_rollover_warnings(state, now_ms);
     warnings.extend(disabling_warnings(state, now_ms));
     // Skip the warnings about late nodes on an observer, because it has no reports from the members.
@@ -144,6 +144,8 @@ mod tests {
         let signing = |keys: &str, for_s: u64| SigningReport {
             keys: keys.to_owned(),
             ends_in_s: 9,
+            valid_from_s: None,
+            valid_until_s: None,
             for_s: 900,
             changed: vec![ServedZone { zone: zone.to_string(), for_s }],
         };

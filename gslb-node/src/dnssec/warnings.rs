@@ -1,8 +1,12 @@
-//! Warnings about DS records at a parent zone that are outdated, or that make resolvers reject a zone's answers.
+//! Warnings about DS records and signatures that are outdated, or that make resolvers reject a zone's answers.
 
-use gslb_api::ParentLine;
+use crate::context::Context;
+use crate::context::reports::reachable_reports;
+use crate::context::text::format_list;
+use gslb_api::{NodeStatus, ParentLine, SigningReport};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
+use gslb_model::moment::utc;
 use gslb_state::State;
 use gslb_state::dnssec::{SignedZone, Stage};
 use std::collections::BTreeMap;
@@ -17,6 +21,29 @@ pub(crate) fn parent_warnings(
     // Skip zones that are not in the traffic file, because this cluster does not serve them.
     let served = parents.iter().filter(|(zone, _)| state.config.zones.contains_key(*zone));
     served.filter_map(|(zone, parent)| warning(state, zone, &parent.keys)).collect()
+}
+
+/// Returns a warning if nodes serve signatures that are invalid by the voters' clocks. An observer cannot read those
+/// clocks, and returns none.
+pub(crate) fn signature_warnings(context: &Context, nodes: &[NodeStatus]) -> Vec<String> {
+    let now_ms = context.cluster.voters_ms();
+    let is_invalid = |signing: &SigningReport| {
+        signing
+            .valid_from_s
+            .zip(signing.valid_until_s)
+            .is_some_and(|(from_s, until_s)| !(from_s..=until_s).contains(&(now_ms / 1_000)))
+    };
+    let invalid = reachable_reports(nodes).filter(|it| it.signing.as_ref().is_some_and(is_invalid));
+    let names = Vec::from_iter(invalid.map(|it| &it.name));
+    if names.is_empty() || context.cluster.is_observer() {
+        return Vec::new();
+    }
+    vec![format!(
+        "the DNSSEC signatures of {} are invalid by the voters' clocks, which show {}. If that time is right, \
+         validating resolvers reject these answers. Check the clocks and logs of the nodes",
+        format_list(&names, "and", "nodes"),
+        utc(now_ms)
+    )]
 }
 
 /// Returns a warning for each rollover that has waited a day for the new DS record. A scheduled rollover would

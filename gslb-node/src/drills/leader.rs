@@ -49,7 +49,9 @@ pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
         start_due_drills(supervisor, &drills, clock::unix_ms()).await;
         let ended = drills.ended.iter().rev().take(1).map(AsRef::as_ref);
         if let Some(drill) =
-            drills.running.values().chain(ended).find(|drill| unrecorded_step(drill).is_some())
+            drills.running.values().chain(ended).find(|drill| {
+                unrecorded_step(drill, supervisor.context.cluster.time_ms()).is_some()
+            })
         {
             record_step(supervisor, drill).await;
         }
@@ -108,7 +110,10 @@ async fn check_abort_condition(supervisor: &Supervisor<'_>, drill: &Drill) {
 /// Records the results of a drill's first unrecorded step: when each node began to serve it, and the resulting traffic
 /// shares.
 async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
-    let Some((position, step)) = unrecorded_step(drill) else { return };
+    let Some((position, step)) = unrecorded_step(drill, supervisor.context.cluster.time_ms())
+    else {
+        return;
+    };
     let (served_ms, shares) =
         tokio::join!(served_ms(supervisor.context, step), shares_after(supervisor, step));
     // Record the traffic shares only for the drill's latest step. If a later step exists, the current shares already
@@ -126,7 +131,7 @@ async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
 /// Returns the delay from a drill step until each reachable node served it, in ms by node ID.
 async fn served_ms(context: &Context, step: &TakenStep) -> BTreeMap<u64, u32> {
     let since = || {
-        let ms = clock::unix_ms().saturating_sub(step.at_ms);
+        let ms = context.cluster.time_ms().saturating_sub(step.at_ms);
         u32::try_from(ms).unwrap_or(u32::MAX)
     };
     let revision = step.revision;
@@ -172,8 +177,7 @@ async fn serves(context: &Context, revision: Revision) -> bool {
 }
 
 /// Returns the first step of a drill whose results are not recorded yet, ignoring steps that are too old to measure.
-fn unrecorded_step(drill: &Drill) -> Option<(usize, &TakenStep)> {
-    let now_ms = clock::unix_ms();
+fn unrecorded_step(drill: &Drill, now_ms: u64) -> Option<(usize, &TakenStep)> {
     let is_fresh = |step: &TakenStep| now_ms.saturating_sub(step.at_ms) < STEP_AGE_MS_MAX;
     let mut steps = drill.taken.iter().enumerate();
     steps.find(|(_, step)| step.note.is_none() && is_fresh(step))

@@ -113,7 +113,7 @@ impl OwnProbes {
         // The votes may have been committed during that check.
         let (contact, began) = (self.contact_if_alone(survivor, only_removes)?, Instant::now());
         let (view, now_ms, hears_leader) =
-            (self.cluster.emergency_view(), self.cluster.voters_ms(), contact.hears_leader);
+            (self.cluster.emergency_view(), self.cluster.time_ms(), contact.hears_leader);
         let hosts = if is_lost { self.lookups.changed(self.node, &view.served) } else { [].into() };
         let facts =
             Facts { node: self.node, now_ms, results, hosts, connectivity, contact, only_removes };
@@ -153,7 +153,7 @@ impl OwnProbes {
         let is_done = survivor.hand_over(
             &self.cluster.emergency_view().state,
             &contact,
-            self.cluster.voters_ms(),
+            self.cluster.time_ms(),
         );
         if is_done && had_changes {
             self.cluster.set_local_changes(Arc::default(), true);

@@ -8,7 +8,6 @@ use crate::context::activation::Pending;
 use crate::context::reports::Reports;
 use crate::trial::runner::{Subject, TrialRunner};
 use gslb_api::NodeReport;
-use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Sample, Samples};
 use gslb_state::command::StageChunk;
 use gslb_state::latency::{Latency, PutMeasured, UseMeasured};
@@ -117,7 +116,8 @@ pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, trial_runner:
             continue;
         }
         let interval = Duration::from_millis(TABLE_INTERVAL_MS);
-        let is_new = unix_ms().saturating_sub(latency.at_ms) < TABLE_INTERVAL_MS;
+        let is_new =
+            tables.context.cluster.time_ms().saturating_sub(latency.at_ms) < TABLE_INTERVAL_MS;
         let is_early = is_new || last_estimate.is_some_and(|at| at.elapsed() < interval);
         let is_refused = trial_runner.refusals.is_recent(&Subject::Latency);
         let is_awaited = is_due

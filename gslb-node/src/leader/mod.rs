@@ -36,6 +36,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor) => return,
             () = webhooks::deliver::lead(context) => return,
+            () = webhooks::expiries::lead(&features.expiries, &reports) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,

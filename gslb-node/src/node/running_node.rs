@@ -103,7 +103,8 @@ impl RunningNode {
         let (config, identity, sockets) = prepare(config)?;
         let dns_certificate = config.dns.tls.as_ref().map(DnsCertificate::load).transpose();
         let dns_certificate = dns_certificate.map_err(StartError::DnsCertificate)?;
-        let certificates = Certificates::new(Arc::clone(&identity), dns_certificate);
+        let certificates =
+            Certificates::new(Arc::clone(&identity), dns_certificate).with_supplied(&config);
         let (metrics, slot) = (Metrics::default(), ControlSlot::default());
         let (geoip_watcher, fetched) = geoip_files(&config, &metrics);
         let tables = geoip_watcher.tables.subscribe();
@@ -470,6 +471,7 @@ impl RunningNode {
         if !self.identity().observer {
             self.tasks.spawn(audit.write_trail());
             self.tasks.spawn(Arc::clone(audit).maintain_trail());
+            self.tasks.spawn(Arc::clone(&self.features.expiries).record_use());
             self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
         }
         if !self.identity().observer && !self.identity().witness {

@@ -3,6 +3,7 @@
 use crate::audit::AuditTrail;
 use crate::backups::Backups;
 use crate::capacity::Capacity;
+use crate::certificates::expiries::Expiries;
 use crate::context::Context;
 use crate::dns::sampler::Sampler;
 use crate::dns::server::Dns;
@@ -76,6 +77,7 @@ impl Wiring<'_> {
             certificates: self.certificates,
             dns: Arc::new(new_dns(Arc::new(DnsRequests::new(zones.clone())))?),
             dnssec: Arc::new(Dnssec::new(context(), serving.keys.clone())),
+            expiries: Arc::new(Expiries::new(context())),
             host_names: Arc::default(),
             incidents: Arc::new(Incidents::new(context(), self.data)),
             latency: Arc::new(LatencyTables::new(context(), geoip.clone())),

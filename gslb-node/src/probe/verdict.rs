@@ -76,7 +76,7 @@ impl Surroundings {
                 && state.keeps_clients_while_slow(subject),
             follows_move: verdict.is_healthy()
                 && verdict.was_slow()
-                && state.follows_move(&subject.endpoint, now_ms),
+                && state.follows_move(&subject.endpoint, now_ms.max(state.time_ms)),
         }
     }
 }

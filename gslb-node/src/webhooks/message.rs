@@ -1,7 +1,7 @@
 //! Builds the JSON bodies of messages.
 
 use crate::incidents::tracking::{Announcement, Phase};
-use gslb_api::IncidentLine;
+use gslb_api::{Expiry, IncidentLine};
 use gslb_model::text::sanitize;
 use serde::Serialize;
 
@@ -20,6 +20,8 @@ pub(super) enum Event {
     QuorumLost,
     #[serde(rename = "quorum.restored")]
     QuorumRestored,
+    #[serde(rename = "expiry.due")]
+    ExpiryDue,
     #[serde(rename = "test")]
     Test,
 }
@@ -32,15 +34,36 @@ struct Body<'b> {
     timestamp: String,
     cluster: &'b str,
     #[serde(flatten)]
-    incident: Option<IncidentPart>,
+    details: Option<Details<'b>>,
 }
 
 #[derive(Serialize)]
-struct IncidentPart {
-    incident_id: String,
-    started_ms: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    incident: Option<IncidentLine>,
+#[serde(untagged)]
+enum Details<'d> {
+    Incident {
+        incident_id: String,
+        started_ms: u64,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        incident: Option<&'d IncidentLine>,
+    },
+    Expiries {
+        expiries: &'d [Expiry],
+    },
+}
+
+pub(super) fn about_expiries(cluster: &str, due: &[Expiry], now_ms: u64) -> String {
+    let expiries = due.get(..LISTED_MAX).unwrap_or(due);
+    let mut parts = Vec::from_iter(expiries.iter().map(Expiry::to_string));
+    parts.extend(
+        (due.len() > LISTED_MAX).then(|| format!("gslbctl status lists all {}", due.len())),
+    );
+    body(
+        cluster,
+        Event::ExpiryDue,
+        &parts.join(" | "),
+        now_ms,
+        Some(Details::Expiries { expiries }),
+    )
 }
 
 /// Returns the body of a message about the cluster itself.
@@ -66,7 +89,7 @@ pub(super) fn about_incident(cluster: &str, announcement: Announcement, now_ms: 
         event,
         &text,
         now_ms,
-        Some(IncidentPart { incident_id: id, started_ms, incident: line }),
+        Some(Details::Incident { incident_id: id, started_ms, incident: line.as_ref() }),
     )
 }
 
@@ -75,12 +98,12 @@ fn body(
     event: Event,
     text: &str,
     now_ms: u64,
-    incident: Option<IncidentPart>,
+    details: Option<Details<'_>>,
 ) -> String {
     let now = i64::try_from(now_ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     let (text, timestamp) =
         (format!("gslb {cluster}: {}", escape(text)), now.unwrap_or_default().to_string());
-    serde_json::to_string(&Body { text, event, timestamp, cluster, incident }).unwrap_or_default()
+    serde_json::to_string(&Body { text, event, timestamp, cluster, details }).unwrap_or_default()
 }
 
 /// Keeps Slack and Mattermost from finding mentions or disguised links in a text, which may quote a probed server.

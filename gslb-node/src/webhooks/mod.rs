@@ -1,4 +1,4 @@
-//! Webhooks, which announce incidents to chat rooms and other programs.
+//! Webhooks, which announce incidents and expiries to chat rooms and other programs.
 //!
 //! ```text
 //! members: sightings --> queue --> message --> Raft: outbox --> leader: deliver --> receiver: signed request
@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod deliver;
+pub(crate) mod expiries;
 mod message;
 pub(crate) mod queue;
 pub(crate) mod quorum;

@@ -160,6 +160,7 @@ impl Source<'_> {
             webhook: name.to_owned(),
             expected: (outbox.seen, outbox.open.clone()),
             seen: *checked,
+            expiries: None,
             open,
             messages,
         })
@@ -216,7 +217,14 @@ mod tests {
         let mut is_kept = |seen, changed| {
             let (webhook, expected) = ("ops".to_owned(), (seen, Vec::new()));
             let (open, messages) = Default::default();
-            let mut commands = vec![QueueMessages { webhook, expected, seen: new, open, messages }];
+            let mut commands = vec![QueueMessages {
+                webhook,
+                expected,
+                seen: new,
+                open,
+                messages,
+                expiries: None,
+            }];
             overdue.retain(&mut commands, changed);
             !commands.is_empty()
         };

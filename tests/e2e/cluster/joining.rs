@@ -321,7 +321,7 @@ fn cluster_starts_in_one_step_and_renews_certificates() {
     let day = Duration::from_secs(86_400);
     let issuing = authority.make_issuing_key().unwrap();
     let request = key.request().unwrap();
-    let old = issuing.sign(&node, &request, SystemTime::now() - day * 85, day * 90).unwrap();
+    let old = issuing.sign(&node, &request, SystemTime::now() - day * 85, Some(day * 90)).unwrap();
     cluster.nodes[3].kill();
     let admission = Admission {
         cluster: identity.cluster.clone(),

@@ -1,5 +1,6 @@
 //! Tests key rollovers while a caching resolver is queried continuously.
 
+use crate::ageing::Clock;
 use crate::dnssec::signed_zone::caching_resolver;
 use crate::dnssec::signing::{parent_and_child, signed_parent_and_child};
 use crate::failures::crashes::Load;
@@ -13,6 +14,7 @@ use gslb_tests::{programs, wait};
 use serde_json::Value;
 use std::fs;
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// Starts a client that queries a resolver continuously.
@@ -227,6 +229,30 @@ fn scheduled_rollover_starts_when_due() {
     node.clock = Some(clock);
     node.start();
     cluster.operator.wait_for("dnssec status", "replace key");
+}
+
+#[test]
+fn clock_jump_does_not_shorten_the_wait_for_a_cached_ds() {
+    let Some(()) = programs::need_libfaketime() else { return };
+    let mut cluster = signed_parent_and_child();
+    let clock = Clock::new(&cluster, "clock");
+    cluster.nodes[0].kill();
+    cluster.nodes[0].clock = Some(clock.0.clone());
+    cluster.nodes[0].start();
+    ds(&cluster);
+    let wait_for_stage = |stage: Value| {
+        cluster.operator.until("the stage", "dnssec status", |it| {
+            find(&it["zones"], "zone", "shop.example.")["key"]["rollover"]["stage"] == stage
+        });
+    };
+    cluster.operator.retry("dnssec roll shop.example --reason test", &[]);
+    wait_for_stage("previous".into());
+    cluster.apply(&parent_and_child(&ds(&cluster).replacen(" 1 ", " 12 ", 1)));
+    wait_for_stage("retired".into());
+    let jumped = Instant::now();
+    clock.set_day(30);
+    wait_for_stage(Value::Null);
+    assert!(jumped.elapsed() > Duration::from_secs(12), "{:?}", jumped.elapsed());
 }
 
 #[test]

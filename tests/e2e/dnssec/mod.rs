@@ -4,7 +4,7 @@
 //! has the shared zone and resolver.
 
 mod key_rollovers;
-mod signed_zone;
+pub(crate) mod signed_zone;
 mod signing;
 mod takeover;
 mod validators;

@@ -123,13 +123,24 @@ pub(crate) fn resolver(dir: &Path, zone: (&str, &str), node: SocketAddr) -> (Pro
 pub(crate) fn caching_resolver(
     max_ttl_s: u32,
     dir: &Path,
+    zone: (&str, &str),
+    node: SocketAddr,
+) -> (Process, SocketAddr) {
+    let options = format!("  cache-max-ttl: {max_ttl_s}\n  cache-max-negative-ttl: {max_ttl_s}\n");
+    resolver_with(&options, dir, zone, node)
+}
+
+/// Starts a validating resolver with further lines in the `server` section of Unbound.
+pub(crate) fn resolver_with(
+    options: &str,
+    dir: &Path,
     (zone, anchor): (&str, &str),
     node: SocketAddr,
 ) -> (Process, SocketAddr) {
     std::fs::write(dir.join("anchor.key"), format!("{anchor}\n")).unwrap();
     let server = format!(
         "  val-log-level: 2\n  module-config: \"validator iterator\"\n  trust-anchor-file: \"anchor.key\"\n\
-         \x20 cache-max-ttl: {max_ttl_s}\n  cache-max-negative-ttl: {max_ttl_s}\n  aggressive-nsec: no\n"
+         {options}  aggressive-nsec: no\n"
     );
     let (ip, port) = (node.ip(), node.port());
     let zones = format!("stub-zone:\n  name: \"{zone}\"\n  stub-addr: {ip}@{port}\n");

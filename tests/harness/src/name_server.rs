@@ -2,6 +2,7 @@
 //! configures.
 
 use crate::client::Query;
+use crate::node::with_clock;
 use crate::operator::CommandOutput;
 use crate::process::Process;
 use crate::{loopback, programs, wait};
@@ -67,6 +68,8 @@ pub struct NameServer {
     pub zone_options: String,
     /// Text that is appended to the `options` block of BIND.
     pub options: String,
+    /// A libfaketime file with the clock offset of the server.
+    pub clock: Option<PathBuf>,
     zones: Vec<String>,
     process: Option<Process>,
     directory: TempDir,
@@ -91,6 +94,7 @@ impl NameServer {
             zone_options,
             options,
             zones,
+            clock: None,
             process: None,
             directory,
         }
@@ -152,7 +156,10 @@ impl NameServer {
             Vendor::PowerDns => ("pdns_server", self.power_dns(&directory), ""),
         };
         std::fs::write(&file, config).expect("the directory is writable");
-        let mut command = Command::new(programs::find(program).expect("the server is installed"));
+        let mut command = with_clock(
+            &programs::find(program).expect("the server is installed"),
+            self.clock.as_deref(),
+        );
         match self.vendor {
             Vendor::PowerDns => command.arg(format!("--config-dir={directory}")),
             _ => command.args(arguments.split(' ')).arg(file),

@@ -218,6 +218,15 @@ impl Node {
     }
 }
 
+/// Returns a command that runs a program with the clock offset in a libfaketime file, if there is one.
+pub(crate) fn with_clock(program: &Path, clock: Option<&Path>) -> Command {
+    let mut command = Command::new(program);
+    for variable in clock.into_iter().flat_map(wrong_clock) {
+        command.envs(variable.split_once('='));
+    }
+    command
+}
+
 /// Returns the libfaketime environment that falsifies a process's wall clock. The monotonic clock stays correct.
 fn wrong_clock(file: &Path) -> [String; 6] {
     [

@@ -1,10 +1,11 @@
 //! Runs `gslbctl` as an operator would.
 
+use crate::node::with_clock;
 use crate::{programs, wait};
 use gslb_slowdown::factor;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 /// The default of `gslbctl --timeout`, in seconds. It does not apply to the `geo` commands, whose default is several
 /// minutes.
@@ -15,6 +16,8 @@ const DEFAULT_TIMEOUT_S: u32 = 10;
 pub struct Operator {
     context: PathBuf,
     pub program: PathBuf,
+    /// A libfaketime file with the clock offset of `gslbctl`.
+    pub clock: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug)]
@@ -42,7 +45,7 @@ impl CommandOutput {
 
 impl Operator {
     pub fn new(context: &Path) -> Self {
-        Self { context: context.to_owned(), program: programs::gslbctl() }
+        Self { context: context.to_owned(), program: programs::gslbctl(), clock: None }
     }
 
     pub fn context(&self) -> &Path {
@@ -52,7 +55,7 @@ impl Operator {
     /// Runs `gslbctl` without checking its exit code. `line` is split at whitespace, and the arguments in `more` are
     /// appended unchanged.
     pub fn attempt(&self, line: &str, more: &[&str]) -> CommandOutput {
-        let output = Command::new(&self.program)
+        let output = with_clock(&self.program, self.clock.as_deref())
             .arg("--context")
             .arg(&self.context)
             .args(scale_timeout(line.split_whitespace().chain(more.iter().copied()), factor()))

@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use super::issued::{AdminFiles, NodeFiles, NodeMetadata};
 use super::issuing_key::NodeName;
+use super::validity::copy_validity;
 use crate::crypto::random;
-use crate::error::crypto;
+use crate::error::{crypto, refused};
 use crate::files::{PUBLIC, SECRET, finish_pair, make_dir, read, read_toml, write, write_toml};
 use crate::tls::peer::{member_host, role_uri};
 use crate::{IdentityError, Peer};
@@ -21,10 +22,10 @@ use crate::{IdentityError, Peer};
 /// Time by which certificates are backdated, so that a node with a slow clock accepts them.
 pub(super) const BACKDATE: Duration = Duration::from_secs(24 * 3600);
 
-/// Lifetime of a node or operator certificate: five years.
-const LEAF_LIFETIME: Duration = Duration::from_secs(5 * 365 * 24 * 3600);
+/// Lifetime of the certificate of an admin or user: five years.
+pub const USER_LIFETIME: Duration = Duration::from_secs(5 * 365 * 24 * 3600);
 
-const CA_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
+pub(super) const CA_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Contents of `cluster.toml`, which is stored next to the CA key.
 #[derive(Serialize, Deserialize)]
@@ -52,7 +53,8 @@ impl Authority {
         let key = crate::crypto::generate_key().map_err(crypto)?;
         // Path length 1 allows one intermediate CA: the issuing key, which signs node certificates.
         let name = format!("{cluster} gslb authority");
-        let params = signer_params(&name, &cluster_uuid, 1, CA_LIFETIME);
+        let mut params = signer_params(&name, &cluster_uuid, 1);
+        set_validity(&mut params, SystemTime::now(), CA_LIFETIME);
         let cert = params.self_signed(&key).map_err(crypto)?;
         Ok(Self {
             cluster: cluster.to_owned(),
@@ -124,7 +126,7 @@ impl Authority {
         self.issue_member(&Peer::Observer(node_id), node, false)
     }
 
-    fn issue_member(
+    pub(super) fn issue_member(
         &self,
         peer: &Peer,
         node: NodeName,
@@ -132,7 +134,7 @@ impl Authority {
     ) -> Result<NodeFiles, IdentityError> {
         let params = member_params(&self.cluster, &self.cluster_uuid, peer, &node)?;
         let (cert_pem, key_pem) =
-            self.issue(params, crate::crypto::generate_key().map_err(crypto)?)?;
+            self.issue(params, crate::crypto::generate_key().map_err(crypto)?, CA_LIFETIME)?;
         let metadata = NodeMetadata {
             cluster: self.cluster.clone(),
             cluster_uuid: self.cluster_uuid.clone(),
@@ -160,7 +162,7 @@ impl Authority {
         let usage = [ExtendedKeyUsagePurpose::ClientAuth];
         let common_name = format!("gslb {peer}");
         let params = leaf_params(&common_name, &self.cluster_uuid, peer, Vec::new(), &usage)?;
-        let (cert_pem, key_pem) = self.issue(params, operator_key()?)?;
+        let (cert_pem, key_pem) = self.issue(params, operator_key()?, USER_LIFETIME)?;
         let is_admin = matches!(peer, Peer::Admin(_));
         Ok(AdminFiles { is_admin, ca_pem: self.cert_pem.clone(), cert_pem, key_pem })
     }
@@ -170,12 +172,22 @@ impl Authority {
     }
 
     /// Signs a certificate for `key`. Returns the certificate and the key as PEM.
-    fn issue(
+    ///
+    /// The certificate ends with the CA at the latest. It starts with the CA, so that it also works if this machine's
+    /// clock is ahead.
+    pub(super) fn issue(
         &self,
         mut params: CertificateParams,
         key: KeyPair,
+        lifetime: Duration,
     ) -> Result<(String, String), IdentityError> {
-        set_validity(&mut params, SystemTime::now(), LEAF_LIFETIME);
+        set_validity(&mut params, SystemTime::now(), lifetime);
+        let wanted_end = params.not_after;
+        copy_validity(&mut params, &self.cert_pem)?;
+        if params.not_after <= wanted_end - lifetime {
+            return Err(refused("the CA has expired: gslbctl cluster rotate-ca creates a new one"));
+        }
+        params.not_after = params.not_after.min(wanted_end);
         let cert = params.signed_by(&key, &self.issuer()?).map_err(crypto)?;
         Ok((cert.pem(), key.serialize_pem()))
     }
@@ -195,18 +207,12 @@ fn operator_key() -> Result<KeyPair, IdentityError> {
 }
 
 /// Builds the parameters of a CA certificate that allows `path_length` intermediate CAs below it.
-pub(super) fn signer_params(
-    name: &str,
-    cluster_uuid: &str,
-    path_length: u8,
-    lifetime: Duration,
-) -> CertificateParams {
+pub(super) fn signer_params(name: &str, cluster_uuid: &str, path_length: u8) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
     params.distinguished_name.push(DnType::OrganizationName, cluster_uuid);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(path_length));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    set_validity(&mut params, SystemTime::now(), lifetime);
     params
 }
 

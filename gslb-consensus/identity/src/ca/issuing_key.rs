@@ -8,13 +8,11 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use serde::{Deserialize, Serialize};
 
-use super::authority::{member_params, set_validity, signer_params};
-use super::validity::validity_period;
+use super::authority::{CA_LIFETIME, member_params, set_validity, signer_params};
+use super::validity::{copy_validity, validity_period};
 use crate::error::{crypto, refused};
 use crate::node::node_key::read_request;
 use crate::{Authority, ClusterKey, Identity, IdentityError, NodeKey, Peer};
-
-const ISSUING_KEY_LIFETIME: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 
 /// The purpose label (associated data) with which an issuing key is encrypted, so that no other secret can be mistaken
 /// for it.
@@ -44,14 +42,14 @@ impl Authority {
     pub fn make_issuing_key(&self) -> Result<IssuingKey, IdentityError> {
         let key = crate::crypto::generate_key().map_err(crypto)?;
         let name = format!("{} gslb nodes", self.cluster());
-        let mut params = signer_params(&name, self.cluster_uuid(), 0, ISSUING_KEY_LIFETIME);
+        let mut params = signer_params(&name, self.cluster_uuid(), 0);
         params.use_authority_key_identifier_extension = true;
-        let cert = params.signed_by(&key, &self.issuer()?).map_err(crypto)?;
+        let (cert_pem, key_pem) = self.issue(params, key, CA_LIFETIME)?;
         Ok(IssuingKey {
             cluster: self.cluster().to_owned(),
             cluster_uuid: self.cluster_uuid().to_owned(),
-            cert_pem: cert.pem(),
-            key_pem: key.serialize_pem(),
+            cert_pem,
+            key_pem,
         })
     }
 }
@@ -74,13 +72,14 @@ impl IssuingKey {
     /// PEM.
     ///
     /// Only the public key is taken from the CSR, which proves possession of the private key. The cluster determines
-    /// all other fields. The certificate expires no later than the issuing key.
+    /// all other fields. The certificate expires no later than the issuing key. Without a `lifetime`, it has the
+    /// whole validity period of that key.
     pub fn sign(
         &self,
         node: &NodeName,
         request_pem: &str,
         now: SystemTime,
-        lifetime: Duration,
+        lifetime: Option<Duration>,
     ) -> Result<String, IdentityError> {
         let public_key = read_request(request_pem)?;
         let peer = Peer::Node(node.id);
@@ -93,7 +92,10 @@ impl IssuingKey {
                 "the nodes' signing key has expired: create a new one with gslbctl cluster issuer";
             return Err(refused(reason));
         }
-        set_validity(&mut params, now, lifetime.min(remaining));
+        match lifetime {
+            Some(lifetime) => set_validity(&mut params, now, lifetime.min(remaining)),
+            None => copy_validity(&mut params, &self.cert_pem)?,
+        }
         let key = KeyPair::from_pem(&self.key_pem).map_err(crypto)?;
         let issuer = Issuer::from_ca_cert_pem(&self.cert_pem, key).map_err(crypto)?;
         let cert = params.signed_by(&public_key, &issuer).map_err(crypto)?;
@@ -105,7 +107,7 @@ impl Identity {
     /// Checks that the nodes would accept a certificate signed now with the given issuing key.
     pub fn check_issuing(&self, key: &IssuingKey, now: SystemTime) -> Result<(), IdentityError> {
         let node = NodeName { id: self.node_id, name: self.name.clone(), hosts: Vec::new() };
-        let signed = key.sign(&node, &NodeKey::create()?.request()?, now, Duration::MAX)?;
+        let signed = key.sign(&node, &NodeKey::create()?.request()?, now, None)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(signed.as_bytes()).collect();
         let chain = chain.map_err(crypto)?;
         // Verify the chain at the issuing key's expiry time instead of now, because the machine that created the key

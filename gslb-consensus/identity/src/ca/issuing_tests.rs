@@ -29,7 +29,8 @@ fn joined(
     now: SystemTime,
 ) -> Identity {
     let key = NodeKey::load_or_create(dir).unwrap();
-    let cert_pem = issuing_key.sign(&node(id), &key.request().unwrap(), now, LIFETIME).unwrap();
+    let cert_pem =
+        issuing_key.sign(&node(id), &key.request().unwrap(), now, Some(LIFETIME)).unwrap();
     let admission = Admission {
         cluster: authority.cluster().to_owned(),
         cluster_uuid: authority.cluster_uuid().to_owned(),
@@ -155,15 +156,15 @@ fn certificates_never_outlive_the_issuing_key() {
     let cut = joined(&node_dir, &ours, &issuing_key, 2, end - DAY);
     let own = super::validity::validity_period(&cut.tls().credentials.chain[0]).unwrap();
     assert_eq!(own.1, issuing_key.expires_at_s().unwrap());
-    let error = issuing_key.sign(&node(2), &request, end, LIFETIME).unwrap_err().to_string();
+    let error = issuing_key.sign(&node(2), &request, end, Some(LIFETIME)).unwrap_err().to_string();
     assert!(error.contains("gslbctl cluster issuer"), "{error}");
     // A request that was modified in transit is rejected.
     let at = request.len() / 2;
     let swap = if &request[at..=at] == "A" { "B" } else { "A" };
     let mut bad = request.clone();
     bad.replace_range(at..=at, swap);
-    assert!(issuing_key.sign(&node(2), &bad, now, LIFETIME).is_err());
-    assert!(issuing_key.sign(&node(2), "", now, LIFETIME).is_err());
+    assert!(issuing_key.sign(&node(2), &bad, now, Some(LIFETIME)).is_err());
+    assert!(issuing_key.sign(&node(2), "", now, Some(LIFETIME)).is_err());
 }
 
 #[test]

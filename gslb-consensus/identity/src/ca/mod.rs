@@ -6,6 +6,7 @@
 pub(crate) mod authority;
 pub(crate) mod issued;
 pub(crate) mod issuing_key;
+mod reissue;
 mod rotation;
 pub(crate) mod validity;
 

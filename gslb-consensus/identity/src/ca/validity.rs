@@ -1,6 +1,9 @@
 //! Certificate lifetimes.
 
+use rcgen::CertificateParams;
 use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject;
+use std::time::Duration;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::IdentityError;
@@ -36,6 +39,24 @@ impl Validity {
             authority_ends_s: ca_periods.iter().map(|(_, ends)| *ends).max().unwrap_or(0),
         })
     }
+
+    /// Computes the validity of PEM text that is either a chain or a list of CAs. Returns `None` if it is invalid or empty.
+    pub fn from_pem(pem: &[u8]) -> Option<Self> {
+        let all: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().ok()?;
+        Self::from_chain(all.get(..1)?, &all).ok()
+    }
+}
+
+/// Gives a new certificate the validity period of the first certificate in `pem`.
+pub(super) fn copy_validity(
+    params: &mut CertificateParams,
+    pem: &str,
+) -> Result<(), IdentityError> {
+    let (begins_s, ends_s) =
+        validity_period(&CertificateDer::from_pem_slice(pem.as_bytes()).map_err(refused)?)?;
+    let time = |s: i64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(s.unsigned_abs());
+    (params.not_before, params.not_after) = (time(begins_s), time(ends_s));
+    Ok(())
 }
 
 /// Returns the start and end of a certificate's validity, in seconds since the Unix epoch.

@@ -83,13 +83,13 @@ fn reload_rejects_certificate_outside_validity_period() {
     let fixture = Fixture::new();
     let identity = Identity::load(&fixture.node).unwrap();
     let now = SystemTime::now();
-    let reason = refused(&identity, now + DAY * 6 * 365);
+    let reason = refused(&identity, now + DAY * 21 * 365);
     assert!(reason.contains("it has expired"), "{reason}");
     let reason = refused(&identity, now - DAY * 2);
     assert!(reason.contains("it is not valid yet"), "{reason}");
     identity.reload(now).unwrap();
     let lifetime_s = identity.validity().ends_s - identity.validity().begins_s;
-    assert_eq!(lifetime_s, 86_400 * (5 * 365 + 1));
+    assert_eq!(lifetime_s, 86_400 * (20 * 365 + 1));
 }
 
 #[test]

@@ -60,7 +60,7 @@ impl Core {
         };
         let changes = view.changes.iter().filter_map(offered).collect();
         // If the clock has just been set back, the held changes still have times on the previous clock.
-        Offer { now_ms: self.emergency_time_ms().max(held.now_ms), changes, report_on }
+        Offer { now_ms: self.estimated_time_ms().max(held.now_ms), changes, report_on }
     }
 
     /// Stores the changes of an offer. On an observer, `source` is the sender's address if the sender serves them.
@@ -70,7 +70,7 @@ impl Core {
         {
             *self.emergency.source.lock().ignore_poison() = source;
         }
-        let (state, now_ms) = (self.view.state(), self.emergency_time_ms());
+        let (state, now_ms) = (self.view.state(), self.estimated_time_ms());
         self.emergency.store.add_received(offer.changes, &state, offer.now_ms, now_ms);
     }
 

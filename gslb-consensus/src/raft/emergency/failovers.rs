@@ -284,7 +284,7 @@ struct Exchange<'c> {
 impl Exchange<'_> {
     async fn round(&mut self) {
         let (core, timers, state) = (self.core, self.core.timers, self.core.view.state());
-        let (age, now_ms) = (core.quorum_age(), core.emergency_time_ms());
+        let (age, now_ms) = (core.quorum_age(), core.estimated_time_ms());
         if age.is_none_or(|age| age > timers.election().max(timers.ping_timeout() * 2)) {
             self.unstable_at = Instant::now();
         }
@@ -367,7 +367,7 @@ impl Exchange<'_> {
     fn is_overruled(&self, state: &State, origin: u64, failover: &LocalFailover) -> bool {
         // A report from before the failover does not show that its sender kept the quorum.
         let age =
-            Duration::from_millis(self.core.emergency_time_ms().saturating_sub(failover.at_ms));
+            Duration::from_millis(self.core.estimated_time_ms().saturating_sub(failover.at_ms));
         let peers = self.reports.iter().filter(|(_, (at, report))| {
             report.revision.history == state.history && at.elapsed() <= age
         });

@@ -81,11 +81,6 @@ impl EmergencyPart {
 }
 
 impl Core {
-    /// Returns the time that emergency changes use, in ms since 1970. Unlike cluster time, it advances without a leader.
-    fn emergency_time_ms(&self) -> u64 {
-        self.time.clock.voters_ms().max(self.view.state().time_ms)
-    }
-
     /// Returns the address of a node that signs the answers of this observer's unsettled changes, if there are any.
     /// Without a quorum, that node also signs the answers that follow the expiry of a committed change.
     pub(super) fn emergency_source(&self) -> Option<String> {

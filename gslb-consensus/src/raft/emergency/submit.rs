@@ -84,7 +84,7 @@ impl Cluster {
         let core = Arc::clone(&self.core);
         let submitted = self.core.runtime.spawn(async move {
             let store = &core.emergency.store;
-            let plan = store.add_own(core.emergency_time_ms(), || core.plan_emergency(&request))?;
+            let plan = store.add_own(core.estimated_time_ms(), || core.plan_emergency(&request))?;
             let (id, author) = (plan.change.id, &plan.change.author);
             tracing::warn!(%id, author, change = plan.change.summary(), "accepted an emergency change");
             Ok(EmergencyReceipt { plan, nodes: core.deliver(id).await })
@@ -123,7 +123,7 @@ impl Core {
             let members = committed.nodes.values().map(|record| record.api.clone()).collect();
             return Err(EmergencyError::Observer { members });
         }
-        let now_ms = self.emergency_time_ms();
+        let now_ms = self.estimated_time_ms();
         let view_of = |state: &Arc<State>, added: Option<&Arc<EmergencyChange>>| {
             EmergencyView::new(state, held.iter().chain(added), now_ms)
                 .with_local(&held.failovers, &held.local)

@@ -92,7 +92,7 @@ impl Core {
                 self.observer.is_none() || !self.has_recent_quorum(self.timers.quorum_timeout());
             let state = self.view.state();
             let is_needed = |id| keeps_unsettled && state.emergencies.outcome(id).is_none();
-            self.emergency.store.maintain(&state, self.emergency_time_ms(), is_needed);
+            self.emergency.store.maintain(&state, self.estimated_time_ms(), is_needed);
         }
     }
 

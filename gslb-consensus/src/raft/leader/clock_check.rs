@@ -19,9 +19,9 @@ use gslb_state::nodes::SpaceLevel;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Interval at which a follower rereads the voters' clocks while those clocks agree. One reading is not enough: if all
-/// machines resume from a suspend, their clocks are corrected one after another.
-const FOLLOWER_CHECK_INTERVAL: Duration = Duration::from_secs(600);
+/// Interval at which a follower rereads the voters' clocks while those clocks agree. Its signatures can stay invalid
+/// for this long after the clocks have been corrected.
+const FOLLOWER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Delay before a leader with a skewed clock repeats its error log or a failed leadership transfer.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -81,6 +81,11 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 impl Core {
+    /// Returns this node's estimate of cluster time in ms, which also advances without a leader.
+    pub(in crate::raft) fn estimated_time_ms(&self) -> u64 {
+        self.time.estimate(self.view.state().time_ms, Instant::now())
+    }
+
     /// Returns the timestamp for a command that this node is about to propose as leader.
     pub(in crate::raft) async fn stamp(&self) -> u64 {
         if !self.time.is_settled(Instant::now()) {

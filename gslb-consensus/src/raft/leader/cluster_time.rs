@@ -13,8 +13,11 @@
 //!
 //! While the clock status is unknown, timestamps are computed as for a skewed clock. Otherwise a leader whose clock is
 //! a year ahead could expire overrides before the skew is detected.
+//!
+//! Cluster time never decreases, but the voters' time does when their clocks are set back. Cluster time then advances
+//! at half speed until the two meet. Stopping it instead would stall pending expiries.
 
-use super::wall_clock::{WallClock, has_jumped, ms};
+use super::wall_clock::{CORRECTION_MS, WallClock, has_jumped, ms};
 use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
@@ -124,9 +127,12 @@ impl Timekeeper {
             let is_outdated = |read: &PeerClock| has_jumped(read.own_ms, age(read), wall);
             voter_offsets.retain(|id, _| !inner.readings.get(id).is_some_and(is_outdated));
             if voter_offsets.len() * 2 > voters.len() {
-                let cluster_ms = inner.elapsed_ms(now);
-                self.clock
-                    .correct(median_ms(&voter_offsets, wall, cluster_ms).max(cluster_ms), now);
+                let voters_ms = median_ms(&voter_offsets, wall, inner.elapsed_ms(now));
+                self.clock.correct(voters_ms, now);
+                // Otherwise the next timestamp of an unknown clock would make up for all the time at half speed.
+                if inner.slowed_ms(now) > voters_ms.saturating_add(CORRECTION_MS) {
+                    inner.last_known = (inner.slowed_ms(now), now);
+                }
             }
             inner.status = match () {
                 () if !is_majority => ClockStatus::Unknown,
@@ -164,13 +170,16 @@ impl Timekeeper {
     pub(in crate::raft) fn stamp(&self, cluster_ms: u64, now: Instant) -> u64 {
         let wall = self.clock.ms();
         let stamp = self.with(|inner| match inner.current_status(wall, now) {
-            // While the wall clock is behind cluster time, advance cluster time at half speed until the two meet. This
-            // happens if all clocks were ahead and have been set back. Stopping cluster time instead would stall
-            // pending expiries.
-            ClockStatus::Agrees(..) => wall.max(inner.extrapolate(now, 2)),
+            ClockStatus::Agrees(..) => wall.max(inner.slowed_ms(now)),
             ClockStatus::Unknown | ClockStatus::Skewed(_) => inner.elapsed_ms(now),
         });
         stamp.max(cluster_ms)
+    }
+
+    /// Estimates the current cluster time on any node, given the time of its state. Advances without a leader too.
+    pub(in crate::raft) fn estimate(&self, cluster_ms: u64, now: Instant) -> u64 {
+        self.observe_cluster_time(cluster_ms, now);
+        self.with(|inner| inner.slowed_ms(now)).max(cluster_ms).max(self.clock.voters_ms())
     }
 
     pub(in crate::raft) fn skew_s(&self) -> BTreeMap<u64, i64> {
@@ -181,6 +190,10 @@ impl Timekeeper {
 impl Inner {
     fn elapsed_ms(&self, now: Instant) -> u64 {
         self.extrapolate(now, 1)
+    }
+
+    fn slowed_ms(&self, now: Instant) -> u64 {
+        self.extrapolate(now, 2)
     }
 
     /// Returns the last known cluster time plus the time elapsed since then, divided by `divisor`.
@@ -366,6 +379,21 @@ mod tests {
             assert!(since < 5_000, "{case}: {since} ms");
             assert!(!corrections.has_changed().unwrap());
         }
+    }
+
+    #[test]
+    fn voters_time_returns_while_cluster_time_slows_down() {
+        let (far, begin) = (FAR_MS.unsigned_abs(), Instant::now());
+        let (wall, keeper) = keeper(far);
+        keeper.observe_cluster_time(far, begin);
+        keeper.evaluate(1, &[1].into(), begin);
+        wall.store(50_000, Ordering::Relaxed);
+        let later = begin + Duration::from_secs(3_600);
+        keeper.evaluate(1, &[1].into(), later);
+        assert_eq!(keeper.clock.voters_ms(), 50_000);
+        assert_eq!(keeper.estimate(far, later), far + 1_800_000);
+        keeper.reset();
+        assert_eq!(keeper.stamp(far, later), far + 1_800_000, "a new leader makes no jump");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Background tasks. The leader removes expired overrides and discards the health verdicts of unresponsive nodes. Each
 //! node keeps its own name and addresses in the replicated state up to date.
 
+use super::wall_clock::CORRECTION_MS;
 use gslb_state::sites::SetContinent;
 use std::sync::Arc;
 use std::time::Duration;
@@ -180,7 +181,9 @@ impl Core {
         let state = self.view.state();
         // A leader that is cut off would log each of its rapid attempts.
         let is_cut_off = self.quorum_age().is_some_and(|age| age > self.timers.quorum_timeout());
-        if !is_cut_off && state.next_expiry().is_some_and(|expiry_ms| expiry_ms <= self.now_ms()) {
+        // While cluster time is ahead of the clocks, the log is the only record of its progress.
+        let tick_ms = state.time_ms.max(self.time.clock.voters_ms()).saturating_add(CORRECTION_MS);
+        if !is_cut_off && state.next_expiry().unwrap_or(u64::MAX).min(tick_ms) <= self.now_ms() {
             self.propose_internal(Command::PassTime(PassTime {}), "leader").await;
         }
     }

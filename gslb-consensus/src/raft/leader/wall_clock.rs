@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// Threshold for a clock correction, in ms. A new reading of the voters' time counts as a correction if it differs from
 /// the expected time by more than this. The expected time is extrapolated from the previous reading.
-const CORRECTION_MS: u64 = 60_000;
+pub(super) const CORRECTION_MS: u64 = 60_000;
 
 /// A node's wall clock in ms since the Unix epoch, together with the last reading of the voters' time. Clones share
 /// their state.
@@ -80,9 +80,14 @@ impl WallClock {
                 *known = None;
                 false
             });
-            self.reading_requested.notify_one();
+            self.request_reading();
         }
         was_stepped
+    }
+
+    /// Has the voters' clocks read at once, instead of at the next interval.
+    pub fn request_reading(&self) {
+        self.reading_requested.notify_one();
     }
 
     pub(super) async fn wait_for_reading_request(&self) {

@@ -77,9 +77,10 @@ type Answer = Result<Vec<u8>, Refusal>;
 pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
     let feed = follow::router(core.feed_server.clone());
     let extra = extra.merge(emergency::router(Arc::clone(&core)));
+    let admitted = || from_fn_with_state(Arc::clone(&core), refuse_removed);
     if core.observer.is_some() {
         // An observer serves no Raft routes.
-        return feed.merge(extra).layer(from_fn(download::compress));
+        return feed.merge(extra.layer(admitted())).layer(from_fn(download::compress));
     }
     let own = Router::new()
         .route("/raft/v1/append", post(append))
@@ -109,10 +110,20 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .layer(DefaultBodyLimit::max(MESSAGE_MAX_BYTES))
         .with_state(Arc::clone(&core));
     let standing = takeover::routes::standing_route().with_state(Arc::clone(&core));
-    let admitted = || from_fn_with_state(Arc::clone(&core), refuse_removed);
     let direct = own.merge(feed).merge(extra).layer(from_fn(download::compress));
     let direct = standing.merge(direct.layer(admitted()));
     relay::router(Arc::clone(&core), direct.clone()).layer(admitted()).merge(direct)
+}
+
+impl Core {
+    /// Returns whether a node has been removed. An observer has no record of the assigned IDs, so it counts every other
+    /// node that its state lacks.
+    pub(in crate::raft) fn has_removed(&self, id: u64) -> bool {
+        let state = self.view.state();
+        let is_known = state.nodes.contains_key(&id) || state.observers.contains_key(&id);
+        state.has_removed(id)
+            || (self.observer.is_some() && !is_known && id != self.identity.node_id)
+    }
 }
 
 /// Refuses removed nodes and users. The check runs on every request, because a connection may predate the removal.
@@ -136,7 +147,7 @@ async fn refuse_removed(
             };
         }
     };
-    if core.view.state().has_removed(id) {
+    if core.has_removed(id) {
         let is_member = core.metrics().is_some_and(|metrics| {
             metrics.membership_config.nodes().any(|(member, _)| *member == id)
         });
@@ -347,11 +358,16 @@ async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> An
     let snapshot = Snapshot { meta, snapshot: file };
     let (from, since) = (vote.leader_id.node_id, Instant::now());
     let index = snapshot.meta.last_log_id.map(|id| id.index);
-    let response =
-        raft.install_full_snapshot(vote, snapshot).await.map_err(Refusal::unavailable)?;
-    let ms = since.elapsed().as_millis();
-    tracing::info!(from, index, ms, "installed a snapshot");
-    write(&response)
+    let raft = raft.clone();
+    // Raft installs the snapshot even if the sender stops waiting, so the log line must outlive the request too.
+    let installing = tokio::spawn(async move {
+        let response =
+            raft.install_full_snapshot(vote, snapshot).await.map_err(Refusal::unavailable)?;
+        let ms = since.elapsed().as_millis();
+        tracing::info!(from, index, ms, "installed a snapshot");
+        write(&response)
+    });
+    installing.await.map_err(Refusal::unavailable)?
 }
 
 /// Returns this node's data directory UUID, for a leader that is about to add the node.

@@ -2,6 +2,7 @@
 
 mod action;
 mod authorize;
+mod note_credentials;
 mod put_token;
 mod put_user;
 mod remove_token;
@@ -13,6 +14,7 @@ mod users;
 mod authorize_tests;
 
 pub use action::Action;
+pub use note_credentials::{Credential, Credentials, NoteCredentials};
 pub use put_token::PutToken;
 pub use put_user::PutUser;
 pub use remove_token::RemoveToken;

@@ -20,7 +20,7 @@ impl State {
     }
 
     /// Returns how long from now resolvers may cache any answer of the zone, in ms. This is the zone's longest TTL.
-    pub(super) fn longest_ttl_ms(&self, zone: &DnsName) -> u64 {
+    pub fn longest_ttl_ms(&self, zone: &DnsName) -> u64 {
         let own =
             self.dynamic_records.at_and_below(zone, zone).flat_map(|(_, records)| records.iter());
         let transferred =

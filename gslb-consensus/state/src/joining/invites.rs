@@ -27,6 +27,13 @@ pub struct SealedIssuer {
     pub ends_s: u64,
 }
 
+impl SealedIssuer {
+    /// Returns a number that identifies the key, taken from the authentication tag of its ciphertext.
+    pub fn id(&self) -> u64 {
+        self.sealed.last_chunk().map_or(self.ends_s, |tag| u64::from_be_bytes(*tag))
+    }
+}
+
 /// A single-use invite that lets one node join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invite {

@@ -3,9 +3,9 @@
 //! 1. A node whose own network may be broken changes nothing further (`Survivor::advance`).
 //! 2. Only refusals and 5xx select a declared `all_down` (`mark_unproven`).
 //! 3. One site's lookup never removes the last passing address (`with_passing_addresses`).
-//! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`), or because
-//!    of a committed failure that it has not checked (`pools_with_old_failures`). If a name with `single_site` skips
-//!    a standby during a failover, the skipped standby awaits failback too (`skipped_standbys`).
+//! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`). It checks a
+//!    committed failure itself before it switches (`pools_with_old_failures`). Standbys that a failover skips under
+//!    `single_site` await failback too (`skipped_standbys`).
 //! 5. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
 use super::{Contact, Facts, Failure, LocalChanges, OwnResults};

@@ -2,10 +2,11 @@
 
 use super::OpenIncident;
 use crate::command::change::{Change, Sender};
+use crate::formats::optional;
 use crate::{Generation, Reply, Revision, State};
 use gslb_model::limits::WEBHOOK_QUEUE_MAX;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,9 @@ pub struct Outbox {
     pub is_gone: bool,
     /// The number of messages that were dropped since the last success.
     pub dropped: u64,
+    /// The reminders of expiries that the last such message covered.
+    #[serde(with = "optional")]
+    pub expiries: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +45,9 @@ pub struct QueueMessages {
     pub seen: Revision,
     pub open: Vec<OpenIncident>,
     pub messages: Vec<Message>,
+    /// Replaces [`Outbox::expiries`].
+    #[serde(with = "optional")]
+    pub expiries: Option<BTreeSet<String>>,
 }
 
 /// Records the result of an attempt to deliver a message.
@@ -76,10 +83,16 @@ impl Change for QueueMessages {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let outbox = outbox(state, &self.webhook)?;
-        if outbox.seen != self.expected.0 || outbox.open != self.expected.1 {
+        if outbox.seen != self.expected.0
+            || outbox.open != self.expected.1
+            || self.expiries.as_ref() == Some(&outbox.expiries)
+        {
             refuse!(Conflict, "another leader has queued these messages");
         }
         (outbox.seen, outbox.open) = (self.seen, self.open.clone());
+        if let Some(expiries) = &self.expiries {
+            outbox.expiries.clone_from(expiries);
+        }
         outbox.messages.extend(self.messages.iter().cloned().map(Arc::new));
         let excess = outbox.messages.len().saturating_sub(WEBHOOK_QUEUE_MAX);
         outbox.messages.drain(..excess);

@@ -19,6 +19,7 @@ fn queue(bench: &Bench, ids: std::ops::Range<usize>) -> Command {
         expected: (bench.state.outboxes["ops"].seen, Vec::new()),
         seen: Revision { index: bench.state.index + 1, ..bench.state.revision() },
         open: Vec::new(),
+        expiries: None,
         messages: ids.map(message).collect(),
     })
 }

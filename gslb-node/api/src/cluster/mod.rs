@@ -6,6 +6,7 @@
 mod access;
 mod anycast;
 mod audit;
+mod expiry;
 mod joining;
 mod node;
 mod node_state;
@@ -20,6 +21,7 @@ mod xdp;
 pub use access::*;
 pub use anycast::*;
 pub use audit::*;
+pub use expiry::*;
 pub use joining::*;
 pub use node::*;
 pub use node_state::*;

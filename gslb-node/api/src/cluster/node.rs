@@ -366,6 +366,12 @@ pub struct SigningReport {
     pub keys: String,
     /// The number of seconds until the first signature expires.
     pub ends_in_s: u64,
+    /// The latest inception of the signatures, in seconds since 1970. Nodes before version 0.7 send none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub valid_from_s: Option<u64>,
+    /// The earliest expiration of the signatures, in seconds since 1970. Nodes before version 0.7 send none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub valid_until_s: Option<u64>,
     /// How long the node has served the current keys of all zones that are not listed in `changed`, in seconds.
     #[serde(default)]
     pub for_s: u64,

@@ -46,6 +46,15 @@ pub struct CertificateReport {
     /// The certificate for DNS over TLS; null if the node has none.
     #[serde(default)]
     pub dns: Option<DnsCertificateReport>,
+    /// Whether the node renews its certificate itself, with the issuer key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renews: bool,
+    /// The expiry time of the client certificate for probes, in seconds since 1970. Absent if the node has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probe_ends_s: Option<i64>,
+    /// The latest expiry time of the CAs in `[outbound]`, in seconds since 1970. Absent if the node has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outbound_ca_ends_s: Option<i64>,
 }
 
 /// The expiry time and reload error of the certificate for DNS over TLS.

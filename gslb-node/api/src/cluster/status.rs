@@ -2,8 +2,8 @@
 
 use crate::{
     BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
-    EmergencyLine, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine, NodeReport,
-    OldMeaning, OverrideLine, ReadLabel, RollbackLine, StayingNames, revision,
+    EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
+    NodeReport, OldMeaning, OverrideLine, ReadLabel, RollbackLine, StayingNames, revision,
 };
 use gslb_model::AppId;
 use gslb_state::{Generation, Revision};
@@ -96,6 +96,9 @@ pub struct StatusReply {
     /// Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_meaning: Option<OldMeaning>,
+    /// The certificates and tokens that a person must renew, earliest first. Absent in the status of an app.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expiries: Vec<Expiry>,
     /// The problems that need an operator's attention, starting with problems that affect clients. Empty if all is
     /// well.
     pub warnings: Vec<String>,
@@ -142,6 +145,7 @@ impl WarningCode {
             | Self::Servfail
             | Self::VerdictsFrozen
             | Self::ParentDs
+            | Self::InvalidSignatures
             | Self::UplinkDown
             | Self::TransferHeld => FindingSeverity::Critical,
             _ => FindingSeverity::Warning,
@@ -391,6 +395,9 @@ string_enum! {
         SecondaryAnswers = "secondary_answers",
         ZoneKeys = "zone_keys",
         Certificate = "certificate",
+        Expiry = "expiry",
+        InvalidSignatures = "invalid_signatures",
+        ClusterTime = "cluster_time",
         Xdp = "xdp",
         UpgradeUnfinished = "upgrade_unfinished",
         UplinkDown = "uplink_down",

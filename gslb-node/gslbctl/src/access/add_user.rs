@@ -94,14 +94,7 @@ pub(super) fn print_directory_hint(out: &Path, o: Output) {
 /// Returns a hint for an admin who cannot sign certificates. The hint shows the command that creates a token with the
 /// rights in `grant` instead.
 pub(super) fn token_hint(name: &str, grant: &GrantShape, out: &Path) -> String {
-    // The pattern has no `..`, so that a new limit cannot be forgotten.
-    let GrantShape { role, zones, regions, apps, names } = grant;
-    let mut line = format!("gslbctl token add {name} --role {role}");
-    for (option, values) in
-        [("--zone", zones), ("--region", regions), ("--app", apps), ("--name", names)]
-    {
-        values.iter().for_each(|value| line.extend([" ", option, " ", &quoted(value)]));
-    }
+    let line = gslb_api::shell::add_token(name, grant);
     let out = quoted(&out.to_string_lossy());
     format!("Without it, create a token for {name} instead:\n  {line} --for 90d --out {out}")
 }

@@ -5,7 +5,7 @@ use super::grant::describe_grant;
 use crate::cluster::{copy_context, issue_user};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::UsersReply;
+use gslb_api::{UsersReply, WhoReply};
 use std::path::PathBuf;
 
 /// Create a new certificate for a user; the role stays the same.
@@ -47,6 +47,8 @@ impl Renew {
         let identity = issue_user(&dir, &name, &out, &token_hint(&name, grant, &out))?;
         identity.save(&out)?;
         copy_context(&context, &out)?;
+        // The cluster learns the new expiry from the first use of the certificate.
+        let _ = session.in_dir(&out).client()?.get::<WhoReply>("/v1/whoami", &()).await;
         session.output.show(&serde_json::json!({ "name": name, "out": out }), |o| {
             o.line(&format!("new certificate for {name}, who is {}", describe_grant(grant)));
             print_directory_hint(&out, o);

@@ -2,6 +2,7 @@
 //! command line.
 
 use crate::traffic::shift::per_mille;
+use gslb_api::shell::quoted;
 use gslb_api::{AcceptRequest, PauseProbesRequest};
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
@@ -335,15 +336,6 @@ impl ChangeForm {
 /// Returns the trimmed text of a form field, or `None` if the field is blank.
 fn non_blank(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
-}
-
-/// Quotes a word for a POSIX shell, unless it is safe without quotes.
-pub(crate) fn quoted(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:/=,%".contains(c);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 #[cfg(test)]

@@ -16,7 +16,8 @@ pub(crate) mod plan;
 mod routes;
 mod wait;
 
-pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES, quoted};
+pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES};
+pub(crate) use gslb_api::shell::quoted;
 pub(crate) use plan::{print as print_plan, print_answers};
 pub(crate) use routes::route;
 pub(crate) use wait::{Wait, check_served, print as print_wait, retry_until};

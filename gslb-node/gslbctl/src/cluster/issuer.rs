@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 The nodes use the issuer key to admit nodes that join with a token, and to renew the certificates of these nodes. \
 The key cannot sign user certificates.
 
-The issuer's certificate is signed by ca.key and is valid for two years. The cluster stores the key encrypted with \
+The issuer's certificate is signed by ca.key and lasts as long as the CA. The cluster stores the key encrypted with \
 cluster.key. The first `node invite` creates the first issuer key.
 
 Examples:

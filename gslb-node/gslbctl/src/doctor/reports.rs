@@ -4,10 +4,13 @@
 use crate::delegation::{Check, Findings, Level, Served};
 use crate::print::{now_ms, plural, utc};
 use crate::show::status_check::{CheckResult, Severity};
-use gslb_api::{MemberKind, Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text};
+use gslb_api::{
+    ExpiryKind, MemberKind, Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text,
+};
 use gslb_identity::Validity;
 use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, Filter};
+use gslb_state::Feature;
 
 const DAY_S: i64 = 86_400;
 /// A certificate causes a warning if it expires within this many seconds. `gslbctl status` uses the same limit.
@@ -47,8 +50,10 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     let serving: Vec<&NodeReport> = serving.filter_map(|node| node.report.as_ref()).collect();
     check_geoip(&served.config, status, &serving, findings.check("place data"));
     check_certificates(status, &reports, findings.check("certificate"));
-    let is_setup =
-        |code: &WarningCode| matches!(code, WarningCode::SiteLoss | WarningCode::References);
+    check_expiries(status, &reports, findings.check("certificate"));
+    let is_setup = |code: &WarningCode| {
+        matches!(code, WarningCode::SiteLoss | WarningCode::References | WarningCode::ClusterTime)
+    };
     for note in status.findings.iter().filter(|finding| is_setup(&finding.code)) {
         findings.check("cluster").add(Level::Warn, &note.text, "");
     }
@@ -193,6 +198,30 @@ fn check_certificates(status: &StatusReply, reports: &[&NodeReport], mut check: 
             ));
         }
         _ => {}
+    }
+}
+
+/// Lists the near expiries that are no warnings of `status`, and the steps after which no node expires before the CA.
+fn check_expiries(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+    for note in status.findings.iter().filter(|it| it.code == WarningCode::Expiry) {
+        check.warn(&note.text, "");
+    }
+    let ca_ends_s = status.expiries.iter().find(|it| it.kind == ExpiryKind::Ca).map(|it| it.ends_s);
+    for (position, it) in status.expiries.iter().filter(|it| !it.is_due()).enumerate() {
+        let found = format!("{} expires {}", it.subject(), date(it.ends_s));
+        if matches!(it.kind, ExpiryKind::Node | ExpiryKind::Issuer) && Some(it.ends_s) < ca_ends_s {
+            check.warn(format!("{found}, before the CA"), &it.renew);
+        } else if position == 0 {
+            check.ok(format!("next to renew: {found}"));
+        }
+    }
+    if reports.iter().any(|it| it.certificate.renews)
+        && !status.generation.has(Feature::LongCertificates)
+    {
+        check.warn(
+            "joined nodes have 90-day certificates, which can expire while a node is off",
+            "once all nodes are upgraded: gslbctl cluster finish-upgrade",
+        );
     }
 }
 

@@ -15,7 +15,8 @@ use gslb_model::{PoolId, RegionId};
 A runtime weight works under every policy. If the region declares the weight 100, then 20 or 20% leaves it \
 a fifth of its traffic and sends the rest to the next regions. Tied regions share traffic by weight instead: 20 \
 beside 100 gets a sixth. If a pool declares its own `weights`, 20% multiplies the region's entry by 0.2. A region with weight 0 gets traffic only if no other \
-region is up. The weight stays until you clear it or the traffic file declares another weight.
+region is up. A weight set with --pool overrides the region's weight in that pool. \
+The weight stays until you clear it or the traffic file declares another weight.
 
 With --for, the previous weight returns after that time. A second set-weight with --for replaces the weight and \
 its expiry, and the same previous weight returns. A set-weight without --for, or with --clear, cancels the expiry.

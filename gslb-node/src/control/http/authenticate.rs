@@ -9,6 +9,7 @@
 
 use super::limits::{ANONYMOUS_LIMIT, AUTHENTICATED_LIMIT, Bucket, Throttle, cost};
 use super::token;
+use crate::certificates::expiries::Expiries;
 use crate::context::caller::ConnectionInfo;
 use crate::context::caller::unauthorized;
 use crate::context::error::{ApiError, Result};
@@ -23,7 +24,7 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use gslb_api::{ErrorCode, PERSON_HEADER};
-use gslb_identity::Peer;
+use gslb_identity::{Peer, Validity};
 use gslb_state::access::Action;
 use gslb_state::{Caller, Grant, Proof, Role};
 use std::net::IpAddr;
@@ -65,6 +66,7 @@ pub(crate) struct Authenticator {
     pub(crate) metrics: Metrics,
     pub(crate) throttle: Throttle,
     pub(crate) sso: Arc<Sso>,
+    pub(crate) expiries: Arc<Expiries>,
 }
 
 /// Middleware that authenticates the caller, applies its rate limit, checks its rights for the route's action, and adds
@@ -84,7 +86,11 @@ pub(crate) async fn identify(
         connection.from.clone_from(&from);
     }
     let peer = request.extensions().get::<Peer>().cloned();
-    let refused = observer_refusal(&authenticator.context, access, &request, peer.as_ref());
+    let ends_s = request.extensions().get::<Validity>().map(|validity| validity.ends_s);
+    // An open connection or a resumed TLS session can outlast the certificate.
+    let expired = ends_s.filter(|ends_s| ends_s.unsigned_abs() < gslb_clock::unix_ms() / 1_000);
+    let refused = observer_refusal(&authenticator.context, access, &request, peer.as_ref())
+        .or_else(|| expired.map(|_| unauthorized("this certificate has expired")));
     // The API accepts the hash of any secret, so a stored token can look like an ID token.
     let is_stored =
         |text| token::find(&authenticator.context.cluster.state().access, text).is_some();
@@ -103,6 +109,7 @@ pub(crate) async fn identify(
         tracing::warn!(from, why = error.message(), "sign-in refused");
     }
     let principal = authenticated?;
+    authenticator.expiries.used.note(&authenticator.context.cluster.state(), &principal, ends_s);
 
     charge(
         &authenticator,
@@ -227,7 +234,7 @@ fn authenticate(
     }
     let (name, proof) = match peer {
         // Reject a removed node explicitly, because its certificate may remain valid for years.
-        Some(Peer::Node(id) | Peer::Observer(id)) if state.has_removed(id) => {
+        Some(Peer::Node(id) | Peer::Observer(id)) if context.cluster.has_removed(id) => {
             return Err(ApiError::forbidden(format!("node {id} was removed from this cluster")));
         }
         Some(Peer::Node(id)) => return Ok(node(format!("node {id}"), id)),

@@ -3,7 +3,7 @@
 use crate::context::caller::ConnectionInfo;
 use axum::Router;
 use axum::http::Extensions;
-use gslb_identity::Identity;
+use gslb_identity::{Identity, Validity};
 use gslb_listener::serve;
 use gslb_model::digest::{hex, sha256};
 use std::net::IpAddr;
@@ -52,6 +52,9 @@ async fn accept_tls(
     let mut extensions = Extensions::new();
     extensions
         .insert(ConnectionInfo { from: from.to_string(), certificate: hash.unwrap_or_default() });
+    if !chain.is_empty() {
+        extensions.insert(Validity::from_chain(chain, &[]).ok()?);
+    }
     match chain.first().map(|_| identity.peer_of(chain)).transpose() {
         Ok(peer) => peer.map(|peer| extensions.insert(peer)),
         Err(error) => {

@@ -24,6 +24,7 @@ impl Source for FeatureMetrics {
     fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let features = &self.features;
         let certificate = features.certificates.borrow().clone();
+        features.expiries.write_metrics(&certificate, out)?;
         if features.context.identity.witness {
             members::metrics::write_raft(&features.context, out)?;
             members::metrics::write_generation(&features.context.cluster, out)?;

@@ -6,6 +6,7 @@ use super::own_report::feed_line;
 use super::regions::{regions, runtime_weight_line};
 use super::summary::SummaryInputs;
 use crate::capacity::balancers::by_region;
+use crate::certificates::expiries::certificate_reports;
 use crate::context::ApiError;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
@@ -79,6 +80,8 @@ pub(crate) async fn status(
         app,
         servfail: &servfail,
         revision: at,
+        voters_ms: features.context.cluster.voters_ms(),
+        expiries: &features.expiries.list(certificate_reports(&nodes)),
         now_ms,
         regions: &regions,
         members: &members,
@@ -122,6 +125,7 @@ fn without_other_apps(mut reply: StatusReply, state: &State) -> StatusReply {
         latency: None,
         old_meaning: None,
         critical_sites: Vec::new(),
+        expiries: Vec::new(),
         ..reply
     }
 }
@@ -183,6 +187,7 @@ fn status_reply(
         latency: (!state.latency.measured.is_empty())
             .then(|| latency::routes::summarize(&state.latency.measured)),
         stays: view.stays.to_vec(),
+        expiries: view.expiries.to_vec(),
         old_meaning: OldMeaning::new(&state.old_settings(), &state.config),
         warnings,
         codes,

@@ -81,7 +81,8 @@ impl SummaryInputs<'_> {
             let impact = self.client_impact().map(|impact| format!(" On this side: {impact}"));
             return format!("{split}{}", impact.unwrap_or_default());
         }
-        let urgent = [WarningCode::UnconfirmedLoss, WarningCode::UplinkDown];
+        let urgent =
+            [WarningCode::InvalidSignatures, WarningCode::UnconfirmedLoss, WarningCode::UplinkDown];
         if let Some(loss) = urgent
             .iter()
             .find_map(|code| self.sentence(code))

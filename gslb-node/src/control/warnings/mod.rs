@@ -29,7 +29,7 @@ use crate::{
 };
 use gslb_api::released_text::split_command;
 use gslb_api::{
-    EmergencyLine, FindingSeverity, MemberKind, NodeStatus, RegionStatus, StatusFinding,
+    EmergencyLine, Expiry, FindingSeverity, MemberKind, NodeStatus, RegionStatus, StatusFinding,
     StayingNames, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
@@ -75,6 +75,8 @@ pub(crate) struct ClusterView<'a> {
     /// Revision of the replicated state when the nodes were polled.
     pub(crate) revision: Revision,
     pub(crate) now_ms: u64,
+    pub(crate) voters_ms: u64,
+    pub(crate) expiries: &'a [Expiry],
     pub(crate) regions: &'a [RegionStatus],
     pub(crate) members: &'a [NodeStatus],
     pub(crate) observers: &'a [NodeStatus],
@@ -117,15 +119,15 @@ impl ClusterView<'_> {
         let outvoted = lost_paths::warnings(state, self.remarks, now_ms);
         let caveats = emergency::caveats::warnings(&features.context, self.emergency);
         let parents = dnssec::warnings::parent_warnings(state, &features.dnssec.parents());
+        let signatures = dnssec::warnings::signature_warnings(&features.context, nodes);
+        let uncommitted = emergency::warnings::uncommitted(self.emergency, file_error);
         let groups = [
-            group(
-                WarningCode::Emergency,
-                emergency::warnings::uncommitted(self.emergency, file_error),
-            ),
+            group(WarningCode::Emergency, uncommitted),
             group(WarningCode::EmergencyDropped, emergency::warnings::dropped(self.emergency)),
             group(WarningCode::ClusterSplit, takeovers.split_warnings()),
             group(WarningCode::Node, first),
             group(WarningCode::Emergency, caveats),
+            group(WarningCode::InvalidSignatures, signatures),
             group(WarningCode::UnconfirmedLoss, alarm::warnings(state, now_ms)),
             group(WarningCode::SuspectChange, self.suspects.warnings(state)),
             group(WarningCode::UplinkDown, site_warnings::uplink_warnings(state, nodes)),
@@ -242,6 +244,11 @@ impl ClusterView<'_> {
             group(WarningCode::Degraded, health::addresses::degraded_notes(self.state)),
             group(WarningCode::Probe, self.remarks.lapse_notes(self.state)),
             group(WarningCode::Probe, health::warnings::late_probe_notes(self.nodes)),
+            group(WarningCode::Expiry, certificates::warnings::expiry_notes(self.expiries)),
+            group(
+                WarningCode::ClusterTime,
+                members::alarms::time_notes(self.state.time_ms, self.voters_ms),
+            ),
             group(WarningCode::Webhook, webhooks::routes::notes(self.state, self.app)),
         ];
         let notes = flatten(notes, false).into_iter().filter(|(code, _)| self.includes(code));
@@ -296,7 +303,7 @@ impl ClusterView<'_> {
             ),
             group(
                 WarningCode::Certificate,
-                certificates::warnings::certificate_warnings(nodes, state, now_ms),
+                certificates::warnings::certificate_warnings(nodes, self.expiries),
             ),
         ]
     }

@@ -16,32 +16,36 @@ pub(crate) const REMAINING_VALIDITY_MIN_S: u64 = LIFETIME_S - PERIOD_S - DAY_S;
 /// to the wrong year. The extension is limited because signatures can be replayed while they are valid.
 const CLOCK_ERROR_MAX_S: u64 = 400 * DAY_S;
 
-/// The two times that determine the validity of signatures, in seconds since the Unix epoch: the current time, and the
-/// last time that a majority of voters confirmed. They are equal once this node has compared its clock with the other
-/// voters.
-#[derive(Clone, Copy)]
+/// The span of times at which signatures must be valid, in seconds since the Unix epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SigningTime {
-    pub(crate) now_s: u64,
-    /// The latest time that was confirmed by the clocks of a majority of voters.
-    pub(crate) confirmed_s: u64,
+    earliest_s: u64,
+    latest_s: u64,
 }
 
 impl SigningTime {
-    /// Returns the inception and expiration of the signatures of `zone`.
+    /// Returns a span with the most likely time, and with those of the `possible_s` times that are near enough.
     ///
-    /// The validity covers both the current and the confirmed time. A node cannot distinguish a wrong clock from a long
-    /// downtime, and a wrong guess is costly because resolvers cache validation failures.
+    /// A node cannot distinguish a wrong clock from a corrected clock or a long downtime, and a wrong guess is costly
+    /// because resolvers cache validation failures.
+    pub(crate) fn covering(likely_s: u64, possible_s: &[u64]) -> Self {
+        let near =
+            possible_s.iter().copied().filter(|at_s| at_s.abs_diff(likely_s) <= CLOCK_ERROR_MAX_S);
+        Self {
+            earliest_s: near.clone().fold(likely_s, u64::min),
+            latest_s: near.fold(likely_s, u64::max),
+        }
+    }
+
+    /// Returns the inception and expiration of the signatures of `zone`.
     pub(crate) fn validity(self, zone: &DnsName) -> (u32, u32) {
-        let Self { now_s, confirmed_s } = self;
-        let is_covered = now_s.abs_diff(confirmed_s) <= CLOCK_ERROR_MAX_S;
-        let other_s = if is_covered { confirmed_s } else { now_s };
         // Spread the renewals of different zones across the period.
         let jitter = Steered::key_of(zone.wire()) % PERIOD_S;
         let period = |at_s: u64| ((at_s + jitter) / PERIOD_S * PERIOD_S).saturating_sub(jitter);
         let seconds = |at_s: u64| u32::try_from(at_s).unwrap_or(u32::MAX);
         (
-            seconds(period(now_s.min(other_s)).saturating_sub(BACKDATE_S)),
-            seconds(period(now_s.max(other_s)) + LIFETIME_S),
+            seconds(period(self.earliest_s).saturating_sub(BACKDATE_S)),
+            seconds(period(self.latest_s) + LIFETIME_S),
         )
     }
 }
@@ -60,7 +64,7 @@ mod tests {
 
     fn validities(now_s: u64, confirmed_s: u64) -> Vec<(u32, u32)> {
         let zones = (0..50).map(|number| format!("z{number}.example").parse().unwrap());
-        zones.map(|zone| SigningTime { now_s, confirmed_s }.validity(&zone)).collect()
+        zones.map(|zone| SigningTime::covering(now_s, &[confirmed_s]).validity(&zone)).collect()
     }
 
     #[test]

@@ -17,7 +17,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The probes per second that a core sustains through a site failure. `docs/requirements.md` gives the method.
+/// The probes per second that a core sustains through a site failure. `docs/performance.md` gives the method.
 const PLAIN_PER_CORE: f64 = 2_700.0;
 const TLS_PER_CORE: f64 = 1_000.0;
 /// A delay counts if it occurs in two successive periods of at least this length, which a single stall does not cause.

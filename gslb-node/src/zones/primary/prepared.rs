@@ -21,7 +21,7 @@ use tokio::time::Instant;
 const UNKNOWN_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// How long the steered answers and keys that were compiled for transfers are reused. They must expire because GeoIP
-/// data and signature validity periods change without a new revision.
+/// data changes without a new revision.
 const REUSE_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct Prepared {
@@ -41,7 +41,9 @@ impl Zones {
         let mut last = lock(&self.prepared);
         let is_valid =
             |it: &&Arc<Prepared>| it.state.revision() == state.revision() || it.is_fresh_for(state);
-        if let Some(known) = last.as_ref().filter(is_valid) {
+        if let Some(known) =
+            last.as_ref().filter(is_valid).filter(|it| !it.has_new_period(self, state))
+        {
             return Ok(Arc::clone(known));
         }
         Ok(Arc::clone(last.insert(Arc::new(Prepared::new(self, state)?))))
@@ -70,6 +72,11 @@ impl Prepared {
             &self.config,
             state.secondaries.values().filter(|it| it.follows_health),
         ))
+    }
+
+    /// Returns whether the signatures of these keys are outdated, because time has passed or the clocks were set.
+    pub(super) fn has_new_period(&self, zones: &Zones, state: &State) -> bool {
+        zones.serving.keys.has_new_period(state, &self.keys)
     }
 
     pub(super) fn is_fresh_for(&self, state: &State) -> bool {

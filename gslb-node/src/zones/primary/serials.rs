@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// Interval between checks while the state does not change. Signatures are renewed, and GeoIP data is loaded, without a
 /// state change.
@@ -31,6 +31,7 @@ struct Checker {
 
 pub(crate) async fn run(zones: &Arc<Zones>) {
     let (mut states, mut checker) = (zones.context.cluster.watch(), Checker::default());
+    let mut corrections = zones.serving.keys.clock().corrections();
     loop {
         let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
         if !has_work(&state) {
@@ -52,11 +53,10 @@ pub(crate) async fn run(zones: &Arc<Zones>) {
             now.failover_answers != state.failover_answers
                 || !has_same_inputs(&checked, &inputs(now))
         });
-        if matches!(
-            timeout_at(checker.due.unwrap_or(began + POLL_INTERVAL), changed).await,
-            Ok(Err(_))
-        ) {
-            return;
+        tokio::select! {
+            changed = changed => if changed.is_err() { return },
+            Ok(()) = corrections.changed() => {}
+            () = sleep_until(checker.due.unwrap_or(began + POLL_INTERVAL)) => {}
         }
     }
 }
@@ -88,7 +88,7 @@ impl Checker {
     fn changes(&mut self, zones: &Zones, state: Arc<State>) -> Result<RaiseSerials, String> {
         let (last, usual) = self.last.take().unzip();
         let usual = usual
-            .filter(|it| it.is_fresh_for(&state))
+            .filter(|it| it.is_fresh_for(&state) && !it.has_new_period(zones, &state))
             .map_or_else(|| Prepared::new(zones, &state), Ok)?;
         let apexes = state.apexes().chain(state.transfer_digests.keys());
         let digests =

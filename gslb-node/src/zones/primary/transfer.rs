@@ -246,6 +246,8 @@ impl Transfer<'_> {
             if !spawn_blocking(is_behind).await.unwrap_or_default() {
                 return Ok(state);
             }
+            // The leader may have raised the serial for a clock correction that this node has not noticed yet.
+            self.zones.serving.keys.clock().request_reading();
             if Instant::now() >= deadline
                 || !matches!(timeout_at(deadline, states.changed()).await, Ok(Ok(())))
             {

@@ -118,7 +118,7 @@ impl<'a> Committer<'a> {
         let (cluster, refusals) = (&self.zones.context.cluster, &self.zones.trial_runner.refusals);
         let Prepared { mut chunks, command } = prepared;
         if !chunks.is_empty() {
-            let (state, now_ms) = (cluster.state(), cluster.voters_ms());
+            let (state, now_ms) = (cluster.state(), cluster.time_ms());
             let unstaged = move || {
                 chunks.retain(|bytes| !state.staged.is_fresh(&bytes.name(), now_ms));
                 Ok(chunks)

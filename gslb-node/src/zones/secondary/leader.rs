@@ -96,7 +96,7 @@ pub(crate) async fn run(zones: &Zones, capacity: &Capacity) {
                 // The zone may have been removed during the refresh. Its timer is then removed when the next state is
                 // processed.
                 let zone = zones.context.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
-                timers.update(&apex, |timer| timer.reschedule(&zone, confirmed_ms, zones.context.cluster.voters_ms()));
+                timers.update(&apex, |timer| timer.reschedule(&zone, confirmed_ms, zones.context.cluster.time_ms()));
             }
         }
     }
@@ -273,7 +273,7 @@ async fn refresh_and_commit(
         failure = error.or(failure);
     }
     let failure = failure.map(|reason| reason.chars().take(REASON_LEN_MAX).collect::<String>());
-    let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
+    let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.time_ms());
     let confirmed_ms =
         (failure.is_none() || (has_answered && known.held.is_some())).then_some(now_ms);
     let Some(known) = state.secondary_zones.get(&apex) else { return abandoned(apex) };

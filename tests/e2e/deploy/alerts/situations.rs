@@ -292,7 +292,7 @@ fn one_node() -> Vec<Situation> {
     let days = left_s.into_iter().fold(f64::MAX, f64::min) / 86_400.0 - 10.0;
     cluster.nodes[0].clock = Some(cluster.write("clock", format!("+{days:.0}d")).into());
     restart(&mut cluster.nodes[0]);
-    let alerts = ["GslbCertificateExpires", "GslbOverrideForgotten"];
+    let alerts = ["GslbCertificateExpires", "GslbRenewalDue", "GslbOverrideForgotten"];
     recording.record("years later", &alerts, &cluster.nodes, is_unanswered);
     recording.situations
 }

@@ -53,7 +53,7 @@ const EXEMPT: [(&str, &str); 12] = [
         "They change only static zones.",
     ),
     (
-        "ReportBudget QueueMessages NoteDelivery NotePerson AcknowledgeEmergency",
+        "ReportBudget QueueMessages NoteDelivery NotePerson NoteCredentials AcknowledgeEmergency",
         "They change no answer.",
     ),
 ];

@@ -1,7 +1,7 @@
 //! Keeps the keys of another side published, for resolvers that have cached its signatures or its DS record.
 
-use crate::State;
 use crate::dnssec::{SignedZone, Zsk};
+use crate::{Feature, State};
 use gslb_model::limits::KEPT_KEYS_MAX;
 use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, SigningAlgorithm};
@@ -51,7 +51,7 @@ impl KeptKey {
 /// The keys that one side publishes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PublishedKeys {
-    /// The expiry of the certificate issuing key. It changes with every rotation of the cluster key.
+    /// Identifies the certificate issuing key, which changes with every rotation of the cluster key.
     rotation: Option<u64>,
     zones: BTreeMap<DnsName, PublishedZone>,
 }
@@ -86,7 +86,14 @@ impl SignedZone {
 
 impl State {
     fn key_rotation(&self) -> Option<u64> {
-        self.joining.issuer.as_ref().map(|issuer| issuer.ends_s)
+        let issuer = self.joining.issuer.as_ref()?;
+        Some(if self.has(Feature::LongCertificates) { issuer.id() } else { issuer.ends_s })
+    }
+
+    /// Returns whether another side has this side's cluster key. That side may have an older format generation.
+    fn can_decrypt(&self, other: &PublishedKeys) -> bool {
+        [self.key_rotation(), self.joining.issuer.as_ref().map(|it| it.ends_s)]
+            .contains(&other.rotation)
     }
 
     pub(crate) fn published_keys(&self) -> PublishedKeys {
@@ -107,7 +114,7 @@ impl State {
 
     /// Publishes the keys that only another side has, in the zones that both sides sign.
     pub(crate) fn keep_keys(&mut self, other: &PublishedKeys) {
-        let can_decrypt = other.rotation == self.key_rotation();
+        let can_decrypt = self.can_decrypt(other);
         for (apex, theirs) in &other.zones {
             let Some(own) = self.dnssec.get(apex) else { continue };
             let keys: Vec<&KeptKey> =
@@ -130,7 +137,7 @@ impl State {
     /// that this side has deliberately unsigned stays unsigned.
     pub(crate) fn adopt_signed_zones(&mut self, other: &PublishedKeys) {
         // A zone whose key cannot be decrypted would not be served at all.
-        if other.rotation != self.key_rotation() {
+        if !self.can_decrypt(other) {
             return;
         }
         for (apex, theirs) in &other.zones {

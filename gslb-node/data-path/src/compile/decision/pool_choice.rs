@@ -36,7 +36,7 @@ pub struct PoolChoice {
     pub ttl_s: u32,
 }
 
-/// The position of a group, and the continent of its detour. `None` stands for all other clients.
+/// The clients that share a decision: the position of their group, and their continent if it avoids a broken path.
 pub(in crate::compile) type Audience = (usize, Option<Continent>);
 
 /// Finds the group of a source address, as a position in [`SteeredName::groups`].

@@ -1,0 +1,147 @@
+//! Takes a signed cluster through ten years, and validates the answers of every server after each step.
+
+use super::{Clock, mixed_cluster, renew_admin, wait_for_all_nodes};
+use crate::dnssec::signed_zone::resolver_with;
+use crate::traffic;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::name_server::{KEY, NameServer, Vendor, key_file};
+use gslb_tests::node::{DNS_PORT, Node};
+use gslb_tests::operator::find;
+use gslb_tests::{loopback, programs, wait};
+use std::net::SocketAddr;
+use std::time::{Duration, SystemTime};
+
+struct Site {
+    secondary: NameServer,
+    edge: Node,
+    cluster: Cluster,
+    clock: Clock,
+    anchor: String,
+}
+
+impl Site {
+    fn start() -> Self {
+        let setup = Setup { geoip_files: Vec::new(), ..Setup::default() };
+        let (cluster, edge, clock) = mixed_cluster(&["n1", "n2"], &setup);
+        let operator = &cluster.operator;
+        cluster.apply(&traffic::file(&[]));
+        operator.run("dnssec enable shop.example --reason test --wait", &[]);
+        operator.run(&format!("key add {KEY} --import"), &[&cluster.write("xfr.key", key_file())]);
+        let mut secondary = NameServer::new(Vendor::Nsd, &["shop.example"]);
+        // A follower notices a correction later than the leader.
+        secondary.primaries = vec![cluster.nodes[1].dns()];
+        secondary.clock = Some(clock.0.clone());
+        operator.run(&format!("secondary add ns2 --key {KEY} --notify {}", secondary.address), &[]);
+        secondary.start();
+        let anchor = operator.run("dnssec ds shop.example --dnskey", &[]).out;
+        Self { secondary, edge, cluster, clock, anchor }
+    }
+
+    /// Returns whether a new resolver, whose clock shows `day`, accepts an answer and a denial of a server.
+    fn validates(&self, server: SocketAddr, day: i64) -> bool {
+        let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs().cast_signed();
+        let (dir, options) = (
+            tempfile::tempdir().unwrap(),
+            format!("  val-override-date: \"{}\"\n", now_s + day * 86_400),
+        );
+        let (_unbound, resolver) =
+            resolver_with(&options, dir.path(), ("shop.example", self.anchor.trim()), server);
+        [("www.shop.example.", "NOERROR"), ("none.shop.example.", "NXDOMAIN")].iter().all(
+            |(name, rcode)| {
+                let query = Query::new(name, "A").recursive().dnssec();
+                wait::until("the resolver", || query.send(resolver)).rcode == *rcode
+            },
+        )
+    }
+
+    /// Sets the clocks, and waits at most 30 s until all servers validate on that day.
+    fn go_to(&self, day: i64) {
+        self.clock.set_day(day);
+        let nodes = self.cluster.nodes.iter().chain([&self.edge]);
+        let mut pending = Vec::from_iter(nodes.map(Node::dns).chain([self.secondary.address]));
+        wait::until_within(Duration::from_secs(30), &format!("valid answers on day {day}"), || {
+            while pending.first().is_some_and(|server| self.validates(*server, day)) {
+                pending.remove(0);
+            }
+            if pending.is_empty() { Ok(()) } else { Err(pending.clone()) }
+        });
+    }
+
+    fn commit(&self, weight: u16) {
+        self.cluster.operator.retry(&format!("set-weight iad {weight} --wait"), &[]);
+    }
+}
+
+#[test]
+fn signed_cluster_runs_for_ten_years() {
+    let Some(()) = programs::need(&["unbound", "nsd"]).and(programs::need_libfaketime()) else {
+        return;
+    };
+    let mut site = Site::start();
+    let operator = site.cluster.operator.clone();
+    site.go_to(0);
+    operator.run("token add short --role viewer --for 10d", &[]);
+
+    // The clocks are two years ahead for a moment.
+    site.go_to(730);
+    site.commit(90);
+    assert!(!site.validates(site.edge.dns(), 0), "the resolver checks the time");
+    site.go_to(0);
+    assert!(find(&operator.json("token list")["tokens"], "name", "short").is_null());
+    operator.wait_for("status", "behind cluster time");
+    let mut late =
+        Node::new("late", site.cluster.directory().join("late"), loopback::fresh(), DNS_PORT);
+    late.clock = Some(site.clock.0.clone());
+    let token = site.cluster.token(&late, "1h");
+    site.cluster.start_with(late, token);
+    site.cluster.wait_for_voters();
+
+    // The joined node is off for more than a year.
+    let mut joined = site.cluster.nodes.remove(2);
+    assert_eq!(joined.stop(), Some(0));
+    site.go_to(1_100);
+    joined.start();
+    site.cluster.nodes.push(joined);
+    site.commit(80);
+
+    // The clocks are two months behind. The signatures cover the right time too.
+    site.go_to(1_040);
+    assert!(site.validates(site.edge.dns(), 1_100));
+    site.go_to(1_100);
+
+    site.go_to(1_810);
+    operator.wait_for("status", "the certificate of user admin expires in 14 days");
+    renew_admin(&site.cluster);
+    site.go_to(3_653);
+    renew_admin(&site.cluster);
+    // Open connections would hide an expired certificate.
+    for node in site.cluster.nodes.iter_mut().chain([&mut site.edge]) {
+        node.kill();
+        node.start();
+    }
+    wait_for_all_nodes(&operator);
+    site.commit(70);
+    site.go_to(3_653);
+    let status = operator.run("status", &[]).out;
+    assert!(!status.contains("expire"), "{status}");
+}
+
+#[test]
+fn status_is_critical_while_signatures_are_invalid() {
+    let Some(()) = programs::need_libfaketime() else { return };
+    let mut cluster = Cluster::init(&["n1"], &Setup::default());
+    let clock = Clock::new(&cluster, "clock");
+    cluster.nodes[0].clock = Some(clock.0.clone());
+    cluster.start();
+    cluster.apply(&traffic::file(&[]));
+    cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
+    let viewer = cluster.directory().join("viewer");
+    cluster.operator.run("token add viewer --role viewer --out", &[viewer.to_str().unwrap()]);
+    let viewer = gslb_tests::operator::Operator::new(&viewer.join("ctl.toml"));
+    // The signatures do not follow a clock to years before the cluster was created.
+    clock.set_day(-3_000);
+    viewer.wait_for("status --check", "CRITICAL - The DNSSEC signatures of n1 are invalid");
+    clock.set_day(0);
+    viewer.wait_for("status --check", "GSLB OK");
+}
