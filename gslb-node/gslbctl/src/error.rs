@@ -164,6 +164,14 @@ impl fmt::Display for CtlError {
                 tried
                     .iter()
                     .try_for_each(|(server, reason)| write!(f, "\n  {server}: {reason}"))?;
+                if tried.iter().any(|(_, it)| {
+                    matches!(
+                        it,
+                        ConnectError::Tls(TlsTrouble::PeerExpired | TlsTrouble::OwnExpired)
+                    )
+                }) {
+                    return f.write_str("\nIf the clocks are right, follow the recovery steps in docs/certificates.md.");
+                }
                 f.write_str("\nIs the node running, and is `servers` in the context file right?")
             }
             Self::NodeUnreachable { node, api, reason } => {

@@ -133,7 +133,7 @@ impl List {
             ExpiryKind::Ca,
             node,
             ca_ends_s,
-            "start a new one: gslbctl cluster rotate-ca --help has the steps",
+            "rotate it before you renew other certificates; see gslbctl cluster rotate-ca --help",
         );
         let issuer_ends_s = state.joining.issuer.as_ref().map(|it| it.ends_s.cast_signed());
         self.add(
@@ -201,7 +201,7 @@ impl List {
                         ExpiryKind::Token,
                         &name,
                         ends_s,
-                        &format!("remove it once its user has a new one: {add} --for {days}d"),
+                        &format!("create a replacement before you remove it: {add} --for {days}d"),
                     );
                 }
             }

@@ -50,7 +50,17 @@ impl Incidents {
             if (is_current || is_alone) && !state.nodes.is_empty() {
                 let (revision, measures) = (state.revision(), Arc::clone(&measures));
                 let work = spawn_blocking(move || {
-                    writer.step(&state, now_ms(&state), is_current, &|| measures.first_failures());
+                    // Probes are timed by this node's clock, which cluster time can be ahead of.
+                    let now_ms = now_ms(&state);
+                    let ahead_ms = now_ms.saturating_sub(gslb_clock::unix_ms());
+                    let first_failures = || {
+                        measures
+                            .first_failures()
+                            .into_iter()
+                            .map(|(id, ms)| (id, ms + ahead_ms))
+                            .collect()
+                    };
+                    writer.step(&state, now_ms, is_current, &first_failures);
                     writer
                 });
                 writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));

@@ -62,8 +62,8 @@ impl Members<'_> {
             let (node, direction) = (self.name(*id), if *offset_s > 0 { "ahead of" } else { "behind" });
             let span = format_span(offset_s.unsigned_abs());
             format!(
-                "the clock of node {node} is {span} {direction} the others. The cluster goes by the other \
-                 clocks. Correct the clock (chronyc tracking, timedatectl)"
+                "the clock of node {node} is {span} {direction} the others. The cluster uses the other \
+                 clocks. Correct the clock (chronyc tracking, timedatectl), or the others if this one is right"
             )
         })
     }

@@ -44,7 +44,7 @@ fn ca_key_recovers_a_cluster_whose_certificates_have_all_expired() {
     wait::until_matches(
         "a refusal",
         || operator.attempt("node list", &[]),
-        |it| it.err.contains("expired"),
+        |it| it.err.contains("expired") && it.err.contains("docs/certificates.md"),
     );
     renew_node(&cluster, &edge, &format!("--from {}/node.pem", edge.directory.display()));
     renew_node(&cluster, &cluster.nodes[0], "");
@@ -69,7 +69,7 @@ fn steps_of_doctor_give_an_old_cluster_long_certificates() {
     operator.retry("cluster issuer", &[]);
     let joined = Identity::load(&cluster.nodes[1].directory).unwrap().validity();
     assert_eq!(joined.ends_s - joined.begins_s, 91 * 86_400);
-    operator.retry("cluster finish-upgrade --yes", &[]);
+    operator.retry("cluster finish-upgrade", &[]);
     operator.until("all nodes to last as long as the CA", "status", |status| {
         list(&status["nodes"])
             .iter()

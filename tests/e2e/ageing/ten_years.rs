@@ -145,3 +145,24 @@ fn status_is_critical_while_signatures_are_invalid() {
     clock.set_day(0);
     viewer.wait_for("status --check", "GSLB OK");
 }
+
+#[test]
+fn failover_time_excludes_a_corrected_clock_error() {
+    let Some(()) = programs::need_libfaketime() else { return };
+    let (mut cluster, servers) = (Cluster::init(&["n1"], &Setup::default()), traffic::servers());
+    let clock = Clock::new(&cluster, "clock");
+    cluster.nodes[0].clock = Some(clock.0.clone());
+    clock.set_day(2);
+    cluster.start();
+    cluster.apply(&traffic::file(&servers));
+    clock.set_day(0);
+    cluster.operator.wait_for("status", "behind cluster time");
+    servers[0].answer_with(500);
+    let seconds: f64 = wait::until("the failover", || {
+        let events = cluster.operator.run("events --since 1h", &[]).out;
+        let before = events.split_once(" s after the first failed probe");
+        let seconds = before.and_then(|(it, _)| it.rsplit(' ').next()?.parse().ok());
+        seconds.ok_or(events)
+    });
+    assert!(seconds < 600.0, "{seconds}");
+}

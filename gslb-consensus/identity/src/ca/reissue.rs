@@ -12,8 +12,8 @@ impl Authority {
     /// Issues a new key and certificate for the member or observer that the certificate `pem` names. Returns that node
     /// too, for the operator to check. The old certificate may have expired, or be from an earlier CA of the cluster.
     pub fn reissue(&self, pem: &[u8]) -> Result<(NodeName, NodeFiles), IdentityError> {
-        let old =
-            CertificateDer::from_pem_slice(pem).map_err(|_| refused("the file contains none"))?;
+        let old = CertificateDer::from_pem_slice(pem)
+            .map_err(|_| refused("the file has no valid PEM certificate; expected node.pem"))?;
         let peer = peer_of(&self.cluster_uuid, std::slice::from_ref(&old))?;
         let (Peer::Node(id) | Peer::Observer(id)) = peer else {
             return Err(refused(format_args!("it belongs to {peer}, not to a node")));

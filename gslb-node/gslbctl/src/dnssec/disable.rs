@@ -49,7 +49,7 @@ pub struct Disable {
 impl Disable {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { zone, parent, force, reason, wait } = self;
-        let (key, _) = fetch_key(session, &zone).await?;
+        let key = fetch_key(session, &zone).await?;
         // For an unsigned zone, send the normal request: the node replies that there is nothing to do.
         let force = force && key.is_some();
         if force {

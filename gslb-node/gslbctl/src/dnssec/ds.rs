@@ -27,12 +27,12 @@ pub struct Ds {
 
 impl Ds {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let (key, now_ms) = signed_zone(session, &self.zone).await?;
+        let key = signed_zone(session, &self.zone).await?;
         if !(key.ds_allowed || self.dnskey || self.early) {
-            let from = utc(key.ds_from_ms.max(now_ms));
+            let from = utc(key.ds_from_ms);
             return Err(CtlError::Usage(format!(
                 "it is too early for the DS record: caches may have answers without signatures until {from}, or longer if a node \
-                 was down (gslbctl status)"
+                 was down or the clocks have jumped (gslbctl status)"
             )));
         }
         if key.disabling.is_some() && !self.dnskey && !self.early {

@@ -63,7 +63,7 @@ impl Roll {
             let plan = RolloverRequest { every, ..self.request(RolloverStep::Plan) };
             return self.send(session, plan).await;
         }
-        let (key, _) = signed_zone(session, zone).await?;
+        let key = signed_zone(session, zone).await?;
         let Some(other) = &key.rollover else {
             if self.abandon {
                 return Err(CtlError::Usage(format!("the key of {zone} is not being replaced")));

@@ -3,19 +3,18 @@
 use crate::{CtlError, Result, Session};
 use gslb_api::{DnssecReply, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
-/// Returns the key of a signed zone and the cluster time in ms. Fails if the zone is not signed.
-pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKeyLine, u64)> {
-    let (key, now_ms) = fetch_key(session, zone).await?;
-    let key = key.ok_or_else(|| {
+/// Returns the key of a signed zone. Fails if the zone is not signed.
+pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<ZoneKeyLine> {
+    let key = fetch_key(session, zone).await?;
+    key.ok_or_else(|| {
         let zone = zone.trim().trim_end_matches('.');
         let enable = format!("gslbctl dnssec enable {zone} --reason \"...\"");
         CtlError::Usage(format!("{zone} is not signed: {enable}"))
-    })?;
-    Ok((key, now_ms))
+    })
 }
 
-/// Returns the key of a zone, or `None` if the zone is unsigned, and the cluster time in ms.
-pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<(Option<ZoneKeyLine>, u64)> {
+/// Returns the key of a zone, or `None` if the zone is unsigned.
+pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<Option<ZoneKeyLine>> {
     let reply: DnssecReply = session.client()?.get("/v1/dnssec", &()).await?;
     let name = zone.trim().trim_end_matches('.');
     let is_match =
@@ -24,7 +23,7 @@ pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<(Option<Z
     let line = reply.zones.iter().find(is_match).ok_or_else(|| {
         CtlError::Usage(format!("there is no zone {name}, only {}", names.join(", ")))
     })?;
-    Ok((line.key.clone(), reply.now_ms))
+    Ok(line.key.clone())
 }
 
 /// Returns whether `other`, the second key of a rollover, is the incoming key. The incoming key will replace the key in

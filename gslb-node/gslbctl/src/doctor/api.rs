@@ -95,7 +95,8 @@ fn tls_advice(error: Option<&ConnectError>) -> &'static str {
         Some(ConnectError::Tls(
             TlsTrouble::PeerNotValidYet | TlsTrouble::PeerExpired | TlsTrouble::OwnExpired,
         )) => {
-            "compare `date -u` here and on the node; if both clocks are right: gslbctl node renew, or gslbctl user renew"
+            "compare `date -u` here and on the node; if both clocks are right: gslbctl node renew, or gslbctl user renew \
+             (docs/certificates.md has the steps)"
         }
         Some(ConnectError::Tls(TlsTrouble::WrongAddress)) => {
             "use the address that the node had when its certificate was signed, or renew the certificate: gslbctl node renew"

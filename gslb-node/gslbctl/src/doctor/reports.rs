@@ -207,7 +207,7 @@ fn check_expiries(status: &StatusReply, reports: &[&NodeReport], mut check: Chec
         check.warn(&note.text, "");
     }
     let ca_ends_s = status.expiries.iter().find(|it| it.kind == ExpiryKind::Ca).map(|it| it.ends_s);
-    for (position, it) in status.expiries.iter().filter(|it| !it.is_due()).enumerate() {
+    for (position, it) in status.expiries.iter().enumerate().filter(|(_, it)| !it.is_due()) {
         let found = format!("{} expires {}", it.subject(), date(it.ends_s));
         if matches!(it.kind, ExpiryKind::Node | ExpiryKind::Issuer) && Some(it.ends_s) < ca_ends_s {
             check.warn(format!("{found}, before the CA"), &it.renew);
