@@ -125,7 +125,7 @@ impl List {
         });
     }
 
-    /// Adds the CA, the issuer and the certificates of the nodes. The CA stands for the nodes that end with it.
+    /// Adds the CA, the issuer and the certificates of the nodes. Omits the nodes that expire with the CA.
     fn add_nodes(&mut self, state: &State, nodes: &[(&str, &CertificateReport)]) {
         let cas = nodes.iter().map(|(name, it)| (it.authority_ends_s, *name));
         let (ca_ends_s, node) = cas.filter(|(ends_s, _)| *ends_s != 0).min().unwrap_or_default();
@@ -169,7 +169,7 @@ impl List {
 
     fn add_credentials(&mut self, state: &State, used: &Credentials) {
         let (access, mut all) = (&state.access, state.credentials_with(used));
-        // A certificate that nobody has presented yet is assumed to date from the last change of its user.
+        // An unused certificate is assumed to date from the last change of its user.
         for (name, user) in access.users.iter().filter(|(_, user)| user.grant.is_some()) {
             all.entry(Credential::Certificate(name.clone()))
                 .or_insert(user.at_ms / 1_000 + USER_LIFETIME.as_secs());
@@ -177,7 +177,7 @@ impl List {
         for (credential, ends_s) in all {
             let ends_s = ends_s.cast_signed();
             match credential {
-                // Nobody has missed this certificate for a month.
+                // Omit a certificate that expired over a month ago, because its user has probably left.
                 Credential::Certificate(_) if self.now_s - ends_s > ExpiryKind::User.notice_s() => {
                 }
                 Credential::Certificate(name) => {
