@@ -17,7 +17,7 @@ fn reports(cluster: &Cluster) -> Vec<Value> {
 }
 
 /// Waits for the next second, then returns the certificate reports. Expiry times have a resolution of one second, and
-/// new certificates must expire later than the old ones.
+/// a new CA must expire later than the old one.
 fn reports_before(cluster: &Cluster) -> Vec<Value> {
     let second = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let began = second();
@@ -43,20 +43,21 @@ fn term(cluster: &Cluster) -> Value {
     cluster.operator.json("status")["nodes"][0]["report"]["term"].clone()
 }
 
-/// Waits until every node reports a later expiry time in `field` than it did in `before`.
-fn wait_until_later(cluster: &Cluster, field: &str, before: &[Value]) {
+/// Waits until every node reports a later expiry time of its CA than it did in `before`.
+fn wait_for_new_ca(cluster: &Cluster, before: &[Value]) {
+    let field = "authority_ends_s";
     let is_later = |(now, before): (&Value, &Value)| {
         now["refused"].is_null() && now[field].as_i64() > before[field].as_i64()
     };
     let all = |now: &Vec<Value>| now.iter().zip(before).all(is_later);
-    wait::until_matches("every node to use the new certificate", || reports(cluster), all);
+    wait::until_matches("every node to trust the new CA", || reports(cluster), all);
 }
 
 #[test]
 fn certificates_are_replaced_under_load() {
     let mut cluster = Cluster::form(&Setup { timers: "global", ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
-    let (term_before, before) = (term(&cluster), reports_before(&cluster));
+    let term_before = term(&cluster);
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
 
     // A new key without its certificate is rejected with a reason, and the node keeps working.
@@ -75,14 +76,20 @@ fn certificates_are_replaced_under_load() {
         install_files(&cluster, node, &new, &["node.key", "node.pem", "ca.pem"]);
     }
     cluster.nodes[2].process().signal("HUP");
-    wait_until_later(&cluster, "ends_s", &before);
+    wait::until_true("every node to use the new certificate", || {
+        cluster.nodes.iter().all(|node| node.log().contains("new certificate loaded"))
+            && reports(&cluster).iter().all(|it| it["refused"].is_null())
+    });
     for weight in [8, 9, 10] {
         cluster.operator.run(&format!("set-weight iad {weight} --wait --timeout 30s"), &[]);
     }
     load.assert_all_answered(100);
     assert_eq!(term(&cluster), term_before, "no election must have happened");
     let metrics = cluster.nodes[0].get("/metrics").1;
-    assert!(metrics.contains("gslb_certificate_left_seconds{of=\"node\"} 1"), "{metrics}");
+    assert!(
+        metrics.contains("gslb_certificate_left_seconds{of=\"node\"} 63"),
+        "20 years: {metrics}"
+    );
 }
 
 #[test]
@@ -102,7 +109,7 @@ fn ca_rotation_invalidates_old_certificates() {
     for node in [0, 1] {
         install_files(&cluster, node, &dir, &["ca.pem"]);
     }
-    wait_until_later(&cluster, "authority_ends_s", &before);
+    wait_for_new_ca(&cluster, &before);
     for node in [0, 1] {
         let new = renew(&cluster, node);
         install_files(&cluster, node, &new, &["node.key", "node.pem"]);

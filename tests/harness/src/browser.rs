@@ -158,13 +158,14 @@ impl Browser {
         wait::until_matches(&label, || self.text(selector), |shown| shown.contains(text));
     }
 
+    /// Waits for an element and returns its ID. A page can show its heading before the rest has been parsed.
     fn element(&self, selector: &str) -> String {
-        let found = self.request(
-            "POST",
-            "/element",
-            &json!({ "using": "css selector", "value": selector }),
-        );
-        found[ELEMENT].as_str().expect("an element has an id").to_owned()
+        let query = json!({ "using": "css selector", "value": selector });
+        wait::until(&format!("{selector} to exist"), || {
+            let found = self.try_request("POST", "/element", &query).unwrap_or_default();
+            let id = found[ELEMENT].as_str().map(str::to_owned);
+            id.ok_or(found)
+        })
     }
 
     /// Clicks an element. Looks the element up again if the page has replaced it in the meantime.
