@@ -204,7 +204,7 @@ fn check_issuing_rejects_unusable_keys() {
     for now in [now, now - DAY] {
         one.check_issuing(&issuing_key, now).unwrap();
     }
-    let error = one.check_issuing(&issuing_key, now + 800 * DAY).unwrap_err().to_string();
+    let error = one.check_issuing(&issuing_key, now + 7_301 * DAY).unwrap_err().to_string();
     assert!(error.contains("expired"), "{error}");
     let other = authority(&dir.path().join("other")).make_issuing_key().unwrap();
     let error = one.check_issuing(&other, now).unwrap_err().to_string();

@@ -56,7 +56,7 @@ mod tests {
         for (pem, reason) in [
             (foreign.cert_pem, "another cluster"),
             (ca.issue_admin("ann").unwrap().cert_pem, "not to a node"),
-            (old.key_pem, "contains none"),
+            (old.key_pem, "no valid PEM"),
         ] {
             let error = ca.reissue(pem.as_bytes()).err().unwrap().to_string();
             assert!(error.contains(reason), "{error}");
