@@ -237,6 +237,22 @@ fn scheduled_backups_keep_the_newest() {
     let output = gslbctl(&["snapshot", "inspect", seen.last().unwrap()]);
     assert_eq!(output.code, 0, "{output:?}");
     wait::until_matches("older backups to be deleted", list_backups, |backups| backups.len() == 2);
+    backups_are_listed_and_fetched(&dir, seen.last().unwrap());
     let (_, metrics) = cluster.nodes[0].get("/metrics");
     assert!(metrics.contains("gslb_backup_failed{} 0.0"), "{metrics}");
+}
+
+/// Fetches a backup as `kubectl exec` does, through standard output.
+fn backups_are_listed_and_fetched(dir: &Path, newest: &str) {
+    let (other, bytes) = (dir.join("notes.txt"), fs::read(newest).unwrap());
+    fs::write(&other, &bytes[1..]).unwrap();
+    let listed = gslbctl(&["snapshot", "list", &path_string(dir), "--json"]).json();
+    assert_eq!(find(&listed["backups"], "file", newest)["bytes"], bytes.len(), "{listed}");
+    let text = gslbctl(&["snapshot", "list", &path_string(dir)]).out;
+    assert!(text.contains(newest) && !text.contains("notes.txt"), "{text}");
+    let fetched =
+        Command::new(programs::gslbctl()).args(["snapshot", "cat", newest]).output().unwrap();
+    assert!(fetched.status.success() && fetched.stdout == bytes, "{fetched:?}");
+    let refused = gslbctl(&["snapshot", "cat", &path_string(&other)]);
+    assert_eq!((refused.code, refused.out.as_str()), (1, ""), "{refused:?}");
 }

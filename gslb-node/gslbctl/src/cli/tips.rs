@@ -42,10 +42,6 @@ const TIPS: &[(&[&str], &str)] = &[
     ),
     (&["weight"], "to change the weight of a region: gslbctl set-weight REGION 50"),
     (&["weights clear"], "to clear a runtime weight: gslbctl set-weight REGION --clear"),
-    (
-        &["snapshot list", "snapshot ls"],
-        "to show the contents of a backup file: gslbctl snapshot inspect FILE",
-    ),
     (&["cluster status", "cluster show"], "to show the state of the cluster: gslbctl status"),
     (&["traffic show", "traffic get"], "to print the traffic file of the cluster: gslbctl export"),
     (&["health"], "to show the endpoints of one region: gslbctl health --region REGION"),
@@ -161,7 +157,6 @@ mod tests {
             ("status -o yaml", "--json"),
             ("weights clear fra", "gslbctl set-weight REGION --clear"),
             ("overrides clear", "gslbctl clear TARGET"),
-            ("snapshot list", "gslbctl snapshot inspect"),
             ("cluster status", "gslbctl status"),
             ("traffic show", "gslbctl export"),
             ("health web-fra", "gslbctl health --region"),

@@ -1,6 +1,7 @@
 //! Commands that save, inspect and restore backups of the replicated state.
 
 mod contents;
+mod fetch;
 mod hand_over;
 mod inspect;
 mod restore;
@@ -15,6 +16,8 @@ commands! {
         Save(save::Save),
         #[command(visible_alias = "show")]
         Inspect(inspect::Inspect),
+        List(fetch::List),
+        Cat(fetch::Cat),
         Restore(SnapshotRestore),
     }
 }
