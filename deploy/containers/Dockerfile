@@ -13,9 +13,15 @@ RUN target="$(rustc --print host-tuple)" \
 RUN ln -s gslb-node /image/usr/bin/gslbctl \
     && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
     && install -D -m 644 -t /image/usr/share/doc/gslb LICENSE-APACHE LICENSE-MIT NOTICE
+# The demo keeps its files in /tmp/gslb-demo. The link makes the demo the default context of gslbctl.
+RUN install -d -m 1777 /image/tmp \
+    && install -d /image/.config /volume \
+    && ln -s /tmp/gslb-demo /image/.config/gslb
 
 FROM scratch
 COPY --from=build /image /
+# A new named volume gets the owner of this empty directory.
+COPY --from=build --chown=65532:65532 /volume /var/lib/gslb
 ENV PATH=/usr/bin
 USER 65532:65532
 EXPOSE 53/udp 53/tcp 8053/tcp 8054/tcp

@@ -42,6 +42,19 @@ services:
     volumes: [".:/project"]
     networks: [nodes]
 
+  # docker compose run --rm --service-ports console
+  console:
+    <<: *node
+    profiles: [tools]
+    restart: "no"
+    init: true # passes Ctrl-C on to gslbctl
+    entrypoint: [gslbctl, console, --no-browser, --bind, 0.0.0.0, --port, "5380"]
+    healthcheck: { disable: true }
+    environment: { GSLBCTL_CONTEXT: /project/lab/ctl.toml }
+    volumes: [".:/project"]
+    networks: [nodes]
+    ports: ["127.0.0.1:5380:5380"]
+
 networks:
   nodes:
     ipam:

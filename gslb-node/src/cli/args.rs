@@ -126,6 +126,9 @@ pub(super) struct Demo {
     /// Keep the demo's temporary directory when the demo ends
     #[arg(long)]
     pub(super) keep: bool,
+    /// Open DNS and the console on this address, such as 0.0.0.0 in a container [default: only 127.0.0.1]
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "at")]
+    pub(super) listen: Option<std::net::IpAddr>,
     /// Print more commands to try in the running demo, or start a demo if none is running
     #[arg(long)]
     pub(super) more: bool,

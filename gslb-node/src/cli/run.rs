@@ -153,8 +153,8 @@ fn check(file: &Path) -> ExitCode {
 fn run_demo(args: Demo) -> ExitCode {
     let run = async {
         match args.switch {
-            None if args.more => demo::more(args.at, args.keep).await,
-            None => demo::run(args.keep, false).await,
+            None if args.more => demo::more(args.at, args.keep, args.listen).await,
+            None => demo::run(args.keep, args.listen, false).await,
             Some(Switch::Kill(target)) => demo::switch(target.at, &target.region, false).await,
             Some(Switch::Revive(target)) => demo::switch(target.at, &target.region, true).await,
         }

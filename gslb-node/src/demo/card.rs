@@ -28,6 +28,8 @@ pub(super) struct Card {
     /// The `--at` argument for demo commands. Empty if the demo listens on the default address.
     at: String,
     dig: bool,
+    /// `false` in the container image, where the demo is the default context of `gslbctl`.
+    has_shell: bool,
     ports: Ports,
     console: String,
     /// The current process IDs of the nodes.
@@ -38,9 +40,13 @@ impl Card {
     pub(super) fn new(dir: &Path, ports: Ports, console: String) -> Self {
         let at = ports.control();
         let path = env::var_os("PATH").unwrap_or_default();
+        let has_shell = Path::new("/bin/sh").exists();
+        let command =
+            |name: &str| if has_shell { quoted(&dir.join(name)) } else { name.to_owned() };
         Self {
-            node: quoted(&dir.join("gslb-node")),
-            ctl: quoted(&dir.join("gslbctl")),
+            node: command("gslb-node"),
+            ctl: command("gslbctl"),
+            has_shell,
             dir: quoted(dir),
             at: if at == CONTROL_ADDRESS { String::new() } else { format!(" --at {at}") },
             dig: env::split_paths(&path).any(|dir| dir.join("dig").is_file()),
@@ -56,9 +62,10 @@ impl Card {
 
     /// Returns the text that is printed at startup. Lines that start with two spaces can be pasted into a shell.
     pub(super) fn intro(&self) -> String {
+        let prefix = if self.has_shell { "" } else { ", each after `docker exec CONTAINER`" };
         let mut text = format!(
             "Console: {}\n\nThree DNS nodes for {ZONE} are running on this machine. Open the console\n\
-             above, and try these in another terminal:\n\n",
+             above, and try these in another terminal{prefix}:\n\n",
             self.console
         );
         add_lines(&mut text, &self.first_commands());
@@ -85,14 +92,13 @@ impl Card {
     pub(super) fn more(&self) -> String {
         let mut text = format!("The demo's files are in {}\n\n", self.dir);
         self.write_tables(&mut text);
-        let sections = [
-            self.query_section(),
-            self.names_section(),
-            self.steering_section(),
-            self.access_section(),
-            self.metrics_section(),
-            self.kill_section(),
-        ];
+        let mut sections =
+            vec![self.query_section(), self.steering_section(), self.access_section()];
+        if self.has_shell {
+            // These commands need dig, curl and kill.
+            sections.insert(1, self.names_section());
+            sections.extend([self.metrics_section(), self.kill_section()]);
+        }
         for (title, lines) in sections {
             let _ = writeln!(text, "\n{title}");
             add_lines(&mut text, &lines);

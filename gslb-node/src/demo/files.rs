@@ -32,10 +32,11 @@ pub(super) fn write_traffic(dir: &Path, ports: &Ports) -> Result<(), String> {
 
 /// Writes the `node.toml` of node `n` (counted from 1), replacing the file that `node add` created.
 pub(super) fn write_node(dir: &Path, name: &str, n: usize, ports: &Ports) -> Result<(), String> {
-    let (dns, api, raft, plain) = (ports.dns(n), ports.api(n), ports.raft(n), ports.plain(n));
+    let (api, raft, plain) = (ports.api(n), ports.raft(n), ports.plain(n));
+    let dns = Vec::from_iter(ports.dns_listeners(n).iter().map(ToString::to_string));
     let text = format!(
         "name = \"{name}\"\nidentity = \".\"\ndata = \"data\"\n\n\
-         [dns]\nlisten = [\"{dns}\"]\nworkers = 1\nwhen_stale = \"failover\"\n\n\
+         [dns]\nlisten = {dns:?}\nworkers = 1\nwhen_stale = \"failover\"\n\n\
          [api]\nlisten = \"{api}\"\nplain = \"{plain}\"\n\n\
          [raft]\nlisten = \"{raft}\"\n"
     );

@@ -4,7 +4,7 @@ use hickory_proto::rr::Name;
 use std::env;
 use std::fmt::Display;
 use std::io::{self, Write};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,16 +38,16 @@ const RESTART_DELAY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs the demo until it receives a signal or its standard output is closed. With `all`, prints every example command
-/// at startup.
+/// at startup. `listen` is the address on which DNS and the console are open, by default the loopback address.
 ///
 /// # Errors
 /// Returns a message if the demo cannot run. The nodes are stopped and the files are removed in that case too.
-pub async fn run(keep: bool, all: bool) -> Result<(), String> {
+pub async fn run(keep: bool, listen: Option<IpAddr>, all: bool) -> Result<(), String> {
     let mut signals = shutdown_signals().map_err(|error| format!("signals: {error}"))?;
     let dir = DemoDir::create(&env::temp_dir(), keep)?;
     let mut nodes = Vec::new();
     let ended = tokio::select! {
-        ended = start_and_serve(dir.path(), &mut nodes, all) => ended,
+        ended = start_and_serve(dir.path(), listen, &mut nodes, all) => ended,
         _ = signals.wait() => Ok(()),
     };
     futures::future::join_all(nodes.into_iter().map(Node::stop)).await;
@@ -61,21 +61,29 @@ pub async fn run(keep: bool, all: bool) -> Result<(), String> {
 ///
 /// # Errors
 /// Fails if no demo is running at the given address, or if a new demo cannot be started.
-pub async fn more(at: Option<SocketAddr>, keep: bool) -> Result<(), String> {
+pub async fn more(
+    at: Option<SocketAddr>,
+    keep: bool,
+    listen: Option<IpAddr>,
+) -> Result<(), String> {
     match fetch_more(at.unwrap_or(CONTROL_ADDRESS)).await? {
         Some(text) => print(&text),
         None => match at {
             Some(at) => return Err(no_demo_error(at)),
-            None => return run(keep, true).await,
+            None => return run(keep, listen, true).await,
         },
     }
     Ok(())
 }
 
 /// Starts the endpoints and nodes, prints the instructions, and then keeps the nodes running.
-async fn start_and_serve(dir: &Path, nodes: &mut Vec<Node>, all: bool) -> Result<(), String> {
-    let no_ports = || cluster_error("no free ports between 5300 and 7300");
-    let (ports, control) = Ports::find().ok_or_else(no_ports)?;
+async fn start_and_serve(
+    dir: &Path,
+    listen: Option<IpAddr>,
+    nodes: &mut Vec<Node>,
+    all: bool,
+) -> Result<(), String> {
+    let (ports, control) = Ports::find(listen).map_err(cluster_error)?;
     let executable = env::current_exe().map_err(|error| format!("this executable: {error}"))?;
     let mut endpoints = Vec::new();
     for region in &REGIONS {
@@ -87,7 +95,7 @@ async fn start_and_serve(dir: &Path, nodes: &mut Vec<Node>, all: bool) -> Result
     write_commands(dir, &executable)?;
     let formed = timeout(FORM_TIMEOUT, form_cluster(dir, &ports, nodes));
     formed.await.map_err(|_| cluster_error("it took too long"))??;
-    let site = ConsoleSite::open(api_client(dir)?, 0).await.map_err(cluster_error)?;
+    let site = ConsoleSite::open(api_client(dir)?, ports.console()).await.map_err(cluster_error)?;
     let card = Arc::new(Card::new(dir, ports, site.address()));
     let dns_addresses: Vec<SocketAddr> = (1..=NODES.len()).map(|n| ports.dns(n)).collect();
     let name: Result<Name, _> = format!("www.{ZONE}.").parse();
@@ -172,9 +180,12 @@ async fn form_cluster(dir: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Resul
     Ok(())
 }
 
+/// Runs `gslbctl` without the script in `dir`, because the container image has no shell.
 async fn gslbctl(dir: &Path, args: &[&str]) -> Result<Vec<u8>, String> {
-    let path = dir.join("gslbctl");
-    let output = Command::new(&path).args(args).kill_on_drop(true).output().await;
+    let path = dir.join("gslb-node");
+    let mut command = Command::new(&path);
+    command.args(["ctl", "--context"]).arg(dir.join("ctl.toml")).args(args);
+    let output = command.kill_on_drop(true).output().await;
     let output = output.map_err(|error| format!("{}: {error}", path.display()))?;
     if output.status.success() {
         Ok(output.stdout)

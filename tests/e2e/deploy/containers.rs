@@ -3,11 +3,13 @@
 
 use crate::deploy::pipelines::assert_valid;
 use crate::traffic::{self, steers_to, www};
+use gslb_tests::client::Query;
 use gslb_tests::hosts::Hosts;
 use gslb_tests::operator::{CommandOutput, Operator, find, list};
 use gslb_tests::process::Process;
 use gslb_tests::{programs, tree, wait};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::SocketAddr;
 use std::os::unix::fs::symlink;
@@ -158,7 +160,7 @@ fn use_patient_timers(dir: &str) {
 
 #[test]
 fn compose_services_form_cluster() {
-    let Some(()) = Hosts::enter(&["setpriv"]) else { return };
+    let Some(()) = Hosts::enter(&["setpriv", "curl"]) else { return };
     let (engine, compose) = (Engine::new(), objects("compose.yaml"));
     let (services, here) = (&compose[0]["services"], engine.path("here"));
     sh(&format!("install -d -o 1000 -g 1000 {here}; ip addr add 172.30.53.1/24 dev lab"));
@@ -194,6 +196,16 @@ fn compose_services_form_cluster() {
     // The health check must pass without a traffic file, because `up --wait` runs before one is applied.
     wait::until_matches("a healthy container", health, |output| output.code == 0);
     engine.assert_cluster(&operator);
+    sh(&format!("ip -n {} addr add 172.30.53.128/24 dev eth0", engine.hosts.name(3)));
+    let service = &services["console"];
+    let mut command = engine.command(&container(3, service), &texts(&service["entrypoint"]));
+    command.env("GSLBCTL_CONTEXT", service["environment"]["GSLBCTL_CONTEXT"].as_str().unwrap());
+    let mut console =
+        Process::start("console", &mut command, Path::new(&engine.path("console.log")));
+    console.wait_for("The address works once");
+    let port = texts(&service["ports"])[0].rsplit_once(':').unwrap().1.parse().unwrap();
+    let published = SocketAddr::new(engine.hosts.address(3), port);
+    assert_eq!(console_status(published, "127.0.0.1", &console.log()), "303");
     operator.retry("node drain n1", &[]);
     wait::until_matches("an unhealthy container", health, |output| {
         output.code == 1 && output.err.contains("[-]drained")
@@ -204,6 +216,77 @@ fn compose_services_form_cluster() {
         "{status}"
     );
     assert!(nodes[2].stop().success());
+}
+
+/// Sends a request to the console at `address` as a browser does through a published port, with `host` in the URL.
+/// Returns the HTTP status.
+fn console_status(address: SocketAddr, host: &str, log: &str) -> String {
+    let path = log.split_once("/enter").unwrap().1.lines().next().unwrap();
+    let mut curl = Command::new("curl");
+    curl.args(["-s", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "-H"]);
+    curl.arg(format!("Host: {host}:{}", address.port()))
+        .arg(format!("http://{address}/enter{path}"));
+    CommandOutput::from_output(&curl.output().unwrap()).out
+}
+
+#[test]
+fn demo_runs_in_the_image_and_opens_ports_only_on_request() {
+    let Some(()) = Hosts::enter(&["setpriv", "curl"]) else { return };
+    let engine = Engine::new();
+    let (root, tmp, ip) = (engine.path("root"), engine.path("tmp"), engine.hosts.address(0));
+    let dockerfile = fs::read_to_string(sample("Dockerfile")).unwrap();
+    let layout = dockerfile.split("\nRUN ").last().unwrap().split("\n\n").next().unwrap();
+    let layout = layout.replace("/image", &root).replace("/volume", &engine.path("volume"));
+    sh(&format!(
+        "umask 022; {layout}; cp -a {root}/tmp {tmp}; mkdir {root}/dev; touch {root}/dev/null"
+    ));
+    let volumes = vec![format!("{tmp}:/tmp"), "/dev/null:/dev/null".to_owned()];
+    let container = Container { user: 65_532, volumes, ..Container::default() };
+    let command = |line: &str| {
+        let mut command =
+            engine.command(&container, &Vec::from_iter(line.split(' ').map(str::to_owned)));
+        command.env("HOME", "/").env_remove("TMPDIR").env_remove("XDG_CONFIG_HOME");
+        command
+    };
+    let exec = |line: &str| CommandOutput::from_output(&command(line).output().unwrap());
+    let start = |name: &str, line: &str| {
+        let mut demo = Process::start(name, &mut command(line), Path::new(&engine.path(name)));
+        demo.wait_for("Ctrl-C ends the demo.");
+        demo
+    };
+    let open_ports = || {
+        let sockets = Command::new("ss").args(["-N", engine.hosts.name(0), "-Hlntu"]).output();
+        let sockets = CommandOutput::from_output(&sockets.unwrap()).out;
+        let local = sockets.lines().map(|line| line.split_whitespace().nth(4).unwrap());
+        let open =
+            local.filter(|it| !it.starts_with("127.")).map(|it| it.rsplit_once(':').unwrap().1);
+        BTreeSet::from_iter(open.map(|port| port.parse::<u16>().unwrap()))
+    };
+    let refused = exec("gslb-node demo --listen 10.77.0.99");
+    assert!(refused.code == 1 && refused.err.contains("does not have this address"), "{refused:?}");
+    let mut demo = start("closed.log", "gslb-node demo");
+    assert_eq!(open_ports(), BTreeSet::new());
+    assert!(demo.stop().success());
+
+    for (listen, host) in [("0.0.0.0", "127.0.0.1"), ("10.77.0.1", "10.77.0.1")] {
+        let mut demo = start(listen, &format!("gslb-node demo --listen {listen}"));
+        assert_eq!(open_ports(), [5301, 5302, 5303, 5314].into());
+        let (banner, console) = (demo.log(), SocketAddr::new(ip, 5314));
+        assert!(banner.contains(&format!("http://{host}:5314/enter")), "{banner}");
+        assert_eq!(console_status(console, "other.example", &banner), "421");
+        assert_eq!(console_status(console, host, &banner), "303");
+        let germany = Query::new("www.gslb.example.", "A").subnet("194.25.0.0/24");
+        let commands = banner.lines().filter(|line| line.starts_with("  gslb"));
+        let commands = Vec::from_iter(commands.map(|line| line.split('#').next().unwrap().trim()));
+        // The banner's commands kill, revive and drain the region.
+        for (at, region) in ["127.0.2.", "127.0.1.", "127.0.2."].into_iter().enumerate() {
+            let output = exec(commands[at]);
+            assert_eq!(output.code, 0, "{}: {output:?}", commands[at]);
+            let answer = germany.ask(SocketAddr::new(ip, 5301)).data();
+            assert!(answer[0].starts_with(region), "{}: {answer:?}", commands[at]);
+        }
+        assert!(demo.stop().success());
+    }
 }
 
 /// Mounts a node's files the way the kubelet mounts a Secret: owned by root, readable by the group, and behind

@@ -15,6 +15,7 @@ use gslb_identity::crypto::random;
 use gslb_model::digest::hex;
 use gslb_sync::IgnorePoison;
 use serde::Deserialize;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
 /// Security headers for every response. Pages may load scripts and other resources only from the console. The referrer
@@ -62,7 +63,7 @@ pub(super) fn cookie_value<'h>(headers: &'h HeaderMap, start: &str) -> Option<&'
 
 /// The secrets that a browser must present to the local console.
 pub(super) struct Guard {
-    port: u16,
+    bound: SocketAddr,
     /// The one-time key in the URL. `None` once it has been used.
     key: Mutex<Option<String>>,
     /// The value of the session cookie, which the browser receives in exchange for the key.
@@ -70,26 +71,39 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    pub(super) fn new(port: u16) -> Result<Self> {
-        Ok(Self { port, key: Mutex::new(Some(secret()?)), session: secret()? })
+    pub(super) fn new(bound: SocketAddr) -> Result<Self> {
+        Ok(Self { bound, key: Mutex::new(Some(secret()?)), session: secret()? })
     }
 
     /// Returns the one-time URL that signs a browser in.
     pub(super) fn address(&self) -> String {
         let key = self.key.lock().ignore_poison().clone();
-        format!("http://127.0.0.1:{}/enter?key={}", self.port, key.unwrap_or_default())
+        let mut host = self.bound;
+        if host.ip().is_unspecified() {
+            host.set_ip(if host.is_ipv4() {
+                Ipv4Addr::LOCALHOST.into()
+            } else {
+                Ipv6Addr::LOCALHOST.into()
+            });
+        }
+        format!("http://{host}/enter?key={}", key.unwrap_or_default())
     }
 
-    /// Returns whether the `Host` header refers to this machine. Rejecting other names prevents DNS rebinding attacks.
+    /// Returns whether the `Host` header is localhost or a bound address. Rejecting other names prevents DNS rebinding.
     fn is_own_host(&self, host: &str) -> bool {
-        ["127.0.0.1", "localhost"].iter().any(|own| host == format!("{own}:{}", self.port))
+        let (ip, port) = (self.bound.ip(), self.bound.port());
+        let is_bound = |at: SocketAddr| at.port() == port && (at.ip() == ip || ip.is_unspecified());
+        host == format!("localhost:{port}") || host.parse().is_ok_and(is_bound)
     }
 
     fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), Failure> {
         let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let host = text(HOST).unwrap_or_default();
         if !self.is_own_host(host) {
-            let message = "this console answers at 127.0.0.1 and localhost only";
+            let port = self.bound.port();
+            let message = format!(
+                "this console answers only at its IP address or localhost, with port {port}"
+            );
             return Err(Failure::new(StatusCode::MISDIRECTED_REQUEST, message));
         }
         let is_read = method == Method::GET || method == Method::HEAD;
@@ -97,7 +111,9 @@ impl Guard {
             let message = "this request came from another site; nothing was changed";
             return Err(Failure::new(StatusCode::FORBIDDEN, message));
         }
-        if path == "/enter" || session_cookie(headers, self.port) == Some(self.session.as_str()) {
+        if path == "/enter"
+            || session_cookie(headers, self.bound.port()) == Some(self.session.as_str())
+        {
             return Ok(());
         }
         Err(Failure::new(StatusCode::FORBIDDEN, KEY_USED_MESSAGE))
@@ -135,7 +151,7 @@ pub(super) async fn enter(
         return Err(Failure::new(StatusCode::FORBIDDEN, KEY_USED_MESSAGE));
     }
     *key = None;
-    let cookie = cookie(guard.port, &guard.session) + "; Path=/; HttpOnly; SameSite=Strict";
+    let cookie = cookie(guard.bound.port(), &guard.session) + "; Path=/; HttpOnly; SameSite=Strict";
     let headers = [(SET_COOKIE, cookie), (LOCATION, home)];
     Ok((StatusCode::SEE_OTHER, headers).into_response())
 }

@@ -5,7 +5,7 @@ use super::team;
 use crate::{Result, Session};
 use clap::Args;
 use serde::Serialize;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 /// Open the web console, to view and change the cluster in your browser.
@@ -23,6 +23,9 @@ pub struct OpenConsole {
     /// The port on this machine [default: any free port].
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     port: u16,
+    /// The address to listen on, such as 0.0.0.0 in a container. The connection is not encrypted.
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
+    bind: IpAddr,
     /// Print the URL instead of opening a browser.
     #[arg(long)]
     no_browser: bool,
@@ -32,7 +35,7 @@ pub struct OpenConsole {
         value_name = "IP:PORT",
         requires = "certificate",
         requires = "key",
-        conflicts_with = "port"
+        conflicts_with_all = ["port", "bind"]
     )]
     listen: Option<SocketAddr>,
     /// A PEM file with the certificate for --listen, followed by any intermediate certificates.
@@ -57,7 +60,7 @@ impl OpenConsole {
         {
             return team::serve(&session.context()?, listen, certificate, key, output).await;
         }
-        let site = ConsoleSite::open(session.client()?, self.port).await?;
+        let site = ConsoleSite::open(session.client()?, (self.bind, self.port).into()).await?;
         let address = site.address();
         output.show(&Opened { address: address.clone() }, |o| {
             o.line(&address);

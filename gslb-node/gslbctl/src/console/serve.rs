@@ -18,7 +18,7 @@ use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use gslb_api::{EmergencyDelivery, WhoReply};
 use gslb_state::Role;
-use std::net::Ipv4Addr;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use tokio::net::TcpListener;
@@ -65,15 +65,15 @@ pub struct ConsoleSite {
 }
 
 impl ConsoleSite {
-    /// Binds the console to `port` on loopback, or to any free port if `port` is 0. The console uses the identity of
-    /// `client`.
-    pub async fn open(client: Client, port: u16) -> Result<Self> {
+    /// Binds the console to `address`, with any free port if its port is 0. The console uses the identity of `client`.
+    pub async fn open(client: Client, address: SocketAddr) -> Result<Self> {
         let who: WhoReply = client.get("/v1/whoami", &()).await?;
         let failed = |error: std::io::Error| {
-            CtlError::File(format!("cannot listen on port {port} of 127.0.0.1: {error}"))
+            let (port, ip) = (address.port(), address.ip());
+            CtlError::File(format!("cannot listen on port {port} of {ip}: {error}"))
         };
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(failed)?;
-        let guard = Guard::new(listener.local_addr().map_err(failed)?.port())?;
+        let listener = TcpListener::bind(address).await.map_err(failed)?;
+        let guard = Guard::new(listener.local_addr().map_err(failed)?)?;
         let console = Console::new(client, who, None);
         Ok(Self { listener, console: Arc::new(console), guard: Arc::new(guard) })
     }
