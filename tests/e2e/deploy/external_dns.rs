@@ -6,6 +6,7 @@
 use super::containers::parse_objects;
 use crate::traffic::{self, ZONE};
 use crate::updates::message::Key;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
@@ -133,4 +134,43 @@ fn two_clusters_supply_addresses_to_one_name() {
     iad.synchronize(&[]);
     cluster.operator.wait_for("status", "endpoint store-iad still serves deleted addresses");
     assert_eq!(served(), BTreeSet::from([iad_1.to_string()]));
+}
+
+#[test]
+fn cluster_is_added_before_its_record_exists() {
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    // Without a monitor, the endpoint that has no record counts as up, and the policy prefers its region.
+    let file = |regions: &[&str]| {
+        let mut file = TrafficFile::extending(traffic::base(ZONE));
+        file.pool("store").raw("flatten = true");
+        for region in regions {
+            file.endpoint(format!("store-{region}"), region)
+                .alias(format!("{region}.k8s.shop.example"));
+        }
+        file.policy("store");
+        file.filter("failover").strings("order", ["iad", "fra"]);
+        file.name("store.shop.example", "store").policy("store");
+        file.finish()
+    };
+    let (operator, server) = (&cluster.operator, cluster.nodes[0].dns());
+    operator.attempt("rule add-defaults", &[]);
+    cluster.apply(&file(&["fra"]));
+    operator.retry("record set fra.k8s.shop.example. A 192.0.2.10 --wait", &[]);
+    let store = Query::new("store.shop.example.", "A");
+    let replaced = cluster.write("replaced.toml", file(&["iad"]));
+    let plan = || {
+        (0..50).for_each(|_| drop(store.ask(server)));
+        operator.attempt("apply --plan -f", &[&replaced])
+    };
+    wait::until_matches("a refusal", plan, |plan| plan.out.contains("--accept lost-answers"));
+
+    let added =
+        operator.run("apply --wait -f", &[&cluster.write("added.toml", file(&["fra", "iad"]))]);
+    assert!(
+        (added.out.clone() + &added.err).contains("no client is sent to store-iad"),
+        "{added:?}"
+    );
+    assert_eq!(store.ask(server).data(), ["192.0.2.10"]);
+    operator.retry("record set iad.k8s.shop.example. A 192.0.2.20 --wait", &[]);
+    store.until(server, |response| response.data() == ["192.0.2.20"]);
 }

@@ -1,7 +1,7 @@
 //! Resolves a name for all types at once, following aliases through all zones of the cluster.
 
 use super::data::{Data, Values};
-use super::steered::Hosts;
+use super::steered::{Hosts, Unserved};
 use super::view::{Found, Lookup, View, rebase, records_of};
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
@@ -49,6 +49,8 @@ pub(super) struct Answers {
     /// The names in the chains that are delegated, each with its zone cut.
     pub(super) delegated: BTreeMap<DnsName, DnsName>,
     pub(super) hosts: Hosts,
+    /// The unserved clients of each steered name that ends a chain.
+    unserved: BTreeMap<DnsName, Rc<Unserved>>,
     /// All names in the chains, including the query name.
     pub(super) visited: BTreeSet<DnsName>,
     /// The closest existing name at or above the query name.
@@ -69,6 +71,7 @@ impl Answers {
             failures: BTreeSet::new(),
             delegated: BTreeMap::new(),
             hosts: Hosts::default(),
+            unserved: BTreeMap::new(),
             visited: BTreeSet::new(),
             encloser: name.clone(),
             owner: None,
@@ -96,6 +99,14 @@ impl Answers {
         self.get(rtype::CNAME).is_some()
             || !self.delegated.is_empty()
             || (ADDRESSES.contains(&record_type) && !self.hosts.pending.is_empty())
+    }
+
+    /// Returns whether each client that gets no working address of this type also gets none from `old`.
+    pub(super) fn serves_clients_of(&self, old: &Self, record_type: u16) -> bool {
+        self.unserved.iter().all(|(name, clients)| {
+            let mut clients = clients.iter().filter(|(it, ..)| *it == record_type);
+            clients.all(|it| old.unserved.get(name).is_some_and(|known| known.contains(it)))
+        })
     }
 
     /// Returns whether clients get, or may get, an address of either family.
@@ -240,6 +251,7 @@ impl Resolver<'_, '_> {
         }
         self.answers.hosts.pending.extend(answers.hosts.pending.iter().cloned());
         self.answers.hosts.missing.extend(answers.hosts.missing.iter().cloned());
+        self.answers.unserved.insert(steered.name.clone(), Rc::clone(&answers.unserved));
         false
     }
 

@@ -193,7 +193,7 @@ impl<'v, 's> Judge<'v, 's> {
         let (before, after) = (old.get(record_type), new.get(record_type));
         if ADDRESSES.contains(&record_type)
             && before.is_some()
-            && let Some(host) = new.hosts.missing.difference(&old.hosts.missing).next()
+            && let Some(host) = self.missing_host(pair, record_type)
         {
             return Some(Finding::new(AnswerEffect::TargetMissing, Some(host)));
         }
@@ -275,6 +275,21 @@ impl<'v, 's> Judge<'v, 's> {
         let empty = || Finding::new(AnswerEffect::Empty, new.alias.as_ref());
         let affects_all_queries = record_type == rtype::NS && !old.delegated.is_empty();
         Some(Finding { affects_all_queries, ..self.hidden(pair).unwrap_or_else(empty) })
+    }
+
+    /// Returns a newly missing host name whose endpoint had addresses, or any such name if clients lose their working
+    /// addresses. Other endpoints only wait for their records, and get no clients.
+    fn missing_host<'p>(&self, pair: &'p Pair<'_>, record_type: u16) -> Option<&'p DnsName> {
+        let (Pair { old, new, .. }, state) = (pair, self.old.state);
+        let had_addresses = |id| {
+            let addresses =
+                state.config.endpoint(id).and_then(|(_, it)| state.answer_addresses(it));
+            addresses.is_some_and(|all| !all.is_empty())
+        };
+        let mut missing = new.hosts.missing.difference(&old.hosts.missing);
+        let (host, _) = missing
+            .find(|(_, id)| had_addresses(id) || !new.serves_clients_of(old, record_type))?;
+        Some(host)
     }
 
     /// Returns an MX, NS or SRV target that has no address in the new state, unless the old records had this problem.

@@ -6,10 +6,13 @@ use super::sources::BySource;
 use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group};
 use crate::outlook::{Outlook, SampleClient};
+use geo::{Prefix, Selector};
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
-use gslb_model::{AllDown, DnsName, Fallback, Filter, PolicyId, Pool, PoolId, SteeredName, Target};
-use gslb_state::State;
+use gslb_model::{
+    AllDown, DnsName, EndpointId, Fallback, Filter, PolicyId, Pool, PoolId, SteeredName, Target,
+};
+use gslb_state::{EndpointState, State};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -22,15 +25,20 @@ pub(super) struct SteeredAnswers {
     pub(super) by_type: BTreeMap<u16, Rc<Data>>,
     pub(super) hosts: Hosts,
     pub(super) by_source: BySource,
+    pub(super) unserved: Rc<Unserved>,
 }
+
+/// The clients that get no address of an endpoint that is up. Each entry has the record type, the `sources` of the
+/// clients, and their location in a fence.
+pub(super) type Unserved = BTreeSet<(u16, Vec<Prefix>, Option<Selector>)>;
 
 /// The host names without addresses, among those that the nodes resolve for an answer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hosts {
     /// The names that no node has looked up yet.
     pub(super) pending: BTreeSet<DnsName>,
-    /// The names that are known to have no address.
-    pub(super) missing: BTreeSet<DnsName>,
+    /// The names that are known to have no address, each with its endpoint.
+    pub(super) missing: BTreeSet<(DnsName, EndpointId)>,
 }
 
 /// A pool, a policy, whether aliases are resolved to addresses, and the name if it has several pools.
@@ -81,7 +89,7 @@ impl SteeredAnswers {
             let Target::Alias(host) = &endpoint.target else { continue };
             match state.addresses_of(host) {
                 None => answers.hosts.pending.insert(host.clone()),
-                Some(_) => answers.hosts.missing.insert(host.clone()),
+                Some(_) => answers.hosts.missing.insert((host.clone(), endpoint.id.clone())),
             };
         }
         let (is_private, groups) = (name.public_pools().next().is_none(), name.groups());
@@ -103,6 +111,7 @@ impl SteeredAnswers {
             let prefixes =
                 sources.iter().copied().map(Some).chain(sources.is_empty().then_some(None));
             answers.by_source.prefixes.extend(prefixes.map(|prefix| (prefix, at)));
+            Rc::make_mut(&mut answers.unserved).extend(unserved(state, outlook, sources));
         }
         for (record_type, kind) in kinds {
             let own =
@@ -118,6 +127,24 @@ impl SteeredAnswers {
         }
         Some(answers)
     }
+}
+
+/// Finds the unserved clients of the group that answers `sources`.
+fn unserved(state: &State, outlook: &Outlook, sources: &[Prefix]) -> Unserved {
+    let mut found = Unserved::new();
+    for client in SampleClient::by_fence(outlook) {
+        for (record_type, kind) in [(rtype::A, Kind::V4), (rtype::AAAA, Kind::V6)] {
+            let answer = outlook.answer(&outlook.ranks(&client), kind);
+            let is_up =
+                |(pool, endpoint, _)| state.endpoint_state(pool, endpoint).0 == EndpointState::Up;
+            if answer.all_down.is_some() || !answer.endpoints_in_pools().any(is_up) {
+                let places = client.fenced.iter().map(|places| Some((*places).clone()));
+                let places = places.chain(client.fenced.is_empty().then_some(None));
+                found.extend(places.map(|places| (record_type, sources.to_vec(), places)));
+            }
+        }
+    }
+    found
 }
 
 /// Returns the data for one kind of endpoint. `all` has the records of all such endpoints of the pools.

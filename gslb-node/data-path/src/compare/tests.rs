@@ -423,3 +423,69 @@ fn only_the_sources_that_send_queries_can_lose_an_answer_in_use() {
         assert_eq!(lines(&losses), expected, "{sources}");
     }
 }
+
+/// Returns a state in which `www.s` flattens these endpoints. Each is `ID:HOST`, and the ID starts with the region. The host
+/// `none` has no record.
+fn flattening(endpoints: &str, policy: &str) -> State {
+    let mut file = TrafficFile::default();
+    file.zone("s").records(
+        "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n\
+         a 60 A 192.0.2.1\nb 60 A 192.0.2.2\nsix 60 AAAA 2001:db8::1\n",
+    );
+    for region in ["fra", "iad", "sin"] {
+        file.region(region);
+    }
+    file.pool("web").raw("flatten = true");
+    for (id, host) in endpoints.split(' ').map(|it| it.split_once(':').unwrap()) {
+        file.endpoint(format!("web-{id}"), &id[..3]).alias(format!("{host}.s"));
+    }
+    file.policy("p").raw(policy);
+    file.name("www.s", "web").policy("p");
+    let newest = State { generation: gslb_state::Generation::NEWEST, ..State::default() };
+    newest.with_hosts_of(&state(&file.finish()).config)
+}
+
+#[test]
+fn endpoint_without_record_is_a_loss_only_if_it_replaces_a_working_answer() {
+    let fence = |regions: &str| {
+        let rules = format!("{{ continent = \"EU\", regions = {regions} }}");
+        format!("filters = [{{ kind = \"fence\", rules = [{rules}] }}]")
+    };
+    let (fra, fra_and_sin) = (fence(r#"["fra"]"#), fence(r#"["fra", "sin"]"#));
+    let fallback = "all_down = \"fallback\"\nfallback = [\"192.0.2.99\"]";
+    let mut wrong = Vec::new();
+    for (old, new, policy, lost) in [
+        ("fra:a", "fra:a iad:none", "", ""),
+        ("fra:a", "fra:a fra2:none", "", ""),
+        ("fra:a iad:b", "fra:a sin:none", "", ""),
+        ("fra:a iad:none", "fra:a iad:none2", "", ""),
+        ("fra:a iad:six", "fra:a iad:six sin:none", "", ""),
+        ("fra:a iad:b", "fra:a iad:b sin:none", &fra_and_sin, ""),
+        // The clients in the fence had no IPv6 address before.
+        ("fra:a iad:b iad2:six", "fra:a fra2:none iad:b iad2:six", &fra, ""),
+        ("fra:a", "iad:none", "", "www.s"),
+        ("fra:a", "iad:none", fallback, "www.s"),
+        ("fra:a iad:six", "fra:a sin:none", "", "AAAA of www.s"),
+        ("fra:a iad:b", "fra2:none iad:b", &fra, "www.s"),
+        ("fra:a iad:b", "fra2:none iad:b", &format!("{fallback}\n{fra}"), "www.s"),
+        ("fra:a fra2:six iad:b iad2:six", "fra:a fra3:none iad:b iad2:six", &fra, "AAAA of www.s"),
+        // A typo takes a working endpoint out.
+        ("fra:a iad:b", "fra:a iad:none", "", "www.s"),
+    ] {
+        let comparison = compare_answers(&flattening(old, policy), &flattening(new, policy));
+        let found = lines(&comparison.with_rates(&rates()).losses_in_use());
+        if found.trim_end_matches(" points to a missing target: none.s") != lost {
+            wrong.push(format!("{old} to {new}: {found}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn endpoint_without_record_must_not_leave_only_a_drained_one() {
+    let old = with_override(&flattening("fra:a iad:b", ""), "iad", OverrideKind::Drain);
+    for (endpoints, is_lost) in [("fra:a iad:b sin:none", false), ("iad:b sin:none", true)] {
+        let new = old.with_hosts_of(&flattening(endpoints, "").config);
+        assert_eq!(compare_answers(&old, &new).has_losses(), is_lost, "{endpoints}");
+    }
+}
