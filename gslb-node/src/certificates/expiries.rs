@@ -42,7 +42,7 @@ impl Expiries {
     ) -> Vec<Expiry> {
         let state = self.context.cluster.state();
         let mut list = self.credentials(&state, &self.used.uncommitted(&state));
-        list.add_nodes(&state, &Vec::from_iter(nodes));
+        list.add_nodes(&self.context.identity.cluster, &state, &Vec::from_iter(nodes));
         list.add_trusted_cas(&state);
         list.entries.sort_by_key(|it| it.left_s);
         list.entries
@@ -126,7 +126,7 @@ impl List {
     }
 
     /// Adds the CA, the issuer and the certificates of the nodes. Omits the nodes that expire with the CA.
-    fn add_nodes(&mut self, state: &State, nodes: &[(&str, &CertificateReport)]) {
+    fn add_nodes(&mut self, cluster: &str, state: &State, nodes: &[(&str, &CertificateReport)]) {
         let cas = nodes.iter().map(|(name, it)| (it.authority_ends_s, *name));
         let (ca_ends_s, node) = cas.filter(|(ends_s, _)| *ends_s != 0).min().unwrap_or_default();
         self.add(
@@ -138,7 +138,7 @@ impl List {
         let issuer_ends_s = state.joining.issuer.as_ref().map(|it| it.ends_s.cast_signed());
         self.add(
             ExpiryKind::Issuer,
-            "",
+            cluster,
             issuer_ends_s,
             "create a new one with gslbctl cluster issuer",
         );

@@ -1,6 +1,7 @@
 //! Disables DNSSEC for a zone. The zone stays signed until its DS record and keys have expired from caches. This module
 //! has the leader's steps and the messages that operators see in the meantime.
 
+use super::clock_jumps::WaitClock;
 use crate::context::text::format_span;
 use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
 use gslb_model::DnsName;
@@ -62,9 +63,10 @@ pub(crate) fn disable_notes(state: &State, command: &Command) -> Vec<String> {
     vec![note]
 }
 
-pub(crate) fn disabling_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn disabling_warnings(state: &State, clock: WaitClock) -> Vec<String> {
     let warning = |(zone, signed): (&DnsName, &SignedZone)| {
-        Some(match signed.disabling?.until_ms {
+        let disabling = signed.disabling?;
+        Some(match disabling.until_ms.map(|until_ms| clock.end_ms(disabling.since_ms, until_ms)) {
             None => format!(
                 "{zone} is being disabled (DNSSEC) and waits for its parent to remove the DS record. Once it has, run gslbctl \
              dnssec disable {zone} --reason \"...\", unless the nodes watch the parent"
@@ -72,7 +74,7 @@ pub(crate) fn disabling_warnings(state: &State, now_ms: u64) -> Vec<String> {
             Some(until_ms) => format!(
                 "{zone} is being disabled (DNSSEC): it stays signed for another {}, until caches have forgotten its DS record \
              and keys",
-                format_span(until_ms.saturating_sub(now_ms).div_ceil(1_000))
+                format_span(until_ms.saturating_sub(clock.now_ms).div_ceil(1_000))
             ),
         })
     };
@@ -127,7 +129,8 @@ mod tests {
         assert_eq!(due(Some(Some(1_000)), &gone), Some(DisableStep::End));
         assert_eq!(due(Some(Some(1_000)), &BTreeMap::new()), Some(DisableStep::End));
         assert_eq!(disable_steps(&state, &gone, 1_000, 994), [], "the clocks have jumped");
-        let warning = disabling_warnings(&state, 400)[0].clone();
+        let warning =
+            disabling_warnings(&state, WaitClock { now_ms: 5_000, steady_ms: 0 })[0].clone();
         assert!(warning.contains("stays signed for another 1 s,"), "{warning}");
     }
 }

@@ -2,6 +2,7 @@
 //! caches. Examples are allowing the DS record at the parent zone and advancing a rollover.
 
 use super::Dnssec;
+use super::clock_jumps::WaitClock;
 use super::disable::disable_steps;
 use super::kept_keys::releases;
 use super::key_generation::{new_key, seal_for_one};
@@ -14,7 +15,6 @@ use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
 use gslb_state::dnssec::{ConfirmDs, SetZoneSigning, SignedZone, Stage, StartRollover, Zsk};
 use gslb_state::{Command, Revision, State};
-use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -88,11 +88,7 @@ pub(crate) async fn run<F: Future<Output = bool>>(
         sleep(POLL_INTERVAL).await;
         let (state, raft) = (context.cluster.state(), context.cluster.status());
         let parents = dnssec.parents();
-        let now_ms = context.cluster.time_ms();
-        let since_jump =
-            dnssec.clock_jumps.lock().ignore_poison().since_last(now_ms, Instant::now());
-        // The clocks may also have jumped while this node was down.
-        let steady_ms = since_jump.unwrap_or_else(|| context.started.elapsed()).as_millis() as u64;
+        let (WaitClock { now_ms, steady_ms }, since_jump) = dnssec.wait_clock();
         for command in steps_after_parents(&state, &parents, now_ms, steady_ms) {
             context.propose_automatic(command).await;
         }

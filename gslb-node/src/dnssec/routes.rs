@@ -1,6 +1,7 @@
 //! The API route that lists the signed zones.
 
 use super::Dnssec;
+use super::clock_jumps::WaitClock;
 use crate::context::{Read, now_ms};
 use axum::Json;
 use gslb_api::{
@@ -26,12 +27,12 @@ pub(crate) async fn signed_zones(
     let mut zones: Vec<&DnsName> = state.config.zones.keys().chain(state.dnssec.keys()).collect();
     zones.sort_unstable();
     zones.dedup();
-    let parents = dnssec.parents();
+    let (parents, (clock, _)) = (dnssec.parents(), dnssec.wait_clock());
     let line = |zone: &DnsName| SignedZoneLine {
         parent: parents.get(zone).cloned(),
         zone: zone.to_string(),
         is_served: state.config.zones.contains_key(zone),
-        key: state.dnssec.get(zone).map(|signed| key_line(zone, signed)),
+        key: state.dnssec.get(zone).map(|signed| key_line(zone, signed, clock)),
     };
     Json(DnssecReply {
         revision: state.revision(),
@@ -42,7 +43,7 @@ pub(crate) async fn signed_zones(
     })
 }
 
-fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
+fn key_line(zone: &DnsName, signed: &SignedZone, clock: WaitClock) -> ZoneKeyLine {
     let dnskey = signed.dnskey();
     let record = |rtype: u16, rdata: &[u8]| {
         let owner = zone.wire();
@@ -54,7 +55,10 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
         tag: key_tag(&dnskey),
         algorithm: signed.algorithm.to_string(),
         since_ms: signed.since_ms,
-        ds_from_ms: signed.unsigned_cached_until_ms,
+        ds_from_ms: match signed.ds_allowed {
+            true => signed.unsigned_cached_until_ms,
+            false => clock.end_ms(signed.since_ms, signed.unsigned_cached_until_ms),
+        },
         ds_allowed: signed.ds_allowed,
         ds: record(DS, &ds_rdata(zone.wire(), &dnskey)),
         dnskey: record(DNSKEY, &dnskey),
@@ -63,9 +67,9 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
         kept_signing_tags: signing.map(|key| key_tag(&key.dnskey())).collect(),
         disabling: signed.disabling.map(|disabling| DisablingLine {
             since_ms: disabling.since_ms,
-            until_ms: disabling.until_ms,
+            until_ms: disabling.until_ms.map(|until_ms| clock.end_ms(disabling.since_ms, until_ms)),
         }),
-        zone_key: signed.zone_signing.as_ref().map(zone_signing_line),
+        zone_key: signed.zone_signing.as_ref().map(|signing| zone_signing_line(signing, clock)),
         every_ms: signed.key_plan.map(|plan| plan.every_ms),
         next_rollover_ms: signed.key_plan.map(|plan| plan.due_ms()),
         rollover: signed.rollover.as_ref().map(|rollover| RolloverLine {
@@ -78,15 +82,16 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
                 Stage::Leaving => RolloverStage::Leaving,
             },
             since_ms: rollover.since_ms,
-            until_ms: (rollover.stage != Stage::Previous).then_some(rollover.until_ms),
+            until_ms: (rollover.stage != Stage::Previous)
+                .then(|| clock.end_ms(rollover.since_ms, rollover.until_ms)),
         }),
     }
 }
 
-fn zone_signing_line(signing: &ZoneSigning) -> ZoneSigningLine {
+fn zone_signing_line(signing: &ZoneSigning, clock: WaitClock) -> ZoneSigningLine {
     let tag = |key: &Option<Zsk>| key.as_ref().map(|key| key_tag(&key.dnskey()));
     let (next, previous) = (tag(&signing.next), tag(&signing.previous));
-    let until_ms = signing.is_changing().then_some(signing.until_ms);
+    let until_ms = signing.is_changing().then(|| clock.end_ms(signing.since_ms, signing.until_ms));
     let (every_ms, next_ms) = (signing.every_ms, signing.due_ms());
     ZoneSigningLine { tag: tag(&signing.current), next, previous, until_ms, every_ms, next_ms }
 }

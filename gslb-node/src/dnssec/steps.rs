@@ -84,7 +84,7 @@ pub(crate) fn key_warnings(dnssec: &Dnssec, state: &State, nodes: &[NodeStatus])
     let cluster = &dnssec.context.cluster;
     let now_ms = cluster.time_ms();
     let mut warnings = stalled_rollover_warnings(state, now_ms);
-    warnings.extend(disabling_warnings(state, now_ms));
+    warnings.extend(disabling_warnings(state, dnssec.wait_clock().0));
     // Skip the warnings about late nodes on an observer, because it has no reports from the members.
     if !cluster.is_observer() {
         warnings.extend(late_warnings(state, dnssec.keys.report().as_ref(), nodes, now_ms));

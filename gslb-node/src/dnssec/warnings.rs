@@ -27,12 +27,7 @@ pub(crate) fn parent_warnings(
 /// clocks, and returns none.
 pub(crate) fn signature_warnings(context: &Context, nodes: &[NodeStatus]) -> Vec<String> {
     let now_ms = context.cluster.voters_ms();
-    let is_invalid = |signing: &SigningReport| {
-        signing
-            .valid_from_s
-            .zip(signing.valid_until_s)
-            .is_some_and(|(from_s, until_s)| !(from_s..=until_s).contains(&(now_ms / 1_000)))
-    };
+    let is_invalid = |signing: &SigningReport| signing.is_invalid_at(now_ms / 1_000);
     let invalid = reachable_reports(nodes).filter(|it| it.signing.as_ref().is_some_and(is_invalid));
     let names = Vec::from_iter(invalid.map(|it| &it.name));
     if names.is_empty() || context.cluster.is_observer() {

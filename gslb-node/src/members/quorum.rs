@@ -2,7 +2,7 @@
 
 use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
-use gslb_api::CriticalSite;
+use gslb_api::{CriticalSite, Miss};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Feature, Revision, State};
 
@@ -103,6 +103,19 @@ impl Members<'_> {
         let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
         let meanwhile =
             if self.supports_emergency() { WITHOUT_QUORUM } else { WITHOUT_QUORUM_OR_UPGRADE };
+        let fails_tls = |id: &u64| {
+            self.reports()
+                .any(|it| it.ways.get(id).is_some_and(|way| way.missed == Some(Miss::Distrust)))
+        };
+        let distrusted = Vec::from_iter(lost.iter().copied().filter(fails_tls));
+        if !distrusted.is_empty() {
+            return format!(
+                "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. TLS \
+                 fails with {}: check the clocks. If they are right, replace expired certificates with gslbctl node \
+                 renew (docs/certificates.md). {meanwhile}",
+                self.names(&distrusted)
+            );
+        }
         if lost.len() == 1 {
             return format!(
                 "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \

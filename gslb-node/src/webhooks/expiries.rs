@@ -14,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The remaining times at which an expiry is announced again, in seconds.
 const REMINDERS_S: [i64; 3] = [7 * 86_400, 86_400, 0];
 
-/// Queues one message with all near expiries whenever any of them is due for a reminder.
+/// Queues one message with the near expiries that are new to a webhook, or due for a reminder.
 pub(crate) async fn lead(expiries: &Expiries, reports: &Reports) {
     let context = &reports.context;
     loop {
@@ -34,11 +34,13 @@ pub(crate) async fn lead(expiries: &Expiries, reports: &Reports) {
             (BTreeSet::from_iter(due.iter().map(reminder)), context.cluster.time_ms());
         for name in names {
             let outbox = state.outboxes.get(name).cloned().unwrap_or_default();
-            if reminders.is_subset(&outbox.expiries) {
+            let mut new = due.clone();
+            new.retain(|expiry| !outbox.expiries.contains(&reminder(expiry)));
+            if new.is_empty() {
                 continue;
             }
             let id = format!("msg_expiry_{at_ms:x}_{}", name.replace('.', "_"));
-            let body = about_expiries(&context.identity.cluster, &due, context.cluster.voters_ms());
+            let body = about_expiries(&context.identity.cluster, &new, context.cluster.voters_ms());
             let queue = QueueMessages {
                 webhook: name.clone(),
                 expected: (outbox.seen, outbox.open.clone()),

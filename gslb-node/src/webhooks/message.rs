@@ -55,7 +55,8 @@ pub(super) fn about_expiries(cluster: &str, due: &[Expiry], now_ms: u64) -> Stri
     let expiries = due.get(..LISTED_MAX).unwrap_or(due);
     let mut parts = Vec::from_iter(expiries.iter().map(Expiry::to_string));
     parts.extend(
-        (due.len() > LISTED_MAX).then(|| format!("gslbctl status lists all {}", due.len())),
+        (due.len() > LISTED_MAX)
+            .then(|| format!("gslbctl status lists {} more", due.len() - LISTED_MAX)),
     );
     body(
         cluster,

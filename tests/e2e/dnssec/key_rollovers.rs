@@ -251,6 +251,11 @@ fn clock_jump_does_not_shorten_the_wait_for_a_cached_ds() {
     wait_for_stage("retired".into());
     let jumped = Instant::now();
     clock.set_day(30);
+    cluster.operator.until("a deadline after the jump", "dnssec status", |it| {
+        let key = &find(&it["zones"], "zone", "shop.example.")["key"];
+        let times = [&key["since_ms"], &it["now_ms"], &key["rollover"]["until_ms"]];
+        matches!(times.map(Value::as_u64), [Some(since), Some(now), Some(until)] if since + 86_400_000 < now && now < until)
+    });
     wait_for_stage(Value::Null);
     assert!(jumped.elapsed() > Duration::from_secs(12), "{:?}", jumped.elapsed());
 }

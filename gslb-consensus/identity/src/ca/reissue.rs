@@ -56,6 +56,7 @@ mod tests {
         for (pem, reason) in [
             (foreign.cert_pem, "another cluster"),
             (ca.issue_admin("ann").unwrap().cert_pem, "not to a node"),
+            (ca.cert_pem.clone(), "such as ca.pem"),
             (old.key_pem, "no valid PEM"),
         ] {
             let error = ca.reissue(pem.as_bytes()).err().unwrap().to_string();

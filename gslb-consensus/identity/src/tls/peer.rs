@@ -83,7 +83,9 @@ pub(crate) fn peer_of(
 fn role_of(cluster_uuid: &str, certificate: &CertificateDer<'_>) -> Result<Peer, IdentityError> {
     let (_, parsed) = X509Certificate::from_der(certificate).map_err(refused)?;
     let names = parsed.subject_alternative_name().map_err(refused)?;
-    let names = names.ok_or_else(|| refused("it contains no name"))?;
+    let names = names.ok_or_else(|| {
+        refused("it names no node or user; it may be that of a CA, such as ca.pem")
+    })?;
     for name in &names.value.general_names {
         let GeneralName::URI(uri) = name else { continue };
         let Some(rest) = uri.strip_prefix("gslb://") else { continue };

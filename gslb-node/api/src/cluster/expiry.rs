@@ -25,7 +25,7 @@ string_enum! {
 pub struct Expiry {
     /// `ca`, `issuer`, `node`, `user`, `token`, `dns` (DNS over TLS), `probe` (a client certificate) or `trusted_ca`.
     pub kind: ExpiryKind,
-    /// The owner, such as a node or user. For the CA, a node that trusts it. Empty for the issuer.
+    /// The owner, such as a node or user. For the CA, a node that trusts it. For the issuer, the cluster.
     pub name: String,
     /// The expiry time, in seconds since 1970.
     pub ends_s: i64,
@@ -58,7 +58,7 @@ impl Expiry {
         let name = &self.name;
         match &self.kind {
             ExpiryKind::Ca => format!("the certificate authority that node {name} trusts"),
-            ExpiryKind::Issuer => "the key with which the nodes sign certificates".to_owned(),
+            ExpiryKind::Issuer => format!("the issuer key of cluster {name}"),
             ExpiryKind::Token => format!("the token {name}"),
             ExpiryKind::Dns => format!("the certificate of node {name} for DNS over TLS"),
             ExpiryKind::Probe => format!("the certificate of node {name} for probes"),

@@ -390,6 +390,12 @@ pub struct ServedZone {
 }
 
 impl SigningReport {
+    /// Returns whether any signature is expired or not yet valid at a time in seconds since 1970.
+    pub fn is_invalid_at(&self, time_s: u64) -> bool {
+        self.valid_from_s.is_some_and(|from_s| time_s < from_s)
+            || self.valid_until_s.is_some_and(|until_s| time_s > until_s)
+    }
+
     /// Returns how long the node has served the current keys of `zone`, in seconds.
     pub fn served_for_s(&self, zone: &DnsName) -> u64 {
         let zone = zone.to_string();

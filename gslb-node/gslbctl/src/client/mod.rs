@@ -1,7 +1,10 @@
 //! The HTTP client for the cluster's API. Any node can handle a request; if a node does not respond, the client tries
 //! the next node. `race` selects the node to try first.
 
+mod own_clock;
 mod race;
+
+pub(crate) use own_clock::judge_signatures;
 
 use crate::busy::{RetryBudget, retry_after};
 use crate::change::route;
@@ -152,7 +155,7 @@ impl Client {
 
     /// Fetches the cluster status, skipping nodes that respond slowly.
     pub(super) async fn status(&self) -> Result<StatusReply> {
-        self.get_with_timeout("/v1/status", &(), STATUS_TIMEOUT).await
+        self.get_with_timeout("/v1/status", &(), STATUS_TIMEOUT).await.map(judge_signatures)
     }
 
     /// Returns a node's clock in whole seconds since the Unix epoch, or `None` if the response has no valid `Date`

@@ -1,9 +1,10 @@
 //! The `gslbctl cluster rotate-ca` command, which replaces the cluster's CA.
 
-use crate::print::Output;
+use crate::input::read_text;
+use crate::print::{Output, now_ms};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_identity::{AdminIdentity, Authority};
+use gslb_identity::{AdminIdentity, Authority, Validity};
 use std::path::{Path, PathBuf};
 
 /// Replace the cluster's CA; the old and the new CA are both trusted during the change.
@@ -48,11 +49,16 @@ impl RotateCa {
 }
 
 fn start_rotation(dir: &Path, output: Output) -> Result<()> {
-    Authority::succeed(dir)?;
     let ca = dir.join("ca.pem");
+    let old = read_text(&ca).ok().and_then(|pem| Validity::from_pem(pem.as_bytes()));
+    let has_expired = old.is_some_and(|it| it.authority_ends_s < (now_ms() / 1_000).cast_signed());
+    Authority::succeed(dir)?;
     output.show(&serde_json::json!({ "ca": ca, "old_key": dir.join("ca.key.old") }), |o| {
         let ca = ca.display();
         o.line(&format!("{ca} now contains both CAs; ca.key is the key of the new one"));
+        if has_expired {
+            return print_recovery(dir, o);
+        }
         o.line("next, in this order:");
         o.line(&format!("  1. copy {ca} to the identity directory of every node and to the other operators;"));
         o.line("     gslbctl status names nodes that do not accept it");
@@ -60,6 +66,20 @@ fn start_rotation(dir: &Path, output: Output) -> Result<()> {
         o.line("  3. gslbctl cluster issuer, and new certificates for the operators (cluster add-admin)");
         o.line("  4. gslbctl cluster rotate-ca --retire, once no certificate of the old one is in use");
     })
+}
+
+/// Prints the steps that follow the rotation of an expired CA. No node is reachable until it has a new certificate.
+fn print_recovery(dir: &Path, o: Output) {
+    let dir = dir.display();
+    let steps = format!(
+        "the old CA has expired by this machine's clock; next, in this order:
+  1. gslbctl cluster add-admin NAME --dir {dir} --out DIR, and use that context file from now on
+  2. gslbctl node renew NODE --dir {dir} --from node.pem --out DIR for every node and observer,
+     with a copy of its node.pem, and copy the new files to the node
+  3. gslbctl cluster issuer --dir {dir}, and gslbctl user renew for each user
+  4. gslbctl cluster rotate-ca --dir {dir} --retire"
+    );
+    steps.lines().for_each(|line| o.line(line));
 }
 
 /// Removes the old CA from `ca.pem`, and reissues the operator's own certificate with the new CA.

@@ -339,11 +339,12 @@ mod tests {
         ] {
             let views = signed.nodes.values_mut().flat_map(BTreeMap::values_mut);
             views.chain(signed.servers.values_mut()).for_each(|view| {
-                view.signature = Some(Signature { key, ends_s });
+                view.signature = Some(Signature { key, begins_s: 1_000_000, ends_s });
             });
             let expected: Vec<_> = [one].into_iter().chain(expected).collect();
             assert_eq!(levels(&signed), expected, "{key} {ends_s}");
         }
+        assert_eq!(levels(&Evidence { now_s: 999_999, ..signed.clone() }), [one, without]);
         let no_ds = Evidence { parents: evidence().parents, ..signed.clone() };
         assert_eq!(levels(&no_ds), [one, (Level::Warn, "ds")]);
         let disabling = Some(DisablingLine { since_ms: 0, until_ms: None });

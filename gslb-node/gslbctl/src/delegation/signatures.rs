@@ -10,10 +10,12 @@ use std::net::SocketAddr;
 
 const RRSIG: u16 = 46;
 
-/// The key tag and expiration of an RRSIG record.
+/// The key tag and validity period of an RRSIG record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Signature {
     pub(super) key: u16,
+    /// The signature inception, in seconds since the Unix epoch.
+    pub(super) begins_s: u32,
     /// The signature expiration, in seconds since the Unix epoch.
     pub(super) ends_s: u32,
 }
@@ -23,10 +25,10 @@ impl Signature {
     pub(super) fn read(record: &Record) -> Option<Self> {
         let RData::Unknown { code, rdata } = &record.data else { return None };
         let rdata = &rdata.anything;
-        let ends = rdata.get(8..12)?.try_into().ok()?;
-        let key = rdata.get(16..18)?.try_into().ok()?;
-        (u16::from(*code) == RRSIG)
-            .then(|| Self { key: u16::from_be_bytes(key), ends_s: u32::from_be_bytes(ends) })
+        let ends_s = u32::from_be_bytes(rdata.get(8..12)?.try_into().ok()?);
+        let begins_s = u32::from_be_bytes(rdata.get(12..16)?.try_into().ok()?);
+        let key = u16::from_be_bytes(rdata.get(16..18)?.try_into().ok()?);
+        (u16::from(*code) == RRSIG).then_some(Self { key, begins_s, ends_s })
     }
 }
 
@@ -57,6 +59,10 @@ pub(super) fn check_signatures(evidence: &Evidence, mut check: Check<'_>) {
                     "the signatures of {server} expired {}",
                     utc(u64::from(signature.ends_s) * 1_000)
                 )
+            }
+            Some(signature) if u64::from(signature.begins_s) > evidence.now_s => {
+                let from = utc(u64::from(signature.begins_s) * 1_000);
+                format!("the signatures of {server} are not valid before {from}")
             }
             Some(signature) => {
                 earliest_expiry = earliest_expiry.min(signature.ends_s);

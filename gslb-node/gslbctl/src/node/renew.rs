@@ -43,6 +43,7 @@ impl Renew {
         let authority =
             load_authority(&dir, "A node that joined with a token renews its certificate itself.")?;
         let kept = dir.join(&node).join("node.pem");
+        let mut is_offline = from.is_some();
         let (NodeName { id, name, hosts }, files) = match from {
             Some(file) => from_certificate(&authority, &node, &file)?,
             None => match from_cluster(&authority, &node, session).await {
@@ -50,6 +51,7 @@ impl Renew {
                     session
                         .output
                         .progress(&format!("no node can be reached: using {}", kept.display()));
+                    is_offline = true;
                     from_certificate(&authority, &node, &kept)?
                 }
                 Err(error @ CtlError::Unreachable(_)) if !session.output.json => {
@@ -64,8 +66,11 @@ impl Renew {
         files.replace(&out)?;
         let json = serde_json::json!({ "id": id, "name": name, "hosts": hosts, "out": out });
         session.output.show(&json, |o| {
-o.line(&format!("new certificate for node {name} in {}", out.display()));
-o.line(&format!("It is for node number {id} at {}.", hosts.join(", ")));
+            o.line(&format!("new certificate for node {name} in {}", out.display()));
+            o.line(&format!("It is for node number {id} at {}.", hosts.join(", ")));
+            if is_offline {
+                o.line("Its membership was not checked: a removed node stays refused with any certificate.");
+            }
             o.line(
                 "Copy node.key, node.pem and ca.pem, in this order, into its identity directory. It loads",
             );

@@ -4,6 +4,7 @@ use super::region_loss;
 use super::status_check::{CheckResult, has_quorum};
 use super::status_tables::{LIST_ROWS_MAX, balancers, down, nodes, regions};
 use super::watch::Watch;
+use crate::client::judge_signatures;
 use crate::config::rollback::{print_blocked, print_pending};
 use crate::latency::status as latency;
 use crate::node::xdp;
@@ -54,13 +55,13 @@ impl Status {
             let reply = async { session.client()?.get("/v1/status", &params).await }.await;
             let verdict = reply.map_or_else(
                 |error| CheckResult::unknown(&error),
-                |status| CheckResult::from_status(&status),
+                |status| CheckResult::from_status(&judge_signatures(status)),
             );
             return verdict.print(session.output);
         }
         let client = session.client()?;
         let show_once = async |o: Output| {
-            let reply: StatusReply = client.get("/v1/status", &params).await?;
+            let reply = judge_signatures(client.get("/v1/status", &params).await?);
             o.show(&reply, |o| print_status(&reply, o))
         };
         self.watch.run(session.output, show_once).await

@@ -50,7 +50,11 @@ impl StartRollover {
             refuse!(Conflict, "{zone} is being disabled: see gslbctl dnssec status");
         }
         if !signed.ds_allowed {
-            refuse!(Conflict, "{zone} was signed only lately: see gslbctl dnssec status");
+            refuse!(
+                Conflict,
+                "the key of {zone} cannot be replaced yet, because caches may still hold the zone's unsigned \
+                 answers: gslbctl dnssec status shows until when"
+            );
         }
         check_key(&self.public, &self.sealed)?;
         let mut rollover = Rollover {
