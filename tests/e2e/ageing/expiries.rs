@@ -6,7 +6,7 @@ use gslb_identity::Identity;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
 use gslb_tests::old::{self, RELEASED};
-use gslb_tests::operator::{Operator, list};
+use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::programs::{self, Programs};
 use gslb_tests::receiver::Receiver;
 use gslb_tests::wait;
@@ -58,6 +58,38 @@ fn ca_key_recovers_a_cluster_whose_certificates_have_all_expired() {
 }
 
 #[test]
+fn steps_of_rotate_ca_recover_from_an_expired_ca() {
+    let Some(()) = programs::need_libfaketime() else { return };
+    let mut cluster = Cluster::init(&["n1", "n2"], &Setup::default());
+    let clock = Clock::new(&cluster, "clock");
+    cluster.operator.clock = Some(clock.0.clone());
+    cluster.nodes.iter_mut().for_each(|node| node.clock = Some(clock.0.clone()));
+    cluster.start();
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    clock.set_day(7_400);
+    cluster.nodes.iter_mut().for_each(Node::start);
+    let operator = &cluster.operator;
+    let steps = operator.run("cluster rotate-ca", &[]).out;
+    assert!(steps.contains("1. gslbctl cluster add-admin"), "{steps}");
+    renew_admin(&cluster);
+    let renew = |node: &Node| {
+        let dir = node.directory.display();
+        let out = operator
+            .run(&format!("node renew {} --from {dir}/node.pem --out {dir}", node.name), &[])
+            .out;
+        assert!(out.contains("a removed node stays refused"), "{out}");
+    };
+    renew(&cluster.nodes[0]);
+    operator.wait_for("status --json", "replace expired certificates with gslbctl node renew");
+    renew(&cluster.nodes[1]);
+    wait_for_all_nodes(operator);
+    operator.retry("cluster issuer", &[]);
+    operator.run("cluster rotate-ca --retire", &[]);
+    let status = operator.json("status");
+    assert_eq!(find(&status["expiries"], "kind", "issuer")["name"], "lab", "{status}");
+}
+
+#[test]
 fn steps_of_doctor_give_an_old_cluster_long_certificates() {
     let Some((cluster, edge)) = upgraded_on(1) else { return };
     let (operator, doctor) = (&cluster.operator, "doctor --no-delegation --json");
@@ -80,6 +112,21 @@ fn steps_of_doctor_give_an_old_cluster_long_certificates() {
     assert_eq!(after.code, before.code);
 }
 
+/// Writes `own.pem` and `own.key`, which last 1,825 days, to the directory of a node.
+fn create_own_certificate(node: &Node) {
+    let request =
+        "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=own -days 1825";
+    assert!(
+        Command::new("openssl")
+            .args(request.split(' '))
+            .current_dir(&node.directory)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+}
+
 #[test]
 fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
     let Some(()) = programs::need(&["openssl"]).and(programs::need_libfaketime()) else { return };
@@ -87,17 +134,7 @@ fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
     let clock = Clock::new(&cluster, "clock");
     (cluster.nodes[0].clock, cluster.operator.clock) =
         (Some(clock.0.clone()), Some(clock.0.clone()));
-    let request =
-        "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=own -days 1825";
-    assert!(
-        Command::new("openssl")
-            .args(request.split(' '))
-            .current_dir(&cluster.nodes[0].directory)
-            .output()
-            .unwrap()
-            .status
-            .success()
-    );
+    create_own_certificate(&cluster.nodes[0]);
     cluster.nodes[0].edit_config(|text| format!("{text}[probes]\ncertificate = \"own.pem\"\nkey = \"own.key\"\n[outbound]\nca_file = \"own.pem\"\n"));
     cluster.start();
     let monitor =
@@ -111,7 +148,7 @@ fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
     operator.run(&format!("user add ann --role viewer --out {dir}/ann"), &[]);
     operator
         .run(&format!("token add ci --role operator --region fra --for 1825d --out {dir}/ci"), &[]);
-    operator.run("token add unused --role viewer --for 1825d", &[]);
+    operator.run(&format!("token add unused --role viewer --for 1825d --out {dir}/unused"), &[]);
     Operator::new(&cluster.directory().join("ci/ctl.toml")).run("whoami", &[]);
 
     let announced = |count: usize| {
@@ -135,6 +172,11 @@ fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
         operator
             .wait_for(line, "gslbctl token add ci-new --role operator --region fra --for 1825d");
     }
+    let doctor = operator.attempt("doctor --no-delegation --json", &[]).out;
+    assert!(
+        doctor.contains("user admin expires") && !doctor.contains("your certificate"),
+        "{doctor}"
+    );
     assert!(operator.json("status --app cart")["expiries"].is_null());
     assert!(
         cluster.nodes[0]
@@ -146,6 +188,8 @@ fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
     operator.run(&format!("user renew ann --out {dir}/ann-new"), &[]);
     clock.set_day(1_820);
     assert_eq!(announced(2), "admin, ci, monitor tls, n1, node n1");
+    Operator::new(&cluster.directory().join("unused/ctl.toml")).run("whoami", &[]);
+    assert_eq!(announced(3), "unused");
     // The use of the token was committed.
     cluster.nodes[0].kill();
     cluster.nodes[0].start();

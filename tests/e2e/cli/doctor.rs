@@ -3,11 +3,14 @@
 use crate::traffic;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::hosts::Hosts;
+use gslb_tests::delay::DelayProxy;
+use gslb_tests::hosts::{Hosts, ip};
 use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::{programs, wait};
 use std::fs;
+use std::process::Command;
 use std::sync::Arc;
+use std::time::Duration;
 
 const SERVERS: &str = "NS ns1.shop.example.\nshop.example. 300 NS ns2.shop.example.\n\
                        ns1.shop.example. 300 A 10.77.0.1\nns2.shop.example. 300 A 10.77.0.2\n";
@@ -146,4 +149,103 @@ fn doctor_works_without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &
     ] {
         assert!(output.code == 1 && output.out.contains(text), "{text}: {output:?}");
     }
+}
+
+/// Creates nodes on separate hosts. The first host also has the address 10.77.0.53.
+fn on_hosts(names: &[&str]) -> (Cluster, Arc<Hosts>) {
+    let hosts = Arc::new(Hosts::new(names.len()));
+    ip(&format!("-n {} addr add 10.77.0.53/24 dev eth0", hosts.name(0)));
+    let setup = Setup {
+        dns_port: 53,
+        geoip_files: Vec::new(),
+        hosts: Some(Arc::clone(&hosts)),
+        ..Setup::default()
+    };
+    (Cluster::init(names, &setup), hosts)
+}
+
+fn published_zone() -> String {
+    zone("shop.example", "@ 300 NS ns1\nns1 300 A 10.77.0.53")
+}
+
+/// Replaces a file of `/etc` in the test's mount namespace. Running nodes keep the previous file.
+fn replace_in_etc(cluster: &Cluster, name: &str, text: &str) {
+    let (_, path) = tempfile::NamedTempFile::new_in(cluster.directory()).unwrap().keep().unwrap();
+    fs::write(&path, text).unwrap();
+    let status = Command::new("mount").arg("--bind").arg(path).arg(format!("/etc/{name}")).status();
+    assert!(status.unwrap().success());
+}
+
+#[track_caller]
+fn assert_no_fault(found: &[String]) {
+    assert!(!found.iter().any(|finding| finding.starts_with("fault")), "{found:#?}");
+}
+
+#[test]
+fn doctor_reports_only_real_faults_through_a_port_forward() {
+    let Some(()) = Hosts::enter(&[]) else { return };
+    let (mut cluster, hosts) = on_hosts(&["n1", "n2", "n3"]);
+    let (operator, dir) = (cluster.operator.clone(), cluster.directory().join("cluster"));
+    fs::remove_dir_all(&dir).unwrap();
+    let init = "cluster init --name lab --node n1=n1.pods.test --node n2=n2.pods.test --node n3=n3.pods.test --dir";
+    operator.run(init, &[dir.to_str().unwrap()]);
+    replace_in_etc(&cluster, "resolv.conf", "nameserver 127.0.0.1\n");
+    cluster
+        .nodes
+        .iter()
+        .for_each(|node| node.edit_config(|text| text.replace("parents = \"system\"", "")));
+    replace_in_etc(
+        &cluster,
+        "hosts",
+        "10.77.0.1 n1.pods.test\n10.77.0.2 n2.pods.test\n10.77.0.3 n3.pods.test\n",
+    );
+    cluster.start();
+    cluster.apply(&published_zone());
+
+    // The API of n1 is forwarded, the address of n2 is unreachable, and n3 has no address.
+    let api = cluster.nodes[0].api().parse().unwrap();
+    let forward = DelayProxy::start([127, 0, 0, 1].into(), api, Duration::ZERO);
+    let forwarded = format!("n1.pods.test:{}", forward.address().port());
+    let context = fs::read_to_string(operator.context()).unwrap();
+    fs::write(operator.context(), context.replace("n1.pods.test:8053", &forwarded)).unwrap();
+    replace_in_etc(&cluster, "hosts", "127.0.0.1 n1.pods.test\n10.77.0.2 n2.pods.test\n");
+    hosts.filter(1, "in ip saddr 10.77.0.254 reject");
+    let unchecked = [
+        "ok api: n1.pods.test",
+        "unknown api: n2.pods.test:8053 ... as up",
+        "unknown api: n3.pods.test:8053 ... as up",
+        "unknown dns: node n1 ... port-forward",
+        "unknown dns: node n2 ... 10.77.0.2:53",
+        "unknown dns: node n3",
+        "ok raft: 6 connections",
+    ];
+    assert_no_fault(&wait_for_findings(&operator, "doctor --no-delegation", 1, &unchecked));
+
+    let line = "doctor --no-delegation --dns 10.77.0.53";
+    assert_no_fault(&wait_for_findings(&operator, line, 1, &["ok dns: 10.77.0.53 answers"]));
+    hosts.filter(0, "in udp dport 53 reject");
+    cluster.nodes[2].kill();
+    let faults = [
+        "fault dns: 10.77.0.53: UDP 53 is closed",
+        "fault api: n3.pods.test:8053",
+        "fault raft: n1 cannot reach n3",
+    ];
+    wait_for_findings(&operator, line, 1, &faults);
+}
+
+#[test]
+fn doctor_reports_only_real_faults_when_dns_has_its_own_address() {
+    let Some(()) = Hosts::enter(&[]) else { return };
+    let (mut cluster, hosts) = on_hosts(&["n1"]);
+    let (operator, line) = (cluster.operator.clone(), "doctor --no-delegation");
+    ip(&format!("-n {} addr add 10.77.0.99/24 dev eth0", hosts.name(0)));
+    let listen = r#""10.77.0.53:53", "10.77.0.99:53", "127.0.0.1:53""#;
+    cluster.nodes[0].edit_config(|text| text.replace(r#""10.77.0.1:53""#, listen));
+    cluster.start();
+    cluster.apply(&published_zone());
+    wait_for_findings(&operator, line, 0, &["ok dns: node n1 at 10.77.0.53"]);
+    hosts.filter(0, "in ip daddr 10.77.0.99 reject");
+    assert_no_fault(&wait_for_findings(&operator, line, 1, &["unknown dns: ... 10.77.0.99:53"]));
+    hosts.filter(0, "in ip daddr 10.77.0.53 reject");
+    wait_for_findings(&operator, line, 1, &["fault dns: node n1 at 10.77.0.53: UDP 53 is closed"]);
 }

@@ -144,7 +144,12 @@ async fn gather(zone: &Name, given_parents: &[SocketAddr], port: u16, evidence: 
 
 async fn query_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
     let each = stream::iter(status.serving_nodes().filter(|node| node.heard)).map(async |node| {
-        let views = dns_addresses(node).into_iter().map(async |a| (a, query_child(a, zone).await));
+        // The loopback address of a remote node would reach this machine instead.
+        let is_usable = |at: &SocketAddr| !at.ip().is_loopback() || is_local(&node.node.api);
+        let views = dns_addresses(node)
+            .into_iter()
+            .filter(is_usable)
+            .map(async |a| (a, query_child(a, zone).await));
         (node.node.name.clone(), BTreeMap::from_iter(join_all(views).await))
     });
     evidence.nodes = each.buffered(CONCURRENT_NODES).collect().await;
@@ -161,6 +166,12 @@ fn hosts_without_address(evidence: &Evidence) -> BTreeSet<Name> {
         has(evidence.declared.get(host)) || views().any(|view| has(view.glue.get(host)))
     };
     named.filter(|host| !is_known(host)).cloned().collect()
+}
+
+/// Returns whether `HOST:PORT` names the loopback interface. Other host names may resolve to it for a port-forward.
+pub(crate) fn is_local(address: &str) -> bool {
+    address.starts_with("localhost:")
+        || address.parse().is_ok_and(|at: SocketAddr| at.ip().is_loopback())
 }
 
 /// Returns the addresses at which a node answers DNS queries.

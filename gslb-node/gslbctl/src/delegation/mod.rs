@@ -15,6 +15,6 @@ mod served;
 mod signatures;
 
 pub(crate) use check::CheckDelegation;
-pub(crate) use check::{dns_addresses, examine, server_address};
+pub(crate) use check::{dns_addresses, examine, is_local, server_address};
 pub(crate) use findings::{Check, Finding, Findings, Level, Obstacle, table};
 pub(crate) use served::Served;

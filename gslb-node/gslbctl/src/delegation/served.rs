@@ -1,6 +1,6 @@
 //! The zones, keys and status of the cluster, fetched once for checking all zones.
 
-use crate::client::Client;
+use crate::client::{Client, judge_signatures};
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
 use gslb_api::{DnssecReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
@@ -26,7 +26,7 @@ impl Served {
             true => Some(client.get::<ZonesReply>("/v1/zones", &()).await?.zones),
             false => None,
         };
-        let status = client.get("/v1/status", &()).await?;
+        let status = judge_signatures(client.get("/v1/status", &()).await?);
         Ok(Self { config, status, signed: client.get("/v1/dnssec", &()).await?, listed })
     }
 
@@ -37,6 +37,14 @@ impl Served {
             .iter()
             .filter(|line| !line.primary.as_ref().is_some_and(|primary| primary.is_catalog));
         zones.filter_map(|line| line.zone.parse().ok()).collect()
+    }
+
+    /// Returns the addresses that the zones contain for their name servers.
+    pub(crate) fn published_addresses(&self) -> BTreeSet<IpAddr> {
+        let declared =
+            self.config.zones.values().flat_map(|zone| zone.name_servers().into_values());
+        let listed = self.listed.iter().flatten().flat_map(|line| line.name_servers.values());
+        declared.flatten().chain(listed.flatten().copied()).collect()
     }
 
     pub(super) fn key(&self, apex: &DnsName) -> Option<ZoneKeyLine> {

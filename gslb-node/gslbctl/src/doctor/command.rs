@@ -27,6 +27,7 @@ Examples:
   gslbctl doctor
   gslbctl doctor --zone gslb.example.com --parent 192.0.2.53
   gslbctl doctor --no-delegation  # before the zones are delegated
+  gslbctl doctor --dns 192.0.2.80  # behind a load balancer
   gslbctl doctor --json | jq '.findings[] | select(.level != \"ok\")'")]
 pub struct Doctor {
     /// Check the delegation of this zone; repeatable [default: the first 20 zones].
@@ -39,6 +40,9 @@ pub struct Doctor {
     /// Skip the delegation checks, and contact only the nodes.
     #[arg(long, conflicts_with_all = ["zones", "parent"])]
     no_delegation: bool,
+    /// Check DNS at this ADDRESS or ADDRESS:PORT instead of at each node, such as at a load balancer; repeatable.
+    #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
+    pub(super) dns: Vec<SocketAddr>,
     /// The DNS port of the zones' name servers, and of nodes that do not report their port.
     #[arg(long, default_value_t = 53)]
     pub(super) port: u16,
@@ -55,7 +59,7 @@ impl Doctor {
         let (context, _) = session.connect()?;
         session.output.progress("checking; servers that do not answer take a few seconds");
         let mut findings = Findings::default();
-        reports::check_own_certificate(&context.validity()?, findings.check("certificate"));
+        let validity = context.validity()?;
         let mut secondaries = Vec::new();
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => {
@@ -77,11 +81,13 @@ impl Doctor {
             ),
         }
         let served = served.ok();
+        let status = served.as_ref().map(|served| &served.status);
+        reports::check_own_certificate(&validity, status, findings.check("certificate"));
         let delegations = async {
             if self.no_delegation { Vec::new() } else { zones::check(&self, served.as_ref()).await }
         };
         let (ports, delegations) =
-            tokio::join!(dns::check(&context, served.as_ref(), self.port), delegations);
+            tokio::join!(dns::check(&self, &context, served.as_ref()), delegations);
         let mut findings = [findings.0, ports, delegations].concat();
         // Print the most severe findings last, where the user looks when the command ends.
         findings.order_by_key(|finding| (finding.level, finding.what));

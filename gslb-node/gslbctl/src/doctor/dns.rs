@@ -1,9 +1,10 @@
 //! Checks that every node's DNS port works as resolvers need it: over UDP and TCP, with EDNS, and with large answers.
 
+use super::Doctor;
 use super::api::address_of;
 use super::ports::{connect, is_private, report_unreachable, resolve};
 use crate::context::Context;
-use crate::delegation::{Check, Finding, Findings, Served};
+use crate::delegation::{Check, Finding, Findings, Level, Served, is_local};
 use futures::{StreamExt, stream};
 use gslb_dns_client::exchange::{QueryMode, UDP_PAYLOAD_SIZE, exchange_tcp, exchange_udp, query};
 use gslb_model::{DnsName, RecordRef, Zone};
@@ -12,7 +13,7 @@ use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 use hickory_proto::rr::{Name, RecordType};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// Number of nodes that are queried concurrently. A cluster may have a thousand observers.
 const CONCURRENT_NODES: usize = 64;
@@ -22,6 +23,8 @@ const CLASSIC_UDP_SIZE: usize = 512;
 /// Size of the padding that makes a query fill at least one Ethernet packet, in bytes.
 const PADDING_BYTES: usize = 2_000;
 
+const NAME_THE_ADDRESS: &str = "check the address that resolvers use: gslbctl doctor --dns ADDRESS";
+
 struct Queries {
     small: Message,
     /// Whether the nodes serve the queried zone.
@@ -30,8 +33,21 @@ struct Queries {
     large: Vec<Message>,
 }
 
-/// Checks every node of the cluster, or the hosts in the context file if the cluster's state is unavailable.
-pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16) -> Vec<Finding> {
+/// Checks the addresses of `--dns`. Without them, checks every node of the cluster, or the hosts in the context file if
+/// the cluster's state is unavailable.
+pub(super) async fn check(
+    args: &Doctor,
+    context: &Context,
+    served: Option<&Served>,
+) -> Vec<Finding> {
+    let queries = Queries::new(served);
+    if !args.dns.is_empty() {
+        let mut findings = Findings::default();
+        for at in &args.dns {
+            check_address(*at, &at.ip().to_string(), &queries, findings.check("dns")).await;
+        }
+        return findings.0;
+    }
     let nodes: Vec<(String, &str, &[SocketAddr])> = match served {
         Some(served) => (served.status.serving_nodes())
             .map(|node| {
@@ -43,24 +59,51 @@ pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16)
             .map(|server| ("the node".to_owned(), address_of(server), &[][..]))
             .collect(),
     };
-    let queries = Queries::new(served);
+    let published = served.map(Served::published_addresses).unwrap_or_default();
     let each = stream::iter(nodes).map(async |(node, api, listens)| {
         let mut findings = Findings::default();
         let hosts = resolve(api).await.unwrap_or_default();
-        let addresses = addresses(listens, &hosts, port);
+        let addresses = addresses(listens, &hosts, args.port);
         if addresses.is_empty() {
-            findings.check("dns").unknown(
-                format!("{node} ({api}): its DNS address cannot be determined from this machine"),
-                "query it yourself: dig @ADDRESS SOA ZONE, also with +tcp",
-            );
+            let found = format!("{node} ({api}): its DNS address cannot be determined from this machine");
+            findings.check("dns").unknown(found, NAME_THE_ADDRESS);
         }
         for at in addresses {
-            check_address(at, &format!("{node} at {}", at.ip()), &queries, findings.check("dns"))
-                .await;
+            let (subject, mut own) = (format!("{node} at {}", at.ip()), Findings::default());
+            let has_answered = check_address(at, &subject, &queries, own.check("dns")).await;
+            let has_failed = own.0.iter().any(|finding| finding.level > Level::Warn);
+            let reason = if has_failed && at.ip().is_loopback() && !is_local(api) {
+                format!("{api} resolves to this machine, as with a port-forward")
+            } else if !has_answered && !must_answer(at, listens, &hosts, &published).await {
+                format!("it does not answer at {at}. Either resolvers use another address, or that port is blocked")
+            } else {
+                findings.0.extend(own.0);
+                continue;
+            };
+            let found = format!("{node} cannot be checked from this machine: {reason}");
+            findings.check("dns").unknown(found, NAME_THE_ADDRESS);
         }
         findings.0
     });
     each.buffered(CONCURRENT_NODES).concat().await
+}
+
+/// Returns whether the lack of any answer from `at` is a fault. It is not if the address is only a guess, or may be in
+/// a network that this machine cannot reach. `published` holds the addresses of the zones' name servers.
+async fn must_answer(
+    at: SocketAddr,
+    listens: &[SocketAddr],
+    hosts: &[SocketAddr],
+    published: &BTreeSet<IpAddr>,
+) -> bool {
+    let on_all_addresses =
+        listens.is_empty() || listens.iter().any(|own| own.ip().is_unspecified());
+    let is_known = listens.contains(&at) || on_all_addresses && published.is_empty();
+    let reaches_api = async || match hosts.iter().find(|host| host.ip() == at.ip()) {
+        Some(api) => connect(*api).await.is_ok(),
+        None => false,
+    };
+    published.contains(&at.ip()) || is_known && (!is_private(at.ip()) || reaches_api().await)
 }
 
 /// Returns the addresses at which to query a node from this machine. `listens` are the node's DNS listen addresses, and
@@ -70,15 +113,15 @@ fn addresses(listens: &[SocketAddr], hosts: &[SocketAddr], port: u16) -> BTreeSe
     if listens.is_empty() {
         return at_hosts(port).collect();
     }
+    let is_public = |host: &SocketAddr| !is_private(host.ip()) && !host.ip().is_loopback();
+    let has_public_api = !hosts.is_empty() && hosts.iter().all(is_public);
     let reached = |own: &SocketAddr| -> Vec<SocketAddr> {
         let ip = own.ip();
         let outside = at_hosts(own.port()).filter(|host| host.is_ipv4() == own.is_ipv4());
         if ip.is_loopback() && !hosts.iter().any(|host| host.ip().is_loopback()) {
-            // The node listens on loopback, so assume that a proxy on its machine serves the DNS port.
-            at_hosts(port).collect()
-        } else if ip.is_unspecified()
-            || is_private(ip) && !hosts.iter().any(|host| is_private(host.ip()))
-        {
+            // If the node listens only on loopback, assume that a proxy on its machine serves the DNS port.
+            at_hosts(port).filter(|_| listens.iter().all(|own| own.ip().is_loopback())).collect()
+        } else if ip.is_unspecified() || is_private(ip) && has_public_api {
             outside.collect()
         } else {
             vec![*own]
@@ -133,7 +176,13 @@ fn largest_rrset(zone: &Zone) -> Option<(usize, RecordRef<'_>)> {
         .max_by_key(|(bytes, _)| *bytes)
 }
 
-async fn check_address(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>) {
+/// Checks one address, and returns whether a node gave any answer there.
+async fn check_address(
+    at: SocketAddr,
+    node: &str,
+    queries: &Queries,
+    mut check: Check<'_>,
+) -> bool {
     let (udp_port, tcp_port) = (format!("UDP {}", at.port()), format!("TCP {}", at.port()));
     let mut plain = queries.small.clone();
     plain.edns = None;
@@ -143,7 +192,7 @@ async fn check_address(at: SocketAddr, node: &str, queries: &Queries, mut check:
         connect(at),
         exchange_tcp(at, &queries.small)
     );
-    match (&udp, without_edns) {
+    match (&udp, &without_edns) {
         (Ok(_), _) => {}
         (Err(_), Ok(_)) => check.fault(
             format!(
@@ -166,16 +215,18 @@ async fn check_address(at: SocketAddr, node: &str, queries: &Queries, mut check:
         answer.metadata.recursion_available || queries.is_served && !answer.metadata.authoritative
     };
     if let Some(answer) = udp.iter().chain(&tcp).find(|answer| is_foreign(answer)) {
-        return check.fault(
+        check.fault(
             format!("{node}: the answer is not authoritative ({})", answer.metadata.response_code),
             "the node has no data (gslbctl status), another program has the port (ss -lnup on its machine), or \
              this network redirects DNS to a resolver",
         );
+        return false;
     }
     if udp.is_ok() && tcp.is_ok() {
         check_path_mtu(at, node, &queries.small, &mut check).await;
         check_large_answer(at, node, &queries.large, check).await;
     }
+    udp.is_ok() || without_edns.is_ok() || tcp.is_ok()
 }
 
 /// Checks that full-sized packets reach a node, by repeating a successful query with padding.
@@ -247,6 +298,9 @@ mod tests {
             ("10.0.0.5:53", "10.1.0.5:8053", "10.0.0.5:53"),
             ("127.0.0.1:5300", "192.0.2.1:8053", "192.0.2.1:53"),
             ("127.0.0.2:5300", "127.0.0.1:8053", "127.0.0.2:5300"),
+            ("127.0.0.1:53 192.0.2.9:53", "192.0.2.1:8053", "192.0.2.9:53"),
+            ("10.0.0.5:53", "127.0.0.1:8053", "10.0.0.5:53"),
+            ("10.0.0.5:53", "", "10.0.0.5:53"),
             ("0.0.0.0:53", "", ""),
         ] {
             let found = addresses(&parsed(listens), &parsed(hosts), 53);

@@ -5,7 +5,8 @@ use crate::delegation::{Check, Findings, Level, Served};
 use crate::print::{now_ms, plural, utc};
 use crate::show::status_check::{CheckResult, Severity};
 use gslb_api::{
-    ExpiryKind, MemberKind, Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text,
+    Expiry, ExpiryKind, MemberKind, Miss, NodeReport, SpaceLevel, StatusReply, WarningCode,
+    released_text,
 };
 use gslb_identity::Validity;
 use gslb_model::small_code::OrderBy;
@@ -191,6 +192,7 @@ fn check_certificates(status: &StatusReply, reports: &[&NodeReport], mut check: 
             format!("node {name} does not report when its certificate expires"),
             "on its machine: openssl x509 -enddate -noout -in node.pem",
         ),
+        Some((ends_s, _)) if is_listed(status, &ExpiryKind::Node, ends_s) => {}
         Some((ends_s, name)) if !status.codes.contains(&WarningCode::Certificate) => {
             check.ok(format!(
                 "the certificate of {name} expires first among the nodes: {}",
@@ -201,15 +203,28 @@ fn check_certificates(status: &StatusReply, reports: &[&NodeReport], mut check: 
     }
 }
 
+/// Returns whether a node or the issuer expires before the CA.
+fn ends_early(status: &StatusReply, expiry: &Expiry) -> bool {
+    matches!(expiry.kind, ExpiryKind::Node | ExpiryKind::Issuer)
+        && status.expiries.iter().any(|ca| ca.kind == ExpiryKind::Ca && expiry.ends_s < ca.ends_s)
+}
+
+/// Returns whether an expiry already has a finding that comes from the cluster's list.
+fn is_listed(status: &StatusReply, kind: &ExpiryKind, ends_s: i64) -> bool {
+    status.expiries.iter().enumerate().any(|(position, it)| {
+        (&it.kind, it.ends_s) == (kind, ends_s)
+            && (position == 0 || it.is_due() || ends_early(status, it))
+    })
+}
+
 /// Lists the near expiries that are no warnings of `status`, and the steps after which no node expires before the CA.
 fn check_expiries(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
     for note in status.findings.iter().filter(|it| it.code == WarningCode::Expiry) {
         check.warn(&note.text, "");
     }
-    let ca_ends_s = status.expiries.iter().find(|it| it.kind == ExpiryKind::Ca).map(|it| it.ends_s);
     for (position, it) in status.expiries.iter().enumerate().filter(|(_, it)| !it.is_due()) {
         let found = format!("{} expires {}", it.subject(), date(it.ends_s));
-        if matches!(it.kind, ExpiryKind::Node | ExpiryKind::Issuer) && Some(it.ends_s) < ca_ends_s {
+        if ends_early(status, it) {
             check.warn(format!("{found}, before the CA"), &it.renew);
         } else if position == 0 {
             check.ok(format!("next to renew: {found}"));
@@ -226,7 +241,11 @@ fn check_expiries(status: &StatusReply, reports: &[&NodeReport], mut check: Chec
 }
 
 /// Checks the validity of the context's certificate and CA against the local clock.
-pub(super) fn check_own_certificate(validity: &Validity, mut check: Check<'_>) {
+pub(super) fn check_own_certificate(
+    validity: &Validity,
+    status: Option<&StatusReply>,
+    mut check: Check<'_>,
+) {
     let now_s = i64::try_from(now_ms() / 1_000).unwrap_or(i64::MAX);
     if now_s < validity.begins_s {
         let found = format!("your certificate is not valid before {}", date(validity.begins_s));
@@ -234,16 +253,23 @@ pub(super) fn check_own_certificate(validity: &Validity, mut check: Check<'_>) {
     }
     let all = [
         (
+            ExpiryKind::User,
             "your certificate",
             validity.ends_s,
             "an admin runs gslbctl user renew, or gslbctl cluster add-admin",
         ),
-        ("the CA certificate", validity.authority_ends_s, "see gslbctl cluster rotate-ca --help"),
+        (
+            ExpiryKind::Ca,
+            "the CA certificate",
+            validity.authority_ends_s,
+            "see gslbctl cluster rotate-ca --help",
+        ),
     ];
     // A context that uses a token has no certificate, so its expiry time is 0.
-    for (subject, ends_s, advice) in all.into_iter().filter(|(_, ends_s, _)| *ends_s > 0) {
+    for (kind, subject, ends_s, advice) in all.into_iter().filter(|(_, _, ends_s, _)| *ends_s > 0) {
         match ends_s - now_s {
             ..=0 => check.fault(format!("{subject} expired {}", date(ends_s)), advice),
+            _ if status.is_some_and(|status| is_listed(status, &kind, ends_s)) => {}
             1..EXPIRY_WARNING_S => {
                 check.warn(format!("{subject} expires {}", date(ends_s)), advice)
             }
