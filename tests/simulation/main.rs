@@ -14,7 +14,8 @@
 //!
 //! The module `two_sites` has plans and checks of its own, for emergency changes and takeovers. The module
 //! `site_failures` checks the answers while nodes fail together with the servers of their site. The module
-//! `restores` restores a majority from old copies, and clones a node.
+//! `restores` restores a majority from old copies, and clones a node. The module `lost_volumes` readmits a node that
+//! has lost its data.
 //!
 //! The module `plant` violates each invariant on purpose, to prove that its check can fail. A seed selects the
 //! plan. Together with `--variant`, it also fixes election timeouts and polling order, so every run can be repeated.
@@ -39,6 +40,7 @@ mod invariants;
 mod journal;
 mod lab;
 mod ledger;
+mod lost_volumes;
 mod network;
 mod node;
 mod options;
@@ -50,6 +52,7 @@ mod process;
 mod restores;
 mod run;
 mod site_failures;
+mod three_nodes;
 mod two_sites;
 
 use clap::Parser as _;

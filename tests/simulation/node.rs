@@ -7,8 +7,8 @@ use gslb_consensus::raft::simulation::{FaultInjector, World, crash, start};
 use gslb_consensus::raft::{
     Cluster, ClusterConfig, FeedConfig, OpenError, SpaceLimits, StartError, Timers, WallClock,
 };
-use gslb_identity::{Authority, Identity};
-use gslb_state::{NodeRecord, ObserverRecord};
+use gslb_identity::{Authority, Identity, save_founders, save_members};
+use gslb_state::{KnownNode, NodeRecord, ObserverRecord};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -265,6 +265,18 @@ impl Node {
             }
         }
         DataCopy { log: self.disk.copy(), files }
+    }
+
+    pub(crate) fn set_initial_members(&self, members: &[KnownNode]) {
+        let save = if self.id == 1 { save_founders } else { save_members };
+        save(members, &self.identity).unwrap();
+    }
+
+    /// Deletes everything that the node has written, as a pod loses it with its volume. The node must be stopped.
+    pub(crate) fn lose_volume(&self) {
+        fs::remove_dir_all(&self.data).unwrap();
+        let _ = fs::remove_file(self.identity.join("founded"));
+        self.disk.restore(Vec::new());
     }
 
     /// Replaces the node's stored data with an earlier copy. The node must be stopped.

@@ -19,6 +19,7 @@ pub(crate) enum Case {
     TwoSites(u64, Option<SitePlant>),
     SiteFailure(Cell),
     Restore(u64),
+    LostVolume(u64),
 }
 
 /// Returns a planted fault's name on the command line.
@@ -38,7 +39,9 @@ impl Case {
             Self::General(seed, Some(plant)) => format!("--planted {} --seed {seed}", name(&plant)),
             Self::TwoSites(seed, None) => format!("--two-sites --seed {seed}"),
             Self::SiteFailure(cell) => format!("--site-failures --seed {} {self}", cell.seed),
-            Self::TwoSites(..) | Self::Restore(_) => format!("--exact {self}"),
+            Self::TwoSites(..) | Self::Restore(_) | Self::LostVolume(_) => {
+                format!("--exact {self}")
+            }
         };
         format!("cargo test -p gslb-tests --test simulation -- {options}")
     }
@@ -49,6 +52,7 @@ impl fmt::Display for Case {
         let (prefix, seed, plant) = match self {
             Self::SiteFailure(cell) => return write!(f, "site_failures::{cell}"),
             Self::Restore(seed) => ("restores::", seed, None),
+            Self::LostVolume(seed) => ("lost_volumes::", seed, None),
             Self::General(seed, plant) => ("", seed, plant.as_ref().map(name)),
             Self::TwoSites(seed, plant) => ("two_sites::", seed, plant.as_ref().map(name)),
         };
@@ -132,6 +136,7 @@ impl Options {
         }
         if self.runs_every_simulation() {
             cases.extend((0..crate::restores::SEEDS).map(Case::Restore));
+            cases.extend((0..crate::lost_volumes::SEEDS).map(Case::LostVolume));
         }
         cases.retain(|case| {
             let name = format!("simulation::{case}");

@@ -4,7 +4,7 @@
 
 use crate::options::{Case, Options};
 use crate::plan::Plan;
-use crate::{entropy, panics, restores, run, site_failures, two_sites};
+use crate::{entropy, lost_volumes, panics, restores, run, site_failures, two_sites};
 use gslb_tests::tally::Tally;
 use std::process::{Command, ExitCode, Output, Stdio};
 use std::sync::Arc;
@@ -56,6 +56,7 @@ pub(crate) fn run_child(case: Case, options: &Options) -> ExitCode {
         Case::General(seed, Some(plant)) => run::run(&Plan::planted(seed, plant), options),
         Case::TwoSites(seed, plant) => two_sites::run(seed, plant, options),
         Case::Restore(seed) => (restores::run(seed, options), Arc::default()),
+        Case::LostVolume(seed) => (lost_volumes::run(seed, options), Arc::default()),
         Case::SiteFailure(cell) => (site_failures::run(cell, options), Arc::default()),
     });
     let (Ok(text) | Err(text)) = &outcome;

@@ -151,6 +151,8 @@ generations! {
         Paths: "A broken path moves only the clients of its continent, and monitors can set `sites`.",
         LongCertificates: "The certificates of joined nodes last as long as the issuer key, and webhooks announce \
             expiries.",
+        ClockLead: "Change freezes and weekly drills follow clocks that were set back.",
+        Readmission: "`node readmit` returns a member that has lost its data directory.",
     ]
 }
 

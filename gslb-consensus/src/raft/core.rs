@@ -2,7 +2,7 @@
 
 use gslb_sync::IgnorePoison;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use openraft::{Instant as _, ServerState};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
+use super::acceptance::Objections;
 use super::agreement::Agreement;
 use super::changes::distribute::Series;
 use super::cluster::Gate;
@@ -67,9 +68,7 @@ pub(crate) struct Core {
     pub(crate) time: Timekeeper,
     /// Lock held while raising the cluster's format generation.
     pub(crate) generation_lock: tokio::sync::Mutex<()>,
-    /// Whether the other nodes have recorded a different data directory UUID for this node, for example because its
-    /// data was wiped.
-    pub(crate) wrong_data_folder: AtomicBool,
+    pub(crate) objections: Objections,
     /// The ID of the last removed node that contacted this node, and the time of that contact.
     pub(crate) last_stray: Mutex<Option<(u64, Instant)>>,
     pub(crate) lost_entries: Arc<LostEntries>,
@@ -122,7 +121,7 @@ impl Core {
 
     /// Passes Raft's metrics to `read`. That closure must not block or take a lock, because Raft cannot publish metrics
     /// while the closure runs (openraft #1238).
-    fn read_metrics<T>(&self, read: impl FnOnce(&Metrics) -> T) -> Option<T> {
+    pub(super) fn read_metrics<T>(&self, read: impl FnOnce(&Metrics) -> T) -> Option<T> {
         self.raft.borrow().as_ref().map(|raft| read(&raft.metrics().borrow_watched()))
     }
 
@@ -157,12 +156,6 @@ impl Core {
         self.last_quorum_ms.fetch_max(confirmed_ms, Ordering::Relaxed);
     }
 
-    pub(crate) fn set_wrong_data_folder(&self, is_wrong: bool) {
-        if self.wrong_data_folder.swap(is_wrong, Ordering::Relaxed) != is_wrong {
-            self.refresh_status();
-        }
-    }
-
     /// Records that a node that is no longer a member has contacted this node.
     pub(crate) fn record_stray(&self, id: u64) {
         let mut stray = self.last_stray.lock().ignore_poison();
@@ -182,6 +175,11 @@ impl Core {
     pub(crate) fn quorum_age(&self) -> Option<Duration> {
         if let Some(part) = &self.observer {
             return part.quorum_age();
+        }
+        // A founder that has lost its data is the only voter of its own, empty cluster.
+        if self.acceptance().is_refused() {
+            self.last_quorum_ms.store(0, Ordering::Relaxed);
+            return None;
         }
         let as_leader = |metrics: &Metrics| {
             if metrics.state != ServerState::Leader {
@@ -224,7 +222,7 @@ impl Core {
         status.quorum_age_ms = self.quorum_age().map(ms);
         status.halted = self.view.halted();
         status.space = *self.space.borrow();
-        status.has_wrong_data_folder = self.wrong_data_folder.load(Ordering::Relaxed);
+        status.has_wrong_data_folder = self.has_unexpected_directory();
         status.stray = self.stray();
         status.lost_entries = self.lost_entries.recent();
         status.clones = self.agreement.clones.nodes();

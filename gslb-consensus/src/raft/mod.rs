@@ -16,6 +16,7 @@
 //! a quorum find nodes whose address has changed. [`restore()`] restarts a cluster from a [`gslb_backup`], and
 //! [`verify_data`] checks a data directory without modifying it. `takeover` lets the surviving members continue without
 //! the lost majority, in the running process. `agreement` detects members that have committed different logs.
+//! `acceptance` keeps a node that has lost its data from voting, until an admin readmits it.
 //!
 //! `large_config` sends a large configuration in chunks, as a difference from the previous configuration. `simulation`
 //! runs the same node on a simulated network, disk and clock.
@@ -24,6 +25,7 @@
 //! stored entries and messages use the versioned layouts in `wire` and `messages`. Raft runs on its own threads. If it
 //! fails or panics, only writes are delayed, because DNS answers come from the last applied state.
 
+mod acceptance;
 mod agreement;
 mod changes;
 mod cluster;
@@ -31,7 +33,6 @@ mod core;
 mod disk;
 mod emergency;
 mod errors;
-mod founding;
 mod leader;
 mod machine;
 mod observer;
@@ -55,6 +56,7 @@ mod feed_tests;
 mod test_cluster;
 
 pub use crate::follow::FeedStatus;
+pub use acceptance::Acceptance;
 pub use changes::propose::Origin;
 pub use cluster::{Cluster, ClusterConfig, Gate};
 pub use disk::log::{

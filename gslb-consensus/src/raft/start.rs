@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -94,7 +94,7 @@ pub(super) fn new_core(
         started: Instant::now(),
         time: Timekeeper::new(config.clock.clone()),
         generation_lock: tokio::sync::Mutex::new(()),
-        wrong_data_folder: AtomicBool::new(false),
+        objections: Default::default(),
         last_stray: Mutex::default(),
         lost_entries: Arc::default(),
         agreement: Arc::default(),
@@ -125,6 +125,7 @@ pub(super) async fn serve(
     let listener = Listener {
         socket,
         identity: Arc::clone(&core.identity),
+        addresses: Arc::clone(&core.addresses),
         router: routes::router(Arc::clone(core), extra),
         closing: core.closing.subscribe(),
     };

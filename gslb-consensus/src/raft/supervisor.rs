@@ -104,8 +104,11 @@ impl Running {
             lost_entries: Arc::clone(&core.lost_entries),
             agreement: Arc::clone(&core.agreement),
         };
-        let should_initialize = store.is_new() && core.identity.founder;
-        if should_initialize && (core.identity.has_founded() || core.has_begun_elsewhere().await) {
+        let is_new_founder = store.is_new() && core.identity.founder;
+        let should_initialize =
+            is_new_founder && !(core.identity.has_founded() || core.is_refused_by_peers().await);
+        // With other initial members, the founder waits for its readmission like any other member without data.
+        if is_new_founder && !should_initialize && core.others().is_empty() {
             return Err(OpenError::Missing { path: data_dir.log_path() }.into());
         }
         let id = core.identity.node_id;
@@ -125,9 +128,9 @@ impl Running {
             raft.initialize(BTreeMap::from([(id, dial)]))
                 .await
                 .map_err(|error| raft_error(&error))?;
-            if let Err(error) = core.identity.set_founded() {
-                tracing::warn!(%error, "cannot record that this data directory is in use, so its loss would go unnoticed");
-            }
+        }
+        if is_new_founder && let Err(error) = core.identity.set_founded() {
+            tracing::warn!(%error, "cannot record that the cluster exists, so the loss of this data directory would go unnoticed");
         }
         // If this node is the only voter, start an election immediately. There is no other leader to disrupt, and the
         // DNS service is waiting for a leader.

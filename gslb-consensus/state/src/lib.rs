@@ -66,6 +66,7 @@ pub mod webhooks;
 mod apply;
 mod audit_text;
 mod caller;
+mod clock_lead;
 mod expiry;
 mod formats;
 mod generation;
@@ -80,6 +81,7 @@ pub use addresses::Subject;
 pub use audit::{Audit, AuditEntry, AuditHash};
 pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
+pub use clock_lead::NoteClockLead;
 pub use command::change::Sender;
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions};
 pub use config::{

@@ -116,6 +116,8 @@ state! {
         24 index: u64, keep;
         /// Cluster time, in ms since 1970. It never decreases.
         25 time_ms: u64, keep;
+        /// How far cluster time is ahead of the voters' clocks, in ms. See [`Self::calendar_ms`].
+        102 clock_lead_ms: u64, derived;
         /// Log index at which the configuration last changed.
         26 config_index: u64, keep;
         27 nodes: Arc<BTreeMap<u64, NodeRecord>>, keep;
@@ -169,6 +171,8 @@ state! {
         52 transfer_digests: Arc<TransferDigests>, keep;
         91 failover_answers: FailoverAnswers, keep;
         53 former_nodes: Arc<FormerNodes>, keep;
+        /// The UUIDs of the data directories that each member has lost. They never take part in Raft again.
+        103 retired_directories: Arc<BTreeMap<u64, BTreeSet<String>>>, derived;
         /// The IDs of the members that only vote. See [`Self::is_serving_member`].
         54 witnesses: Arc<BTreeSet<u64>>, reset;
         55 takeovers: Arc<Takeovers>, reset;

@@ -27,7 +27,7 @@ pub(super) fn copy(
         && (&existing.cluster_uuid, existing.node_id) != (&identity.cluster_uuid, identity.node_id)
     {
         return Err(format!(
-            "{} belongs to another node ({}, number {}): give {} an empty directory",
+            "{} belongs to another node ({}, number {}): give {} an empty directory. In Kubernetes, delete its volume claim",
             to.display(),
             existing.name,
             existing.node_id,

@@ -10,9 +10,10 @@ use gslb_state::{ServedState, State};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Returns the cluster time in ms: this node's clock, but no earlier than the time of the replicated state.
+/// Returns the cluster time in ms: this node's clock plus the lead of cluster time, but no earlier than the time of
+/// the replicated state.
 pub(crate) fn now_ms(state: &State) -> u64 {
-    clock::unix_ms().max(state.time_ms)
+    clock::unix_ms().saturating_add(state.clock_lead_ms).max(state.time_ms)
 }
 
 impl Context {

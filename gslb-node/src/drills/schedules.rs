@@ -16,7 +16,7 @@ pub(crate) async fn list(
     Params(params): Params<SettingsParams>,
 ) -> Result<Json<SchedulesReply>> {
     let (state, read) = context.read_settings(&params).await?;
-    let now_ms = now_ms(&state);
+    let now_ms = state.calendar_ms(now_ms(&state));
     let schedules =
         state.drills.schedules.iter().map(|(name, schedule)| line(name, schedule, now_ms));
     let (revision, schedules) = (state.revision(), schedules.collect());

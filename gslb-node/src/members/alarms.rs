@@ -10,10 +10,14 @@ use std::collections::BTreeSet;
 /// Returns a note if cluster time is more than a minute ahead of the voters' clocks.
 pub(crate) fn time_notes(cluster_ms: u64, voters_ms: u64) -> Vec<String> {
     let ahead_s = cluster_ms.saturating_sub(voters_ms) / 1_000;
-    Vec::from_iter((ahead_s > 60).then(|| format!(
-            "the clocks are {} behind cluster time, which never goes back. Until they meet, it runs at half speed: \
-             durations such as --for take twice as long, and timestamps and freezes are ahead",
-format_span(ahead_s))))
+    let note = || {
+        format!(
+            "the clocks are {} behind cluster time, which never goes back. Until they meet, timestamps and end \
+             times are ahead by that much, and durations such as --for last 5 % longer",
+            format_span(ahead_s)
+        )
+    };
+    Vec::from_iter((ahead_s > 60).then(note))
 }
 
 impl Members<'_> {

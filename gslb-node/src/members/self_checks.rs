@@ -66,7 +66,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
         alarms.push(format!(
             "node {name} has the wrong data directory: not the one with which it joined the cluster. It \
              gets no updates and cannot vote. Put the old directory back; if it is lost: gslbctl node \
-             remove {name}, then add a new node (gslbctl node add)"
+             readmit {name}"
         ));
     }
     match &report.halted {

@@ -1,28 +1,35 @@
-//! Keeps a removed node from answering DNS queries after a restart, because its state is outdated.
+//! Keeps a node from answering DNS queries with a state that is not the cluster's.
 //!
 //! A node that is removed while it runs keeps answering from its last state until it is stopped, because zones may
 //! still list it as a name server. A node that reaches no other node may not detect its removal, and behaves like any
-//! node that is cut off.
+//! node that is cut off. A data directory that an admin has replaced counts as removed.
 
+use gslb_consensus::raft::{Acceptance, Cluster};
 use std::mem::replace;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Sets `removed` as soon as it is known that this node was removed before it started.
-pub(super) async fn watch_removal(context: Arc<Context>, removed: watch::Sender<bool>) {
-    let (mut was_member, mut is_logged) = (false, false);
+/// Sets `is_barred` while this node must not answer: it was removed before it started, or its empty state may not be
+/// that of the cluster.
+pub(super) async fn watch_removal(context: Arc<Context>, is_barred: watch::Sender<bool>) {
+    let (cluster, mut was_member, mut is_logged) = (&context.cluster, false, false);
+    let mut changes = cluster.status_changes();
     loop {
         // Contact with a quorum since startup means that this node was still a member, with current state.
-        was_member |= context.cluster.status().quorum_age_ms.is_some();
+        was_member |= cluster.status().quorum_age_ms.is_some();
         let is_removed = context.was_removed();
-        let is_out = is_removed && !was_member;
-        removed.send_if_modified(|shown| replace(shown, is_out) != is_out);
+        let is_out = match cluster.acceptance() {
+            Acceptance::Accepted => is_removed && !was_member,
+            Acceptance::Retired => !was_member,
+            Acceptance::Unconfirmed | Acceptance::Stranger => cluster.state().config_index == 0,
+        };
+        is_barred.send_if_modified(|shown| replace(shown, is_out) != is_out);
         if is_removed && !is_logged {
             let dns = match was_member {
                 true => "it answers DNS queries from its last state until it is stopped",
@@ -34,6 +41,17 @@ pub(super) async fn watch_removal(context: Arc<Context>, removed: watch::Sender<
             );
         }
         is_logged = is_removed;
-        sleep(POLL_INTERVAL).await;
+        // A new cluster should answer as soon as the founder is accepted.
+        if !is_out || matches!(timeout(POLL_INTERVAL, changes.changed()).await, Ok(Err(_))) {
+            sleep(POLL_INTERVAL).await;
+        }
     }
+}
+
+/// Runs a task that records this node's history. It waits while a readmission may still replace that history.
+pub(super) async fn once_accepted(cluster: Cluster, task: impl Future<Output = ()>) {
+    while cluster.acceptance() != Acceptance::Accepted {
+        sleep(POLL_INTERVAL / 10).await;
+    }
+    task.await;
 }

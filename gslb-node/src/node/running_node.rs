@@ -65,10 +65,8 @@ pub struct RunningNode {
     tasks: Tasks,
     /// The API listeners. At shutdown they exit by themselves after answering the requests in progress.
     listeners: JoinSet<()>,
-    /// A task that finishes once the node has a state to serve.
-    ready: JoinSet<()>,
-    /// Whether the node was removed from the cluster before it was started.
-    removed: watch::Sender<bool>,
+    /// Whether the node must not answer, although it may have a state. See [`removal`].
+    is_barred: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -152,7 +150,7 @@ impl RunningNode {
             node.start_api(sockets.api, sockets.plain)?;
             return Ok((node, signals));
         }
-        node.wait_for_state(lost);
+        node.start_staleness(lost);
         node.start_cookies(feed.cookies);
         node.start_file_watchers(geoip_watcher, rollout);
         node.start_parent_watch();
@@ -176,8 +174,7 @@ impl RunningNode {
             stop: watch::Sender::new(false),
             tasks: Tasks::default(),
             listeners: JoinSet::new(),
-            ready: JoinSet::new(),
-            removed: watch::Sender::new(false),
+            is_barred: watch::Sender::new(true),
         }
     }
 
@@ -274,15 +271,19 @@ impl RunningNode {
         }
     }
 
-    /// Opens the DNS listeners once there is a state to serve. Keeps them closed if the node was removed from the
-    /// cluster before it started, and closes them if that is discovered later.
+    /// Opens the DNS listeners once there is a state to serve. Keeps them closed while the node is barred, and
+    /// closes them if that is discovered later.
     async fn answer(&mut self) -> Result<(), StartError> {
         if self.identity().witness {
             return Ok(());
         }
-        self.ready.join_next().await;
-        let mut removed = self.removed.subscribe();
-        while removed.wait_for(|removed| !removed).await.is_ok() {
+        let Features { context, geoip, serving, .. } = &*self.features;
+        let mut is_barred = self.is_barred.subscribe();
+        while is_barred.wait_for(|it| !it).await.is_ok() {
+            tokio::select! {
+                () = serving::freshness::wait_for_state(context, geoip, &serving.fallback) => {}
+                _ = is_barred.wait_for(|it| *it) => continue,
+            }
             // If a quorum has just been reached, clear the stale flag now, so that the first answers are not treated as
             // stale.
             if self.cluster().status().quorum_age_ms.is_some_and(|age| age < FRESH_QUORUM_AGE_MS) {
@@ -292,7 +293,7 @@ impl RunningNode {
             tracing::info!(?addresses, "answering DNS");
             self.tasks.has_answered.send_replace(true);
             self.cluster().serving_reporter().set_closed(false);
-            let _ = removed.wait_for(|removed| *removed).await;
+            let _ = is_barred.wait_for(|it| *it).await;
             self.cluster().serving_reporter().set_closed(true);
             let dns = Arc::clone(&self.features.dns);
             let _ = spawn_blocking(move || dns.close()).await;
@@ -321,13 +322,8 @@ impl RunningNode {
         tracing::info!("ended");
     }
 
-    fn wait_for_state(&mut self, lost: watch::Sender<bool>) {
+    fn start_staleness(&mut self, lost: watch::Sender<bool>) {
         self.cluster().serving_reporter().set_closed(true);
-        let features = Arc::clone(&self.features);
-        self.ready.spawn(async move {
-            let Features { context, geoip, serving, .. } = &*features;
-            serving::freshness::wait_for_state(context, geoip, &serving.fallback).await;
-        });
         let (after, when) = (self.config.stale_after, self.config.dns.when_stale);
         let publication = Arc::clone(&self.features.serving.publication);
         self.tasks.spawn(serving::freshness::mark_stale(
@@ -469,16 +465,18 @@ impl RunningNode {
         // Start the tasks that run only on members. They include certificate renewal: the cluster only signs the
         // certificates of members, so an operator has to renew an observer's certificate.
         if !self.identity().observer {
-            self.tasks.spawn(audit.write_trail());
+            self.tasks.spawn(removal::once_accepted(self.cluster(), audit.write_trail()));
             self.tasks.spawn(Arc::clone(audit).maintain_trail());
             self.tasks.spawn(Arc::clone(&self.features.expiries).record_use());
+            self.tasks.spawn(Arc::clone(&self.features.dnssec).watch_clock());
             self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
         }
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
             let Features { incidents, probes, .. } = &*self.features;
-            self.tasks.spawn_deferred(Arc::clone(incidents).watch(Arc::clone(&probes.measures)));
+            let watch = Arc::clone(incidents).watch(Arc::clone(&probes.measures));
+            self.tasks.spawn_deferred(removal::once_accepted(self.cluster(), watch));
             self.tasks.spawn(Arc::clone(incidents).fill_gaps());
             self.tasks
                 .spawn(crate::webhooks::queue::run(Arc::clone(context), Arc::clone(incidents)));
@@ -497,7 +495,7 @@ impl RunningNode {
             self.tasks.spawn(hosts::run_lookups(found, context.cluster.watch(), resolvers));
         }
         self.tasks.spawn(release_after_growth());
-        self.tasks.spawn(removal::watch_removal(Arc::clone(context), self.removed.clone()));
+        self.tasks.spawn(removal::watch_removal(Arc::clone(context), self.is_barred.clone()));
         self.tasks.spawn(Arc::clone(context).send_heartbeats());
         self.tasks.spawn(Arc::clone(context).record_budget());
         Ok(())

@@ -18,8 +18,10 @@ use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 use gslb_serve::Publication;
 
-/// How long a node with stored state waits for the other nodes before it answers from that state.
+/// How long a node with stored state waits for a sign of a leader before it answers from that state.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the node waits while other members report a leader. It outlasts a cached address of this node.
+const CATCH_UP_MAX: Duration = Duration::from_secs(45);
 /// Delay before a failed request to the leader is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// Interval at which the time since the last contact with a quorum is checked.
@@ -60,16 +62,28 @@ pub async fn catch_up(cluster: &Cluster) {
     // After a failover without a quorum, the committed state may still exclude the region that took over.
     let has_unsettled_failover =
         || cluster.served_state().awaiting_failback != cluster.state().awaiting_failback;
+    let started = Instant::now();
     let current = async {
         if cluster.is_observer() {
             return cluster.wait_until_fed().await;
         }
-        while cluster.linearizable().await.is_err() || has_unsettled_failover() {
+        // A read alone is not enough: if the leader cannot reach this node, it would miss the next change.
+        while cluster.status().quorum_age_ms.is_none()
+            || cluster.linearizable().await.is_err()
+            || (has_unsettled_failover() && started.elapsed() < CATCH_UP_TIMEOUT)
+        {
             sleep(RETRY_DELAY).await;
         }
     };
-    if timeout(CATCH_UP_TIMEOUT, current).await.is_ok() {
-        return;
+    let while_others_have_leader = async {
+        while cluster.hears_of_leader(CATCH_UP_TIMEOUT).await {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = current => return,
+        _ = timeout(CATCH_UP_MAX, while_others_have_leader) => {}
     }
     // Other members are reachable, and the stored state would send clients back to a region that they have left.
     let extension = async {
@@ -79,7 +93,7 @@ pub async fn catch_up(cluster: &Cluster) {
     };
     let _ = timeout(cluster.timers().quorum_timeout() / 2, extension).await;
     if !cluster.hears_leader() {
-        tracing::warn!("no contact with other nodes: using the stored state");
+        tracing::warn!("no contact with a leader: using the stored state");
     }
 }
 

@@ -147,6 +147,27 @@ fn status_is_critical_while_signatures_are_invalid() {
 }
 
 #[test]
+fn gslbctl_reports_signatures_that_are_invalid_by_its_own_clock() {
+    let Some(()) = programs::need_libfaketime() else { return };
+    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
+    let clock = Clock::new(&cluster, "clock");
+    cluster.nodes.iter_mut().take(2).for_each(|node| node.clock = Some(clock.0.clone()));
+    clock.set_day(730);
+    cluster.start();
+    cluster.apply(&traffic::file(&[]));
+    let operator = &cluster.operator;
+    operator.run("dnssec enable shop.example --reason test --wait", &[]);
+    let invalid = "DNSSEC signatures are invalid by this machine's clock";
+    operator.wait_for("status --check", &format!("CRITICAL - {invalid}"));
+    assert_eq!(operator.json("status")["codes"][0], "invalid_signatures");
+    let doctor = operator.attempt("doctor --no-delegation --json", &[]).json();
+    let fault = find(&doctor["findings"], "level", "fault");
+    assert!(fault["found"].as_str().is_some_and(|it| it.contains(invalid)), "{doctor}");
+    clock.set_day(0);
+    operator.until("valid signatures", "status", |it| it["codes"][0] != "invalid_signatures");
+}
+
+#[test]
 fn failover_time_excludes_a_corrected_clock_error() {
     let Some(()) = programs::need_libfaketime() else { return };
     let (mut cluster, servers) = (Cluster::init(&["n1"], &Setup::default()), traffic::servers());
@@ -165,4 +186,42 @@ fn failover_time_excludes_a_corrected_clock_error() {
         seconds.ok_or(events)
     });
     assert!(seconds < 600.0, "{seconds}");
+}
+
+#[test]
+fn durations_and_freezes_are_right_after_a_corrected_clock_error() {
+    let Some(()) = programs::need_libfaketime() else { return };
+    let mut cluster = Cluster::init(&["n1"], &Setup::default());
+    let clock = Clock::new(&cluster, "clock");
+    cluster.nodes[0].clock = Some(clock.0.clone());
+    clock.set_day(400);
+    cluster.start();
+    cluster.apply(&traffic::file(&[]));
+    let operator = &cluster.operator;
+    operator.run(
+        "drill schedule add weekly fra --at",
+        &["tue 10:00", "--for", "10m", "--reason", "test"],
+    );
+    clock.set_day(0);
+    let now_ms = u64::try_from(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
+    operator.until("a drill within a week", "drill schedule list", |list| {
+        list["schedules"][0]["next_ms"].as_u64().unwrap() <= now_ms + 8 * 86_400_000
+    });
+
+    // Time passes between two commits too.
+    let drained = operator.run("drain fra --for 1h --reason test", &[]);
+    assert!((drained.out + &drained.err).contains("behind cluster time"));
+    let revision_and_time = || {
+        let status = operator.json("status");
+        (status["revision"].clone(), status["now_ms"].as_u64().unwrap())
+    };
+    wait::until_true("time to pass in one revision", || {
+        let (first, second) = (revision_and_time(), revision_and_time());
+        first.0 == second.0 && first.1 < second.1
+    });
+
+    let today = format!("freeze {}/{}", now_ms - 3_600_000, now_ms + 3_600_000);
+    operator.run("rule add today", &[&today, "--reason", "test"]);
+    let refused = operator.attempt("set-weight iad 50", &[]);
+    assert!(refused.err.contains("changes are frozen"), "{refused:?}");
 }

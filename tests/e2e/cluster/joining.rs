@@ -1,14 +1,12 @@
 //! Tests joining with invite tokens, and founding a cluster in one step.
 
-use crate::cli::startup_errors::{gslb_node, run};
+use crate::cli::startup_errors::gslb_node;
 use crate::traffic;
 use gslb_identity::{Admission, Authority, ClusterKey, Identity, NodeKey, NodeName};
-use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
 use gslb_tests::operator::{CommandOutput, Operator, find, list};
 use gslb_tests::process::Process;
-use gslb_tests::registers::only;
 use gslb_tests::{loopback, programs, wait};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -108,38 +106,6 @@ fn interrupted_join_keeps_node_id(cluster: &mut Cluster) {
     cluster.operator.until("n4 to run again", "status", |status| {
         find(&status["nodes"], "name", "n4")["heard"] == true
     });
-}
-
-/// Checks that a founding node that lost its data cannot take over the other members. The test simulates the loss by
-/// making the node's directory look as if the node had never started.
-#[test]
-fn founder_without_data_cannot_take_over_members() {
-    let mut cluster = traffic::cluster(3);
-    let www = Query::new("www.shop.example.", "A");
-    let others_answer = |cluster: &Cluster| {
-        cluster.wait_for_answer(&[1, 2], &www, |answer| answer.answers.len() == 1);
-        let nodes = only(cluster, 1).json("node list")["nodes"].to_string();
-        assert_eq!(nodes.matches("\"voter\"").count(), 3, "{nodes}");
-    };
-    let reset_to_initial = |node: &mut Node| {
-        node.kill();
-        fs::remove_dir_all(node.directory.join("data")).unwrap();
-        fs::remove_file(node.directory.join("founded")).unwrap();
-    };
-    reset_to_initial(&mut cluster.nodes[0]);
-    let output = run(&cluster.nodes[0].config());
-    assert_eq!((output.code, output.err.contains("the log is missing")), (3, true), "{output:?}");
-    others_answer(&cluster);
-    // While its peers are down, the node without data founds a new cluster. When the peers return, they must stay in
-    // the old cluster.
-    cluster.nodes[1..].iter_mut().for_each(Node::kill);
-    cluster.nodes[0].start();
-    let alone = only(&cluster, 0);
-    wait::until_true("the first node to lead alone", || alone.attempt("status", &[]).code == 0);
-    cluster.nodes[1..].iter_mut().for_each(Node::start);
-    alone.wait_for("status", "wrong data directory");
-    others_answer(&cluster);
-    assert_eq!(alone.json("node list")["nodes"].to_string().matches("\"voter\"").count(), 1);
 }
 
 fn invalid_joins_are_refused(cluster: &Cluster) {

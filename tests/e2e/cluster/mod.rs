@@ -9,6 +9,7 @@ mod backups_with_geoip;
 mod certificates;
 mod downgrade;
 mod joining;
+mod lost_volumes;
 mod members;
 mod moves;
 mod name_servers;

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use super::core::Core;
 use super::takeover::Branch;
 use super::transport::client::Lane;
-use super::{Cluster, Origin};
+use super::{Acceptance, Cluster, Origin};
 use crate::raft::types::{LogId, Raft, TypeConfig};
 use clones::Clones;
 use gslb_identity::Peer;
@@ -157,7 +157,8 @@ impl Core {
     }
 
     async fn check_member(self: &Arc<Self>, node: u64) -> Option<()> {
-        if self.observer.is_some() || !self.view.state().has(Feature::LogHashes) {
+        let has_hashes = self.observer.is_none() && self.view.state().has(Feature::LogHashes);
+        if !has_hashes || self.acceptance() != Acceptance::Accepted {
             return None;
         }
         let theirs = self.exchange_hashes(node).await?;
@@ -196,6 +197,10 @@ pub(super) async fn respond(
     theirs: Bytes,
 ) -> Result<Vec<u8>, StatusCode> {
     let Peer::Node(node) = peer else { return Err(StatusCode::FORBIDDEN) };
+    // The log of a founder without data differs, but it is no side to choose.
+    if core.acceptance() != Acceptance::Accepted {
+        return Err(StatusCode::SERVICE_UNAVAILABLE);
+    }
     core.compare(node, &theirs);
     Ok(core.checkpoint_for(node))
 }

@@ -59,6 +59,7 @@ fn check(
 ) -> Result<(), String> {
     let (id, drains) = match command {
         Command::RemoveNode(remove) => (remove.id, false),
+        Command::ReadmitNode(readmit) => (readmit.id, false),
         Command::SetDesiredRole(set) if set.learner == Some(true) && set.replaced_by.is_none() => {
             (set.id, false)
         }

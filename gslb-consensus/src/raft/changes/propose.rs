@@ -23,11 +23,11 @@ use crate::raft::disk::space::refusal;
 use crate::raft::errors::ProposeError;
 use crate::raft::leader::format_upgrade::needs_upgrade;
 use crate::raft::leader::witness::needs_serving_leader;
-use crate::raft::transport::client::{CallError, Lane};
+use crate::raft::transport::client::{CallError, Callee, Lane};
 use crate::raft::transport::upload::Payload;
 use crate::raft::types::LogData;
 use gslb_identity::crypto::unique_number;
-use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
+use gslb_state::{Caller, Command, Envelope, Proposal, RefusalCode, Reply};
 
 /// Timeout for one attempt to commit a command on the leader, after which the command is retried. It excludes the time
 /// for a configuration's dry run.
@@ -131,6 +131,9 @@ impl Core {
             let members =
                 self.view.state().nodes.values().map(|record| record.api.clone()).collect();
             return Err(ProposeError::Observer { members });
+        }
+        if self.acceptance().is_refused() {
+            return Err(ProposeError::NoQuorum { leader: None });
         }
         let deadline = Instant::now() + within;
         let envelope = origin.envelope(proposal);
@@ -317,7 +320,11 @@ impl Core {
     /// Runs the leader's checks on a command before proposing it. The command must leave the cluster with a quorum, and
     /// the daemon's own check (the gate) must accept it. The gate can be slow, so it runs on a background thread to
     /// avoid delaying Raft's timers.
-    async fn pass_gate(&self, envelope: Envelope) -> Result<Envelope, Box<Attempt>> {
+    async fn pass_gate(&self, mut envelope: Envelope) -> Result<Envelope, Box<Attempt>> {
+        if let Command::ReadmitNode(readmit) = &mut envelope.proposal.command {
+            let refuse = |reason| Attempt::Done(Reply::refused(RefusalCode::Conflict, reason));
+            readmit.directory = self.lost_directory(readmit.id).await.map_err(refuse)?;
+        }
         if let Err(refused) = self.guard_majority(&envelope.proposal.command).await {
             return Err(Box::new(Attempt::Done(refused)));
         }
@@ -369,7 +376,10 @@ impl Core {
             remaining.min(ATTEMPT_TIMEOUT)
         };
         let lane = if is_large { Lane::Bulk } else { Lane::Request };
-        let call = self.messenger.post(lane, "/cluster/v1/propose", leader.into(), body, ttl);
+        // The last known leader may have lost its data, and now lead an empty cluster of its own.
+        let directory = self.recorded_directory(leader).unwrap_or_default();
+        let to = Callee { data_uuid: &directory, ..leader.into() };
+        let call = self.messenger.post(lane, "/cluster/v1/propose", to, body, ttl);
         let answer = tokio::select! {
             answer = call => answer,
             () = self.wait_for_new_leader(leader) => {

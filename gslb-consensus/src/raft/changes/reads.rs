@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::raft::core::Core;
 use crate::raft::errors::ReadError;
-use crate::raft::transport::client::Lane;
+use crate::raft::transport::client::{Callee, Lane};
 use crate::raft::types::Raft;
 use gslb_state::State;
 
@@ -55,8 +55,10 @@ impl Core {
             return confirmed_index(&raft).await.map_err(str::to_owned);
         }
         let path = "/cluster/v1/read-index";
+        let directory = self.recorded_directory(leader).unwrap_or_default();
+        let to = Callee { data_uuid: &directory, ..leader.into() };
         let answer = tokio::select! {
-            answer = self.messenger.call(Lane::Request, Method::GET, path, leader, "", READ_TIMEOUT) => answer,
+            answer = self.messenger.call(Lane::Request, Method::GET, path, to, "", READ_TIMEOUT) => answer,
             () = self.wait_for_new_leader(leader) => return Err("another node has become leader".to_owned()),
         };
         let (status, body) = answer.map_err(|error| error.to_string())?;

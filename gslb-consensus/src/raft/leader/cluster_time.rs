@@ -14,8 +14,8 @@
 //! While the clock status is unknown, timestamps are computed as for a skewed clock. Otherwise a leader whose clock is
 //! a year ahead could expire overrides before the skew is detected.
 //!
-//! Cluster time never decreases, but the voters' time does when their clocks are set back. Cluster time then advances
-//! at half speed until the two meet. Stopping it instead would stall pending expiries.
+//! Cluster time never decreases, but the voters' time does when their clocks are set back. Cluster time then runs
+//! 5 % slower until the two meet. After a large error they never do, so durations must stay nearly exact meanwhile.
 
 use super::wall_clock::{CORRECTION_MS, WallClock, has_jumped, ms};
 use gslb_model::small_code::CollectMap;
@@ -28,6 +28,9 @@ use tokio::time::Instant;
 
 /// Maximum allowed distance of a clock from the median of the voters' clocks, in ms.
 const MAX_SKEW_MS: i64 = 2_000;
+
+/// The speed of cluster time while it is ahead of the voters' clocks, in percent.
+const SLOWED_PERCENT: u64 = 95;
 
 /// How long a reading of another node's clock stays valid.
 const READING_TTL: Duration = Duration::from_secs(10);
@@ -129,7 +132,7 @@ impl Timekeeper {
             if voter_offsets.len() * 2 > voters.len() {
                 let voters_ms = median_ms(&voter_offsets, wall, inner.elapsed_ms(now));
                 self.clock.correct(voters_ms, now);
-                // Otherwise the next timestamp of an unknown clock would make up for all the time at half speed.
+                // Otherwise the next timestamp of an unknown clock would make up for all the slowed time.
                 if inner.slowed_ms(now) > voters_ms.saturating_add(CORRECTION_MS) {
                     inner.last_known = (inner.slowed_ms(now), now);
                 }
@@ -189,19 +192,19 @@ impl Timekeeper {
 
 impl Inner {
     fn elapsed_ms(&self, now: Instant) -> u64 {
-        self.extrapolate(now, 1)
+        self.extrapolate(now, 100)
     }
 
     fn slowed_ms(&self, now: Instant) -> u64 {
-        self.extrapolate(now, 2)
+        self.extrapolate(now, SLOWED_PERCENT)
     }
 
-    /// Returns the last known cluster time plus the time elapsed since then, divided by `divisor`.
-    fn extrapolate(&self, now: Instant, divisor: u32) -> u64 {
+    /// Returns the last known cluster time plus a percentage of the time elapsed since then.
+    fn extrapolate(&self, now: Instant, percent: u64) -> u64 {
         let (cluster_ms, at) = self.last_known;
         match cluster_ms {
             0 => 0,
-            learnt => learnt.saturating_add(ms(now.saturating_duration_since(at) / divisor)),
+            learnt => learnt.saturating_add(ms(now.saturating_duration_since(at)) * percent / 100),
         }
     }
 
@@ -326,7 +329,7 @@ mod tests {
         [2, 3].iter().for_each(|id| keeper_back.record_reading(*id, 50_000, begin));
         keeper_back.evaluate(1, &voters, begin);
         wall_back.store(60_000, Ordering::Relaxed);
-        assert_eq!(keeper_back.stamp(7_250_000, later(10)), 7_255_000, "time goes on");
+        assert_eq!(keeper_back.stamp(7_250_000, later(10)), 7_259_500, "time goes on");
         // Step the clock 400 days ahead. The next timestamp detects the step before the other clocks are read.
         wall.store(50_000 + FAR_MS.unsigned_abs(), Ordering::Relaxed);
         keeper.observe_cluster_time(51_000, later(4));
@@ -391,9 +394,9 @@ mod tests {
         let later = begin + Duration::from_secs(3_600);
         keeper.evaluate(1, &[1].into(), later);
         assert_eq!(keeper.clock.voters_ms(), 50_000);
-        assert_eq!(keeper.estimate(far, later), far + 1_800_000);
+        assert_eq!(keeper.estimate(far, later), far + 3_420_000);
         keeper.reset();
-        assert_eq!(keeper.stamp(far, later), far + 1_800_000, "a new leader makes no jump");
+        assert_eq!(keeper.stamp(far, later), far + 3_420_000, "a new leader makes no jump");
     }
 
     #[test]

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::{ChangeMembers, Instant as _, Precondition, ServerState};
-use reqwest::StatusCode;
 use tokio::time::{Instant, timeout};
 
 use super::autopilot::Autopilot;
@@ -131,12 +130,7 @@ impl Core {
     ) -> Result<(), String> {
         let (change, retain) = match step {
             Step::Add(id, address) => {
-                let data_uuid = match self.send_hello(id, &address).await? {
-                    (StatusCode::OK, data_uuid) => data_uuid,
-                    (status, reason) => {
-                        return Err(format!("node {id} answered {status}: {reason}"));
-                    }
-                };
+                let data_uuid = self.directory_to_add(id, &address).await?;
                 let dial = Dial { raft: address, data_uuid };
                 (ChangeMembers::AddNodes(BTreeMap::from([(id, dial)])), true)
             }

@@ -7,7 +7,7 @@
 //!                             ^                                 |  |
 //!                             +---------- demoted --------------+  | replaced: one change, in which
 //!                             +-- (autopilot: standby) ------------+ the other becomes a voter
-//!  removed from the state ---> not a voter ---> not a member
+//!  removed from the state, or its data directory retired ---> not a voter ---> not a member
 //! ```
 //!
 //! The first three voters (the founders) are promoted as soon as they have caught up, because staying at one or two
@@ -119,7 +119,8 @@ impl Planner<'_> {
 
     fn step_for_member(&self, id: u64, dial: &Dial) -> Option<Step> {
         let votes = self.voters.contains(&id);
-        let Some(record) = self.state.nodes.get(&id) else {
+        let is_retired = self.state.has_retired(id, &dial.data_uuid);
+        let Some(record) = self.state.nodes.get(&id).filter(|_| !is_retired) else {
             // A leader never removes itself. It transfers leadership first.
             let step = if votes { Step::RemoveVoter(id) } else { Step::RemoveLearner(id) };
             return (id != self.metrics.id && (!votes || self.can_spare(id))).then_some(step);

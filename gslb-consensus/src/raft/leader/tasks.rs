@@ -16,7 +16,7 @@ use gslb_state::anycast::{Condition, ReportAnnouncer};
 use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
 use gslb_state::safety::SetRules;
 use gslb_state::sites::MarkSilent;
-use gslb_state::{Command, Feature, NodeRecord, Reply, State};
+use gslb_state::{Command, Feature, NodeRecord, NoteClockLead, Reply, State};
 
 /// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -26,6 +26,10 @@ const PROBING_NODE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a node may be unresponsive before its anycast routes count as withdrawn. Routers wait about as long.
 const ANNOUNCER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The change of the lead of cluster time over the voters' clocks that is worth a log entry. It exceeds the normal
+/// differences between clocks.
+const LEAD_TOLERANCE_MS: u64 = 4_000;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -176,16 +180,29 @@ impl Core {
         }
     }
 
-    /// Advances cluster time in the state if an override or another timed object has expired.
+    /// Advances cluster time in the state if a timed object has expired, or if its lead over the clocks has changed.
     async fn expire_due_objects(self: &Arc<Self>) {
         let state = self.view.state();
         // A leader that is cut off would log each of its rapid attempts.
         let is_cut_off = self.quorum_age().is_some_and(|age| age > self.timers.quorum_timeout());
         // While cluster time is ahead of the clocks, the log is the only record of its progress.
         let tick_ms = state.time_ms.max(self.time.clock.voters_ms()).saturating_add(CORRECTION_MS);
-        if !is_cut_off && state.next_expiry().unwrap_or(u64::MAX).min(tick_ms) <= self.now_ms() {
-            self.propose_internal(Command::PassTime(PassTime {}), "leader").await;
+        let is_due = state.next_expiry().unwrap_or(u64::MAX).min(tick_ms) <= self.now_ms();
+        let command =
+            self.new_clock_lead(&state).or(is_due.then_some(Command::PassTime(PassTime {})));
+        if let Some(command) = command.filter(|_| !is_cut_off) {
+            self.propose_internal(command, "leader").await;
         }
+    }
+
+    /// Returns the command that corrects the recorded lead of cluster time over the voters' clocks, if it is outdated.
+    fn new_clock_lead(&self, state: &State) -> Option<Command> {
+        let voters_ms = self.time.clock.confirmed_ms().filter(|_| state.has(Feature::ClockLead))?;
+        let lead_ms = self.now_ms().saturating_sub(voters_ms);
+        let has_ended = lead_ms < LEAD_TOLERANCE_MS / 2 && state.clock_lead_ms > 0;
+        let lead_ms = if has_ended { 0 } else { lead_ms };
+        (has_ended || lead_ms.abs_diff(state.clock_lead_ms) > LEAD_TOLERANCE_MS)
+            .then_some(Command::NoteClockLead(NoteClockLead { lead_ms }))
     }
 
     /// Marks the health verdicts of a node as old once no member has reached it for an election timeout. Discards them

@@ -5,11 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
 use openraft::ServerState;
+use tokio::time::{sleep, timeout};
 
 use super::routes::STANDING;
 use super::standing::Standing;
+use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
 use gslb_model::small_code::CollectMap;
 use gslb_state::Feature;
@@ -28,7 +32,36 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
     }
 }
 
+impl Cluster {
+    /// Returns whether another member reports within `limit` that it has a leader which this node can follow.
+    pub async fn hears_of_leader(&self, limit: Duration) -> bool {
+        let core = Arc::clone(&self.core);
+        let polling = async move {
+            let polls = core.other_members().into_iter().map(|node| core.wait_for_leader_at(node));
+            let mut polls = FuturesUnordered::from_iter(polls);
+            let first = async {
+                if polls.next().await.is_none() {
+                    std::future::pending::<()>().await;
+                }
+            };
+            timeout(limit, first).await.is_ok()
+        };
+        self.core.runtime.spawn(polling).await.unwrap_or(false)
+    }
+}
+
 impl Core {
+    async fn wait_for_leader_at(&self, node: u64) {
+        let leads_this_node = |(_, theirs): (u64, Standing)| {
+            let has_same_log =
+                theirs.branch == self.branch() && !theirs.diverged.contains(&self.identity.node_id);
+            theirs.has_quorum && has_same_log && self.view.halted().is_none()
+        };
+        while self.observer.is_some() || !self.exchange(node).await.is_some_and(leads_this_node) {
+            sleep(POLL_INTERVAL / 2).await;
+        }
+    }
+
     fn absent_members(&self) -> BTreeSet<u64> {
         let state = self.view.state();
         if !state.nodes.is_empty() && !state.has(Feature::Takeover) {

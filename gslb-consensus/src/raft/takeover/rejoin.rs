@@ -14,6 +14,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::branch::Branch;
+use super::pause::Paused;
 use super::reports::TakeoverError;
 use super::routes::{COMMITTED, REJOIN};
 use super::standing::Sighting;
@@ -108,9 +109,30 @@ impl Core {
             let request = (other.branch, Rejoin { node, other: own.handover(), discarded });
             self.request::<_, ()>(target.node, REJOIN, &request, COMMIT_TIMEOUT * 2).await?;
         }
-        let (meta, state) = self.download(target.node, COMMITTED, other.branch).await?;
+        self.enter_log(paused, target.node, other.branch).await
+    }
+
+    /// Replaces this node's log with the committed state of `leader`, unless this node has a configuration.
+    pub(in crate::raft) async fn replace_empty_log(
+        &self,
+        leader: u64,
+    ) -> Result<(), TakeoverError> {
+        let paused = self.pause_raft().await?;
+        if self.view.state().config_index > 0 {
+            return Ok(());
+        }
+        self.enter_log(paused, leader, self.branch()).await
+    }
+
+    async fn enter_log(
+        &self,
+        paused: Paused<'_>,
+        from: u64,
+        branch: Branch,
+    ) -> Result<(), TakeoverError> {
+        let (meta, state) = self.download(from, COMMITTED, branch).await?;
         // Never enter a log as one of its members, because the votes and entries of that member would be lost.
-        if meta.last_membership.membership().get_node(&node).is_some() {
+        if meta.last_membership.membership().get_node(&self.identity.node_id).is_some() {
             return Err(TakeoverError::failed("this node is a member with another data directory"));
         }
         self.switch_to(paused, meta, state).await

@@ -47,7 +47,7 @@ impl Core {
         if !is_running {
             return Err(self.not_running());
         }
-        tracing::warn!(%revision, "this node continues in a new history");
+        tracing::warn!(%revision, "this node continues with a new Raft log");
         Ok(())
     }
 

@@ -3,11 +3,17 @@
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::RwLock;
+use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use tokio::time::Instant;
 
 use gslb_identity::node_of_host;
+
+/// How long the source of a node's connection is a candidate for its address. It outlasts the caches of a cluster's DNS.
+const SOURCE_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The `host:port` of the Raft listener of each known node.
 #[derive(Debug, Default)]
@@ -18,11 +24,13 @@ struct NodeAddress {
     recorded: String,
     /// The address at which the node was found instead of its recorded address. Cleared when a new address is recorded.
     found: Option<String>,
+    /// The source address and the time of the node's last connection to this node.
+    source: Option<(IpAddr, Instant)>,
 }
 
 impl NodeAddress {
     fn new(recorded: &str) -> Self {
-        Self { recorded: recorded.to_owned(), found: None }
+        Self { recorded: recorded.to_owned(), found: None, source: None }
     }
 }
 
@@ -44,6 +52,20 @@ impl AddressBook {
         found.is_some() && found != before
     }
 
+    pub(super) fn set_source(&self, id: u64, source: IpAddr) {
+        if let Some(known) = self.0.write().ignore_poison().get_mut(&id) {
+            known.source = Some((source.to_canonical(), Instant::now()));
+        }
+    }
+
+    /// Returns the source of a node's recent connection with its recorded port, if the node is recorded by host name.
+    pub(super) fn source(&self, id: u64) -> Option<String> {
+        let book = self.0.read().ignore_poison();
+        let known = book.get(&id).filter(|it| it.recorded.parse::<SocketAddr>().is_err())?;
+        let (source, _) = known.source.filter(|(_, at)| at.elapsed() < SOURCE_LIFETIME)?;
+        Some(SocketAddr::new(source, known.recorded.rsplit_once(':')?.1.parse().ok()?).to_string())
+    }
+
     pub(crate) fn set_if_unknown(&self, id: u64, address: &str) {
         let mut book = self.0.write().ignore_poison();
         book.entry(id).or_insert_with(|| NodeAddress::new(address));
@@ -52,7 +74,7 @@ impl AddressBook {
     /// Returns a node's possible addresses, most likely first.
     fn get(&self, id: u64) -> Vec<String> {
         let book = self.0.read().ignore_poison();
-        let Some(NodeAddress { recorded, found }) = book.get(&id) else { return Vec::new() };
+        let Some(NodeAddress { recorded, found, .. }) = book.get(&id) else { return Vec::new() };
         // Include the recorded address too, because the node may have moved back.
         found.iter().chain([recorded]).cloned().collect()
     }
@@ -78,6 +100,18 @@ impl Resolve for AddressBook {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn source_is_a_candidate_for_a_minute_and_only_for_a_host_name() {
+        let book = AddressBook::default();
+        for (id, recorded) in [(2, "pod.example:8054"), (3, "192.0.2.3:8054")] {
+            book.set(id, recorded);
+            book.set_source(id, "::ffff:10.0.0.9".parse().unwrap());
+        }
+        assert_eq!([2, 3].map(|id| book.source(id)), [Some("10.0.0.9:8054".to_owned()), None]);
+        tokio::time::advance(SOURCE_LIFETIME).await;
+        assert_eq!(book.source(2), None);
+    }
 
     #[test]
     fn found_address_is_used_until_new_one_is_recorded() {

@@ -88,7 +88,7 @@ impl Links {
         self.has_failed(node) && self.relay_to(node).is_none()
     }
 
-    fn has_failed(&self, node: u64) -> bool {
+    pub(super) fn has_failed(&self, node: u64) -> bool {
         self.0.lock().ignore_poison().get(&node).is_some_and(|link| link.failures >= FAILURES_MIN)
     }
 

@@ -12,6 +12,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
+use super::address_book::AddressBook;
 use gslb_identity::{Identity, Peer};
 
 /// Maximum number of concurrent connections, including connections in a handshake. An observer has two while it
@@ -29,6 +30,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 pub(crate) struct Listener {
     pub(crate) socket: TcpListener,
     pub(crate) identity: Arc<Identity>,
+    pub(crate) addresses: Arc<AddressBook>,
     pub(crate) router: Router,
     pub(crate) closing: watch::Receiver<bool>,
 }
@@ -57,8 +59,9 @@ impl Listener {
                 continue;
             };
             let (identity, router) = (Arc::clone(&self.identity), self.router.clone());
+            let addresses = Arc::clone(&self.addresses);
             connections.spawn(async move {
-                if let Err(reason) = serve(stream, &identity, router).await {
+                if let Err(reason) = serve(stream, &identity, &addresses, router).await {
                     tracing::debug!(%reason, "a connection from another node ended");
                 }
                 drop(permit);
@@ -68,7 +71,12 @@ impl Listener {
     }
 }
 
-async fn serve(stream: TcpStream, identity: &Identity, router: Router) -> Result<(), String> {
+async fn serve(
+    stream: TcpStream,
+    identity: &Identity,
+    addresses: &AddressBook,
+    router: Router,
+) -> Result<(), String> {
     let text = |error: std::io::Error| error.to_string();
     stream.set_nodelay(true).map_err(text)?;
     // Get the current certificate, which may have been replaced since the last connection.
@@ -79,6 +87,9 @@ async fn serve(stream: TcpStream, identity: &Identity, router: Router) -> Result
         .map_err(text)?;
     let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default();
     let peer: Peer = identity.peer_of(certificates).map_err(|error| error.to_string())?;
+    if let (Peer::Node(id), Ok(source)) = (&peer, stream.get_ref().0.peer_addr()) {
+        addresses.set_source(*id, source.ip());
+    }
     let service = TowerToHyperService::new(router.layer(Extension(peer)));
     let mut server = Builder::new(TokioExecutor::new());
     server.http1().timer(TokioTimer::new()).header_read_timeout(HANDSHAKE_TIMEOUT);

@@ -22,13 +22,13 @@ use super::wire::Wire;
 use super::{download, links, relay};
 use crate::background::{in_background, in_place};
 use crate::follow;
+use crate::raft::acceptance::{hello, readmit};
 use crate::raft::agreement;
 use crate::raft::changes::propose::Attempt;
 use crate::raft::changes::reads::confirmed_index;
 use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
 use crate::raft::emergency::{self, failovers};
-use crate::raft::founding;
 use crate::raft::leader::stalled_log;
 use crate::raft::takeover::{self, BRANCH_HEADER};
 use crate::raft::types::{Raft, Snapshot, TypeConfig, Vote};
@@ -91,7 +91,15 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route(PIECE_PATH, post(piece))
         .route(agreement::PATH, post(agreement::respond))
         .route(stalled_log::PATH, get(silence))
-        .route(founding::PATH, get(hello))
+        .route(
+            hello::PATH,
+            get(async |call: Call<String>| call.core.respond_to_hello(call.from, &call.body)),
+        )
+        .route(
+            readmit::EMPTY_PATH,
+            get(async |State(core): State<Arc<Core>>| core.empty_directory()),
+        )
+        .route(readmit::OFFER_PATH, post(offer))
         .route(
             links::PATH,
             get(async |State(core): State<Arc<Core>>| core.messenger.links.encode()),
@@ -176,7 +184,7 @@ impl<B: FromRequest<Arc<Core>>> FromRequest<Arc<Core>> for Call<B> {
         let peer = request.extensions().get::<Peer>().cloned();
         let expected_uuid = request.headers().get(DATA_HEADER).cloned();
         let branch = request.headers().get(BRANCH_HEADER).cloned();
-        let is_hello = request.uri().path() == founding::PATH;
+        let is_hello = request.uri().path() == hello::PATH;
         let check = || {
             let (from, raft) = admit(core, peer.as_ref(), expected_uuid.as_ref())?;
             // Check the branch after taking the Raft handle. In the other order, a move to another branch could fall
@@ -232,14 +240,11 @@ fn admit(
         return Err(Refusal::new(StatusCode::FORBIDDEN, "only nodes may use this path"));
     };
     // Some requests carry no data UUID, and are accepted with any data directory.
-    if let Some(expected_uuid) = expected_uuid {
-        // A wiped node has lost its votes and log, so it must never vote again with its old ID.
-        let is_wrong_dir = expected_uuid.as_bytes() != core.data_uuid.as_bytes();
-        core.set_wrong_data_folder(is_wrong_dir);
-        if is_wrong_dir {
-            let reason = "this node's data directory is not the one that joined the cluster";
-            return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, reason));
-        }
+    if expected_uuid
+        .is_some_and(|it| !core.check_expected_directory(it.to_str().unwrap_or_default()))
+    {
+        let reason = "this node's data directory is not the one that joined the cluster";
+        return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, reason));
     }
     let raft = core.raft().ok_or_else(|| Refusal::unavailable("Raft is not running"))?;
     Ok((*from, raft))
@@ -370,17 +375,9 @@ async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> An
     installing.await.map_err(Refusal::unavailable)?
 }
 
-/// Returns this node's data directory UUID, for a leader that is about to add the node.
-async fn hello(call: Call<String>) -> Result<String, Refusal> {
-    let Call { core, from, body: data_uuid, .. } = call;
-    if core
-        .metrics()
-        .is_some_and(|metrics| founding::has_other_data_uuid(&metrics, from, &data_uuid))
-    {
-        let reason = format!("node {from} joined this cluster with another data directory");
-        return Err(Refusal::new(StatusCode::CONFLICT, reason));
-    }
-    Ok(core.data_uuid.clone())
+async fn offer(call: Call) -> Result<String, StatusCode> {
+    let retired = postcard::from_bytes(&call.body).map_err(|_| StatusCode::BAD_REQUEST)?;
+    call.core.respond_to_offer(call.from, &retired)
 }
 
 /// Returns this node's wall clock time in ms since the Unix epoch, for clock comparison.

@@ -8,6 +8,9 @@
 //!  a quorum  --> each node records its new address (`leader::tasks`)
 //! ```
 //!
+//! A replaced pod keeps its host name, but caches return its old address for a while. A node that cannot reach such a
+//! peer also tries the address from which that peer last connected, with or without a quorum.
+//!
 //! A node that has never joined has no replicated state. It uses the addresses that were stored in its identity
 //! directory when that directory was created. It must send its own address to the other nodes before a leader can
 //! replicate to it.
@@ -21,7 +24,7 @@ use tokio::time::Instant;
 use crate::raft::changes::propose::{Attempt, Origin};
 use crate::raft::core::Core;
 use gslb_state::command::PutNode;
-use gslb_state::{Command, Reply};
+use gslb_state::{Command, Feature, Reply};
 
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -41,6 +44,11 @@ pub(crate) async fn run(core: Arc<Core>) {
                 found = core.search_for_others() => !found,
                 () = core.closed() => return,
             };
+        } else {
+            tokio::select! {
+                () = core.search_for_callers() => {}
+                () = core.closed() => return,
+            }
         }
         failed = if is_alone { failed + 1 } else { 0 };
         if failed == WARN_AFTER_ROUNDS {
@@ -64,7 +72,20 @@ impl Core {
         if self.is_expected_elsewhere() {
             self.announce_address(&found).await;
         }
+        // No leader contacts a node whose directory was retired.
+        if self.view.state().has(Feature::Readmission) {
+            self.is_refused_by_peers().await;
+        }
         others.is_empty() || !found.is_empty()
+    }
+
+    /// Searches for the unreachable nodes that have recently connected to this node.
+    async fn search_for_callers(&self) {
+        let mut callers = self.others();
+        callers.retain(|(id, _)| {
+            self.messenger.links.has_failed(*id) && self.addresses.source(*id).is_some()
+        });
+        join_all(callers.iter().map(|(id, recorded)| self.find(*id, recorded))).await;
     }
 
     /// Returns the other nodes with their expected addresses, taken from the state or, if the state has none, from this
@@ -74,9 +95,8 @@ impl Core {
         let recorded = state.nodes.iter().map(|(id, record)| (*id, record.raft.clone()));
         let mut others: Vec<(u64, String)> = recorded.collect();
         if others.is_empty() {
-            others.extend(
-                self.identity.members.iter().map(|member| (member.id, member.raft.clone())),
-            );
+            let known = self.identity.members.iter().chain(&self.identity.founders);
+            others.extend(known.map(|member| (member.id, member.raft.clone())));
         }
         others.retain(|(id, _)| *id != own);
         others
@@ -90,7 +110,8 @@ impl Core {
             self.addresses.set_found(id, recorded, recorded);
             return true;
         }
-        let candidates = alternative_addresses(recorded, &self.advertise, &self.peers);
+        let mut candidates = alternative_addresses(recorded, &self.advertise, &self.peers);
+        candidates.extend(self.addresses.source(id));
         let answers = candidates.iter().map(|at| self.messenger.answers_at(id, at, within));
         let answers = join_all(answers).await;
         let Some((at, _)) = candidates.iter().zip(answers).find(|(_, answers)| *answers) else {

@@ -49,7 +49,7 @@ pub struct Plan {
 pub struct Schedule {
     pub plan: Plan,
     pub owner: String,
-    /// Due time of the last drill that was started or skipped, in cluster time (ms since 1970).
+    /// Due time of the last drill that was started or skipped, in ms since 1970.
     pub done_ms: u64,
     pub last_outcome: Option<ScheduleOutcome>,
     /// See [`crate::settings::Origin`].
@@ -99,15 +99,14 @@ impl Plan {
 }
 
 impl State {
-    /// Records the outcome of a weekly drill. Refuses if the drill has been handled already or is not due in cluster
-    /// time.
+    /// Records the outcome of a weekly drill. Refuses if the drill has been handled already or is not due.
     pub(super) fn record_schedule_outcome(
         &mut self,
         name: &str,
         due_ms: u64,
         outcome: ScheduleOutcome,
     ) -> Result<(), Reply> {
-        let now_ms = self.time_ms;
+        let now_ms = self.calendar_ms(self.time_ms);
         let schedule = Arc::make_mut(&mut self.drills).schedules.get_mut(name);
         match schedule.filter(|schedule| schedule.due_ms(now_ms) == Some(due_ms)) {
             Some(schedule) => {

@@ -54,7 +54,7 @@ impl Change for SetSchedule {
                 None => refuse!(NotFound, "there is no schedule {name}"),
             };
         };
-        let last = plan.at.last_before(state.time_ms, plan.offset);
+        let last = plan.at.last_before(state.calendar_ms(state.time_ms), plan.offset);
         let schedule = Schedule {
             plan: plan.clone(),
             owner: by.name.to_owned(),

@@ -34,6 +34,7 @@ impl Change for RemoveNode {
         }
         Arc::make_mut(&mut state.sites).remove(&id);
         Arc::make_mut(&mut state.witnesses).remove(&id);
+        Arc::make_mut(&mut state.retired_directories).remove(&id);
         state.forget_probing_nodes([id]);
         state.forget_lost_node(id);
         Arc::make_mut(&mut state.desired_roles).forget(id);

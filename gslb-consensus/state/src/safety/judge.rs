@@ -82,13 +82,15 @@ impl State {
             // These rules depend on queries and probes, which are not in the state. The node that handles the request
             // checks them.
             Rule::MaxRemoval | Rule::ProtectAnswers | Rule::ProbeFirst => None,
-            Rule::Freeze(freeze) => freeze.is_active_at(self.time_ms).then(|| {
-                worded!(
-                    self.generation,
-                    "changes are frozen at this time",
-                    "nothing is changed by hand in this time"
-                )
-            }),
+            Rule::Freeze(freeze) => {
+                freeze.is_active_at(self.calendar_ms(self.time_ms)).then(|| {
+                    worded!(
+                        self.generation,
+                        "changes are frozen at this time",
+                        "nothing is changed by hand in this time"
+                    )
+                })
+            }
         };
         Some((risk, violation?))
     }

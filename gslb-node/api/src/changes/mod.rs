@@ -18,7 +18,7 @@ pub use access::user::{RemoveUserRequest, RestoreUserRequest, UserRequest};
 pub use cluster::autopilot::AutopilotRequest;
 pub use cluster::invite::{InviteRequest, RemoveInviteRequest};
 pub use cluster::min_sites::MinSitesRequest;
-pub use cluster::node::{NewNode, RemoveNodeRequest};
+pub use cluster::node::{NewNode, ReadmitNodeRequest, RemoveNodeRequest};
 pub use cluster::node_role::SeatRequest;
 pub use cluster::site_route::{RouteWord, SiteRouteRequest};
 pub use cluster::webhook::{RemoveWebhookRequest, WEBHOOK_SECRET_PREFIX, WebhookRequest};
@@ -222,6 +222,9 @@ changes! {
         /// Removes a node permanently, by ID or name.
         #[own(DELETE, "/v1/nodes/{node}")]
         RemoveNode(RemoveNodeRequest),
+        /// Readmits a member that has lost its data directory.
+        #[at(POST, "/v1/nodes/{node}/readmit")]
+        ReadmitNode(ReadmitNodeRequest),
         /// Promotes, demotes, drains or replaces a node.
         #[at(POST, "/v1/nodes/{node}/seat")]
         NodeRole(SeatRequest),

@@ -8,6 +8,7 @@ mod invites;
 mod list;
 mod new_node;
 mod promote;
+mod readmit;
 mod remove;
 mod renew;
 mod replace;
@@ -35,6 +36,7 @@ commands! {
         Promote(promote::Promote),
         Demote(promote::Demote),
         Replace(replace::Replace),
+        Readmit(readmit::Readmit),
         Drain(drain::Drain),
         Clear(drain::Clear),
         Autopilot(autopilot::Autopilot),

@@ -132,7 +132,7 @@ impl Case {
                 // The cluster refuses an observer's proposal, and gives a repeated request its first reply.
                 _ if !self.is_preview()
                     && (self.is_repeated() || changes.context.cluster.is_observer()) => {}
-                Check::Quorum => self.check_quorum(&changes.context),
+                Check::Quorum => self.check_quorum(&changes.context).await,
                 Check::PendingRollback => self.check_pending_rollback()?,
                 Check::Probes => probes::check(changes, self).await?,
                 Check::Rules => self.check_rules(changes).await?,
@@ -261,15 +261,15 @@ impl Case {
     }
 
     /// Predicts the refusals that a commit gets from Raft.
-    fn check_quorum(&mut self, Context { cluster, heartbeats, .. }: &Context) {
+    async fn check_quorum(&mut self, Context { cluster, heartbeats, .. }: &Context) {
         if !self.is_preview() || self.is_emergency {
             return;
         }
         if !cluster.is_observer() && has_lost_quorum(&cluster.status()) {
             let message = format!("there is no quorum: see gslbctl status\n{EMERGENCY_HINT}");
             self.block(ApiError::unavailable(ErrorCode::NoQuorum, message));
-        } else if let Some(reason) =
-            cluster.majority_refusal(&self.command, |id| !heartbeats.is_silent(id))
+        } else if let Some(reason) = (cluster.readmission_refusal(&self.command).await)
+            .or_else(|| cluster.majority_refusal(&self.command, |id| !heartbeats.is_silent(id)))
         {
             self.block(ApiError::conflict(reason));
         }

@@ -20,6 +20,7 @@ use crate::emergency::caveats::unreachable_members;
 use crate::emergency::submit::{api_error, delivery, has_quorum, is_quorum_failure};
 use crate::geoip::routes::repaired_rollout;
 use crate::health::active_sites::{diversion_notes, failback_notes};
+use crate::members::alarms::time_notes;
 use crate::takeover::overview::split_note;
 use axum::Json;
 use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
@@ -190,5 +191,7 @@ pub(crate) fn notes(state: &State, after: Option<&State>, command: &Command) -> 
         [override_notes, address_notes, failback_notes, diversion_notes, shift_notes]
             .map(|notes| notes(state, after, command));
     let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
-    of_overrides.into_iter().chain(others.map(|notes| notes(state, command))).flatten().collect()
+    let of_time = time_notes(state.time_ms, state.calendar_ms(state.time_ms));
+    let others = others.map(|notes| notes(state, command));
+    of_overrides.into_iter().chain(others).chain([of_time]).flatten().collect()
 }

@@ -22,8 +22,7 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<RulesReply> {
 
 /// Returns a warning for each active change freeze, during which changes are refused.
 pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let is_active =
-        |rule: &Rule| matches!(rule, Rule::Freeze(freeze) if freeze.is_active_at(now_ms));
+    let is_active = |rule: &Rule| matches!(rule, Rule::Freeze(freeze) if freeze.is_active_at(state.calendar_ms(now_ms)));
     let active = state.rules.iter().filter(|(_, entry)| is_active(&entry.rule));
     let warnings = active.map(|(name, entry)| {
         format_timestamps(&format!(

@@ -24,6 +24,7 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use gslb_api::{ErrorCode, PERSON_HEADER};
+use gslb_consensus::raft::Acceptance;
 use gslb_identity::{Peer, Validity};
 use gslb_state::access::Action;
 use gslb_state::{Caller, Grant, Proof, Role};
@@ -142,9 +143,16 @@ fn request_origin(address: &str, headers: &HeaderMap) -> String {
 }
 
 /// Middleware that delays changes until this node answers DNS queries, so that the caller can observe their effect.
-pub(crate) async fn wait_for_dns(dns: Arc<Dns>, request: Request, next: Next) -> Result<Response> {
+pub(crate) async fn wait_for_dns(
+    context: Arc<Context>,
+    dns: Arc<Dns>,
+    request: Request,
+    next: Next,
+) -> Result<Response> {
     let deadline = Instant::now() + DNS_OPEN_TIMEOUT;
-    while request.method() != Method::GET && !dns.is_open() {
+    // A founder that runs alone opens DNS with its first configuration.
+    let is_founding = || context.cluster.acceptance() == Acceptance::Unconfirmed;
+    while request.method() != Method::GET && !dns.is_open() && !is_founding() {
         if Instant::now() >= deadline {
             let message = "this node does not answer DNS queries yet: see /readyz";
             return Err(ApiError::unavailable(ErrorCode::Starting, message));

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use gslb_api::QUORUM_HEADER;
-use gslb_consensus::raft::Role;
+use gslb_consensus::raft::{Acceptance, Role};
 use gslb_state::Revision;
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -48,7 +48,17 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     }
     let is_witness = features.context.identity.witness;
     if !is_witness && !features.dns.is_open() {
-        lines.add("[-]", "dns", "not open yet");
+        let reason = match features.context.cluster.acceptance() {
+            Acceptance::Accepted => "not open yet",
+            Acceptance::Unconfirmed => {
+                "not open yet: waiting for another initial member, or for a configuration"
+            }
+            Acceptance::Stranger => {
+                "not open: this node has lost its data directory; see gslbctl node readmit"
+            }
+            Acceptance::Retired => "not open: an admin has replaced this data directory",
+        };
+        lines.add("[-]", "dns", reason);
     }
     let duty = if is_witness { "witness" } else { "serving" };
     if served > Revision::default() {

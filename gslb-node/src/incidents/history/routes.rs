@@ -55,8 +55,8 @@ impl Incidents {
                 "an observer keeps no history: send the request to a member",
             ));
         }
-        // A period excludes its end. While the clock is behind, the newest records have the time of the state.
-        let period = period(&params, now_ms(&state).max(state.time_ms + 1))?;
+        // A period excludes its end.
+        let period = period(&params, now_ms(&state) + 1)?;
         let selection = Selection { name: params.name, app: params.app };
         let (history, selected) = (Arc::clone(&self.history), selection.clone());
         let permit = Arc::clone(&history.readers).acquire_owned().await;

@@ -53,7 +53,7 @@ const EXEMPT: [(&str, &str); 12] = [
         "They change only static zones.",
     ),
     (
-        "ReportBudget QueueMessages NoteDelivery NotePerson NoteCredentials AcknowledgeEmergency",
+        "ReportBudget QueueMessages NoteDelivery NotePerson NoteCredentials NoteClockLead AcknowledgeEmergency",
         "They change no answer.",
     ),
 ];

@@ -26,5 +26,5 @@ pub enum OpenError {
 }
 
 /// Instructions for the operator of a node whose log cannot be trusted.
-const QUARANTINE: &str = "the node could contradict its earlier votes, so it does not start. Remove it (gslbctl node remove), empty its \
-     directories and add it again";
+const QUARANTINE: &str = "the node could contradict its earlier votes, so it does not start. Move its data directory away, start it, and \
+     run gslbctl node readmit. Or remove it (gslbctl node remove), empty its directories and add it again";

@@ -1,7 +1,8 @@
-//! Adds or removes a node.
+//! Adds, readmits or removes a node.
 
 use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::command::{AddWitness, RemoveNode};
+use gslb_state::nodes::ReadmitNode;
 use gslb_state::{Command, NodeRecord, ObserverRecord, State};
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +52,29 @@ pub struct RemoveNodeRequest {
 impl RemoveNodeRequest {
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         Ok(Command::RemoveNode(RemoveNode { id: find_node(context.state, &self.node)? }))
+    }
+}
+
+/// A request to readmit a member that runs with a new, empty data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReadmitNodeRequest {
+    /// The name or ID of the member.
+    pub node: String,
+    /// The reason for the change, recorded in the audit trail.
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl ReadmitNodeRequest {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        let id = find_node(context.state, &self.node)?;
+        if context.state.observers.contains_key(&id) {
+            return Err(RequestError::bad_request(
+                "an observer needs no readmission: it downloads the state by itself",
+            ));
+        }
+        Ok(Command::ReadmitNode(ReadmitNode { id, directory: String::new(), reason: self.reason }))
     }
 }
 

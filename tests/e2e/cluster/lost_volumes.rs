@@ -1,0 +1,120 @@
+//! Tests members that start without their data, and restarted members that the leader cannot reach.
+
+use crate::traffic;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::node::Node;
+use gslb_tests::operator::find;
+use gslb_tests::registers::only;
+use gslb_tests::wait;
+use std::fs;
+use std::net::{TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::time::Duration;
+
+fn www() -> Query {
+    Query::new("www.shop.example.", "A")
+}
+
+/// Stops a node and moves its data away, as if it had never started. Returns the path of the old data.
+fn lose_volume(node: &mut Node) -> PathBuf {
+    node.kill();
+    let old = node.directory.join("old");
+    fs::rename(node.directory.join("data"), &old).unwrap();
+    let _ = fs::remove_file(node.directory.join("founded"));
+    old
+}
+
+/// Waits until the node reports that it is not ready for `reason`, and checks that its DNS port is closed.
+#[track_caller]
+fn wait_until_closed(node: &Node, reason: &str) {
+    wait::until_true("the API", || TcpStream::connect(node.plain()).is_ok());
+    wait::until_matches(reason, || node.get("/readyz"), |(_, body)| body.contains(reason));
+    assert!(TcpStream::connect(node.dns()).is_err(), "{} answers DNS queries", node.name);
+}
+
+fn readmit_first_node(cluster: &Cluster) {
+    cluster.operator.wait_for("status", "gslbctl node readmit n1");
+    cluster.operator.run("node readmit n1 --plan", &[]);
+    cluster.operator.run("node readmit n1 --reason test", &[]);
+    // The first answer must already come from the cluster's state.
+    let first = wait::until("an answer", || www().send(cluster.nodes[0].dns()));
+    assert_eq!((first.rcode.as_str(), first.answers.len()), ("NOERROR", 1));
+    only(cluster, 0).until("three voters", "node list", |list| {
+        list.to_string().matches("\"voter\"").count() == 3
+    });
+}
+
+#[test]
+fn founder_without_data_serves_nothing_until_it_is_readmitted() {
+    let mut cluster = traffic::cluster(3);
+    for more in [&[][..], &["--plan"]] {
+        let refused = cluster.operator.attempt("node readmit n1", more);
+        assert!((refused.out + &refused.err).contains("the data directory of n1 is not empty"));
+    }
+    cluster.nodes[1..].iter_mut().for_each(Node::kill);
+    let old = lose_volume(&mut cluster.nodes[0]);
+    cluster.nodes[0].start();
+    only(&cluster, 0).wait_for("node list", "voter");
+    wait_until_closed(&cluster.nodes[0], "waiting for another initial member");
+    cluster.nodes[1..].iter_mut().for_each(Node::start);
+    wait_until_closed(&cluster.nodes[0], "has lost its data directory");
+    // The first server of the context is the empty founder, which must not confirm a change.
+    cluster.operator.retry("token add kept --role viewer", &[]);
+    readmit_first_node(&cluster);
+    assert!(!find(&only(&cluster, 0).json("token list")["tokens"], "name", "kept").is_null());
+    only(&cluster, 0).retry("audit verify", &[]);
+
+    // After a further restart, the node is needed for the quorum.
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    cluster.nodes[..2].iter_mut().for_each(Node::start);
+    cluster.operator.retry("token add later --role viewer", &[]);
+    cluster.nodes[2].start();
+
+    cluster.nodes[0].kill();
+    let data = cluster.nodes[0].directory.join("data");
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(old, &data).unwrap();
+    cluster.nodes[0].start();
+    wait_until_closed(&cluster.nodes[0], "an admin has replaced this data directory");
+
+    // With its identity directory intact, the founder starts no cluster at all.
+    cluster.nodes[0].kill();
+    fs::remove_dir_all(&data).unwrap();
+    cluster.nodes[0].start();
+    wait_until_closed(&cluster.nodes[0], "has lost its data directory");
+    readmit_first_node(&cluster);
+}
+
+#[test]
+fn founder_without_its_peers_serves_its_first_configuration() {
+    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
+    cluster.nodes[0].start();
+    only(&cluster, 0).wait_for("node list", "voter");
+    wait_until_closed(&cluster.nodes[0], "waiting for another initial member");
+    only(&cluster, 0).run("apply -f", &[&cluster.write("traffic.toml", traffic::file(&[]))]);
+    cluster.wait_for_answer(&[0], &www(), |answer| answer.answers.len() == 1);
+}
+
+#[test]
+fn restarted_node_waits_while_only_its_peers_have_a_leader() {
+    let mut cluster = traffic::cluster(3);
+    // The node listens on another port, so the leader's requests go unanswered while its own requests pass.
+    let raft = cluster.nodes[2].raft();
+    assert_eq!(cluster.nodes[2].stop(), Some(0));
+    cluster.operator.retry("token add missed --role viewer", &[]);
+    let _old_address = TcpListener::bind(&raft).unwrap();
+    let elsewhere = format!("{}:8099", cluster.nodes[2].address());
+    cluster.nodes[2].edit_config(|text| {
+        text.replace(
+            &format!("listen = \"{raft}\""),
+            &format!("listen = \"{elsewhere}\"\nadvertise = \"{raft}\""),
+        )
+    });
+    cluster.nodes[2].start();
+    wait_until_closed(&cluster.nodes[2], "not open yet");
+    wait::let_time_pass(Duration::from_secs(5));
+    wait_until_closed(&cluster.nodes[2], "not open yet");
+    cluster.nodes[..2].iter_mut().for_each(Node::kill);
+    cluster.wait_for_answer(&[2], &www(), |answer| answer.answers.len() == 1);
+}
