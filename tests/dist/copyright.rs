@@ -21,17 +21,19 @@ const APACHE_MAX: usize = 12_500;
 const HEAD: &str = "gslb may be used under the MIT licence, which follows, or the Apache licence 2.0, as you like. The text of \
 the\nApache licence is in LICENSE-APACHE of the source, and in /usr/share/common-licenses/Apache-2.0 on Debian.\n";
 
+const BOOK: &str = "The HTML manual, if included, contains scripts and styles of mdBook (MPL-2.0), in source form. It also \
+contains\nhighlight.js (BSD-3-Clause), elasticlunr, mark.js and clipboard.js (MIT), icons of Font Awesome (CC BY 4.0), \
+and\nthe fonts Open Sans (Apache-2.0) and Source Code Pro (OFL-1.1). Their notices are in their files and in html/fonts.\n";
+
 const LIBRARIES: &str = "The program contains the standard library of Rust (Copyright (c) The Rust Project Contributors, \
 MIT OR\nApache-2.0) and these libraries:\n";
 
 pub(crate) fn text() -> Result<String, String> {
-    let read = |name: &str| {
-        let path = tree::root().join(name);
-        std::fs::read_to_string(&path).map_err(|error| crate::io_error(&path, &error))
-    };
+    let read = |name: &str| crate::read(&tree::root().join(name));
     let rule = "-".repeat(80);
     let (own, notice) = (read("LICENSE-MIT")?, read("NOTICE")?);
-    let mut text = format!("{HEAD}\n{own}\n{rule}\n{notice}\n{rule}\n{LIBRARIES}\n");
+    let mut text =
+        format!("{HEAD}\n{own}\n{rule}\n{notice}\n{rule}\n{BOOK}\n{rule}\n{LIBRARIES}\n");
     // Group the libraries by licence text, because many have the same text.
     let mut texts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let source_dirs = source_directories()?;

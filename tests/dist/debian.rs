@@ -1,7 +1,7 @@
 //! Builds the Debian package with debhelper.
 
 use crate::layout::write;
-use crate::{io_error, remove, run};
+use crate::{io_error, read, remove, run};
 use gslb_tests::tree;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,7 +19,7 @@ pub(crate) fn make(
     if let Some(commit) = commit {
         // The description is the last field of the control file.
         let control = debian.join("control");
-        let text = std::fs::read_to_string(&control).map_err(|error| io_error(&control, &error))?;
+        let text = read(&control)?;
         write(&control, format!("{text} .\n Built from commit {commit}.\n").as_bytes())?;
     }
     // Use `~`, so that a pre-release version sorts before the release.

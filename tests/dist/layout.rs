@@ -5,13 +5,13 @@
 //! README.md          instructions for manual installation
 //! ```
 
-use crate::{copyright, io_error, remove, run};
+use crate::{book, copyright, io_error, man, read, remove, run};
 use gslb_tests::tree;
 use std::path::Path;
 use std::process::Command;
 
 /// Files from the source tree, and their paths in the package.
-const FILES: [(&str, &str); 12] = [
+const FILES: [(&str, &str); 9] = [
     ("deploy/tarball.md", "README.md"),
     ("LICENSE-APACHE", "LICENSE-APACHE"),
     ("deploy/systemd/gslb-node.service", "lib/systemd/system/gslb-node.service"),
@@ -21,10 +21,10 @@ const FILES: [(&str, &str); 12] = [
     ("deploy/systemd/sysctl.conf", "lib/sysctl.d/50-gslb.conf"),
     ("deploy/systemd/sysusers.conf", "lib/sysusers.d/gslb.conf"),
     ("deploy/systemd/tmpfiles.conf", "lib/tmpfiles.d/gslb.conf"),
-    ("README.md", "share/doc/gslb/README.md"),
-    ("NOTICE", "share/doc/gslb/NOTICE"),
-    ("CHANGELOG.md", "share/doc/gslb/CHANGELOG.md"),
 ];
+
+/// The files in the root of the source tree to which the manual links.
+const DOCUMENTS: [&str; 3] = ["README.md", "NOTICE", "CHANGELOG.md"];
 
 /// Directories with the manual and its examples, and their paths below `share/doc/gslb`.
 const DIRECTORIES: [(&str, &str); 10] = [
@@ -47,18 +47,29 @@ const COMPLETIONS: [(&str, &str); 3] = [
     ("fish", "share/fish/vendor_completions.d/{}.fish"),
 ];
 
-/// Creates the package's directory tree. `binary` is installed as `gslb-node`, with `gslbctl` as a symlink to it.
-pub(crate) fn lay_out(directory: &Path, binary: &Path) -> Result<(), String> {
+/// Creates a package's directory tree with only the documentation that needs no binary.
+pub(crate) fn lay_out_manual(directory: &Path) -> Result<(), String> {
     remove(directory)?;
-    for (from, to) in FILES {
-        copy(&tree::root().join(from), &directory.join(to))?;
+    let documentation = directory.join("share/doc/gslb");
+    for name in DOCUMENTS {
+        copy(&tree::root().join(name), &documentation.join(name))?;
     }
     for (from, to) in DIRECTORIES {
         for file in tree::files(from, "") {
             // Keep the subdirectory, so that links between the manual's pages still work.
             let inside = file.strip_prefix(tree::root().join(from)).unwrap_or(&file);
-            copy(&file, &directory.join("share/doc/gslb").join(to).join(inside))?;
+            copy(&file, &documentation.join(to).join(inside))?;
         }
+    }
+    book::add(&documentation)?;
+    man::write_pages(&directory.join("share/man/man5"))
+}
+
+/// Creates the package's directory tree. `binary` is installed as `gslb-node`, with `gslbctl` as a symlink to it.
+pub(crate) fn lay_out(directory: &Path, binary: &Path) -> Result<(), String> {
+    lay_out_manual(directory)?;
+    for (from, to) in FILES {
+        copy(&tree::root().join(from), &directory.join(to))?;
     }
     write(&directory.join("share/doc/gslb/copyright"), copyright::text()?.as_bytes())?;
     let node = directory.join("bin/gslb-node");
@@ -83,7 +94,7 @@ pub(crate) fn lay_out(directory: &Path, binary: &Path) -> Result<(), String> {
 /// Copies a file with its mode. In Markdown files, rewrites the paths of the examples to their installed locations.
 fn copy(from: &Path, to: &Path) -> Result<(), String> {
     if from.extension().is_some_and(|extension| extension == "md") {
-        let text = std::fs::read_to_string(from).map_err(|error| io_error(from, &error))?;
+        let text = read(from)?;
         let text = DIRECTORIES.iter().fold(text, |text, (from, to)| text.replace(from, to));
         return write(to, text.as_bytes());
     }

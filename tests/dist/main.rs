@@ -2,15 +2,19 @@
 //!
 //! ```text
 //! layout     the contents of the tarball: binaries, man pages, completions, systemd units, manual
+//! book       the manual as HTML
+//! man        the man pages of the file formats
 //! copyright  licences of the binary and of the libraries linked into it
 //! debian     the same contents as a Debian package, built with debhelper and deploy/debian
 //! ```
 
 #![allow(clippy::disallowed_methods, reason = "a command-line tool for developers")]
 
+mod book;
 mod copyright;
 mod debian;
 mod layout;
+mod man;
 
 use clap::Parser;
 use gslb_tests::{programs, tree};
@@ -39,16 +43,27 @@ struct Arguments {
     /// Do not build the Debian package. It needs debhelper, which only Debian and its derivatives provide.
     #[arg(long)]
     no_deb: bool,
+    /// Build only the manual and the man pages of the file formats, into `manual` in the output directory.
+    #[arg(long, conflicts_with_all = ["program", "revision", "max_size", "no_deb"])]
+    manual: bool,
 }
 
 fn main() -> ExitCode {
-    match pack(&Arguments::parse()) {
+    let arguments = Arguments::parse();
+    match if arguments.manual { write_manual(&arguments) } else { pack(&arguments) } {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error}");
             ExitCode::FAILURE
         }
     }
+}
+
+fn write_manual(arguments: &Arguments) -> Result<(), String> {
+    let directory = output_directory(arguments)?.join("manual");
+    layout::lay_out_manual(&directory)?;
+    println!("wrote {}", directory.join("share").display());
+    Ok(())
 }
 
 fn pack(arguments: &Arguments) -> Result<(), String> {
@@ -60,17 +75,16 @@ fn pack(arguments: &Arguments) -> Result<(), String> {
              for the tarball alone: cargo dist --no-deb"
         ));
     }
-    let target = target_directory()?;
     let program = match &arguments.program {
         Some(program) => absolute(program)?,
-        None => build(&target)?,
+        None => build(&target_directory()?)?,
     };
     if let Some(limit) =
         arguments.max_size.or(arguments.program.is_none().then_some(BINARY_BYTES_MAX))
     {
         check_size(&program, limit)?;
     }
-    let out = absolute(arguments.out.as_ref().unwrap_or(&target.join("dist")))?;
+    let out = output_directory(arguments)?;
     let (version, commit) = version(&program)?;
     let date = date()?;
     let name = format!("gslb-{version}-{}-linux", std::env::consts::ARCH);
@@ -110,6 +124,10 @@ fn check_size(program: &Path, limit: u64) -> Result<(), String> {
             "the stripped binary has {bytes} bytes, but the limit is {limit}: reduce the code, or pass --max-size"
         )),
     }
+}
+
+fn output_directory(arguments: &Arguments) -> Result<PathBuf, String> {
+    absolute(arguments.out.as_ref().unwrap_or(&target_directory()?.join("dist")))
 }
 
 /// Returns the target directory in which cargo built this binary.
@@ -178,6 +196,10 @@ fn run(command: &mut Command) -> Result<String, String> {
         return Ok(text);
     }
     Err(format!("{name} failed ({})\n{text}{}", out.status, String::from_utf8_lossy(&out.stderr)))
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    std::fs::read_to_string(path).map_err(|error| io_error(path, &error))
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, String> {

@@ -5,6 +5,7 @@
 
 mod command_reference;
 mod examples;
+mod man_pages;
 mod openapi;
 mod readme;
 mod reference;

@@ -78,15 +78,15 @@ fn manual_links_resolve() {
 }
 
 #[test]
-fn index_links_every_manual_page() {
+fn summary_lists_every_manual_page_once() {
     let readme = std::fs::read_to_string(tree::root().join("README.md")).unwrap();
-    assert!(readme.contains("(docs/README.md)"), "the README has no link to the index");
-    let index = std::fs::read_to_string(tree::root().join("docs/README.md")).unwrap();
+    assert!(readme.contains("(docs/SUMMARY.md)"), "the README has no link to the list of pages");
+    let summary = std::fs::read_to_string(tree::root().join("docs/SUMMARY.md")).unwrap();
     for page in tree::files("docs", ".md") {
         let path = tree::relative_path(&page);
-        let link = path.strip_prefix("docs/").unwrap();
-        // The command reference has its own index.
-        let is_exempt = link == "README.md" || link.starts_with("reference/gslbctl/");
-        assert!(is_exempt || index.contains(&format!("({link})")), "the index lacks {path}");
+        let link = format!("]({})", path.strip_prefix("docs/").unwrap());
+        assert_eq!(summary.matches(&link).count(), 1, "entries for {path} in docs/SUMMARY.md");
     }
+    // mdBook would ignore a second link in a line.
+    assert_eq!(summary.lines().find(|line| line.matches("](").count() > 1), None);
 }

@@ -10,6 +10,7 @@ pub(super) fn check(machine: &Machine) {
     assert_eq!(machine.run("readlink /etc/gslb/data"), "/var/lib/gslb\n");
     machine.run("test -s /usr/lib/sysctl.d/50-gslb.conf");
     machine.run("man --where gslb-node gslbctl gslbctl-node-add gslbctl-latency-report");
+    machine.run("man --where 5 gslb-node.toml gslb-traffic.toml");
     for program in ["gslb-node", "gslbctl"] {
         machine.run(&format!(
             "cd /usr/share && bash -n bash-completion/completions/{program} && \

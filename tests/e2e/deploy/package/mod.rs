@@ -28,8 +28,13 @@ const CONTEXT: &str = "/srv/desk/prod/ctl.toml";
 const PING_GROUPS: &str = "/proc/sys/net/ipv4/ping_group_range";
 const NO_GROUPS: &str = "1\t0\n";
 
-/// Packages a binary with `cargo dist`, with minimal compression to save time.
-fn pack(binary: &Path, out: &Path) {
+/// Packages the binary under test with `cargo dist`, with minimal compression to save time.
+pub(super) fn pack(out: &Path) {
+    // Strip the binary, because its symbols double its size.
+    let dir = tempfile::tempdir().unwrap();
+    let binary = dir.path().join("gslb-node");
+    let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&binary).status();
+    assert!(strip.unwrap().success());
     let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
     dist.arg("--program").arg(binary).arg("--out").arg(out).args(["--revision", "2"]);
     dist.env("DEB_BUILD_OPTIONS", "noautodbgsym").env("DPKG_DEB_COMPRESSOR_TYPE", "none");
@@ -50,7 +55,7 @@ fn raise_revision(machine: &Machine, package: &str) -> String {
 }
 
 /// Returns the sorted paths of the packages in `out` that have the given suffix.
-fn packed(out: &Path, suffix: &str) -> Vec<PathBuf> {
+pub(super) fn packed(out: &Path, suffix: &str) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(out).unwrap().map(|entry| entry.unwrap().path());
     let mut packages: Vec<PathBuf> =
         entries.filter(|path| path.to_string_lossy().ends_with(suffix)).collect();
@@ -85,12 +90,8 @@ fn package_is_installed_upgraded_and_removed() {
         Ok(machine) => machine,
         Err(reason) => return programs::skip(&programs::current_test_name(), &reason),
     };
-    let (out, dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    // Strip the binary, because its symbols double its size.
-    let binary = dir.path().join("gslb-node");
-    let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&binary).status();
-    assert!(strip.unwrap().success());
-    pack(&binary, out.path());
+    let out = tempfile::tempdir().unwrap();
+    pack(out.path());
     // Disable the automatic updates of man-db, which would reindex all manual pages for each installed package.
     machine.run(&format!("mkdir {HOME} && rm -f /var/lib/man-db/auto-update"));
     let copy_in = |file: &PathBuf| {

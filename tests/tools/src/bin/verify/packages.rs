@@ -51,6 +51,7 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("vtysh", "frr", "anycast routes with FRR"),
     ("gobgpd", "gobgpd", "anycast routes with GoBGP"),
     ("exabgp", "exabgp", "anycast routes with ExaBGP"),
+    ("groff", "groff-base", "the man pages"),
     ("dh", "debhelper", "the Debian package, which is installed on a copy of the machine"),
 ];
 
@@ -96,6 +97,14 @@ impl Missing {
             debian.insert("npm", "axe-core and oidc-provider");
         }
         Self { debian, python, npm }
+    }
+
+    /// Returns only the Debian packages that are missing for these programs.
+    pub(crate) fn among(wanted: &[&str]) -> Self {
+        let lacks = |program| wanted.contains(&program) && programs::find(program).is_none();
+        let missing = NEEDED.iter().filter(|(program, ..)| lacks(*program));
+        let debian = missing.map(|(_, name, purpose)| (*name, *purpose)).collect();
+        Self { debian, python: false, npm: false }
     }
 
     /// Lists the missing software, and decides whether to install it. On a terminal, the user decides.

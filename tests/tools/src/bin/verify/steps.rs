@@ -159,7 +159,7 @@ pub(crate) const OLDER_RELEASES: Step =
 
 /// The step of `cargo verify --conda`.
 pub(crate) const CONDA: Step =
-    step("Helm and OpenTofu", "test --locked --workspace --test e2e -- conda::");
+    step("conda-forge", "test --locked --workspace --test e2e -- conda::");
 
 /// The additional step of `cargo verify --release`. It is followed by the installation check.
 pub(crate) const RELEASE: Step =
