@@ -43,6 +43,34 @@ jobs:
           apt-get install -y --no-install-recommends dbus procps systemd systemd-sysv
       - run: .ci/run
 
+  # `.ci/run` omits this test, because Debian 12 does not package mdBook.
+  manual:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init --shm-size 1g # The browser runs in a network namespace.
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Install mdBook where the test expects it, and the other programs of the test
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          rustup component add clippy
+          apt-get update
+          apt-get install -y --no-install-recommends build-essential chromium-driver debhelper iproute2 nftables
+          cargo install --locked --root target/conda mdbook@0.5.2
+      - run: cargo verify packaged_book
+      - run: cargo dist --manual
+      - uses: actions/upload-artifact@v6
+        with:
+          name: manual
+          path: target/dist/manual/share/doc/gslb/html
+          if-no-files-found: error
+
   dependencies:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

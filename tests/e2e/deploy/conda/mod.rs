@@ -2,8 +2,10 @@
 //!
 //! These programs contact other servers by themselves, so each test runs in a network namespace with only loopback.
 
+mod book;
 mod helm;
 mod opentofu;
+mod workflows;
 
 use gslb_tests::programs;
 use std::path::Path;
