@@ -73,6 +73,11 @@ impl<'a, 't> Fields<'a, 't> {
         self.parser.nested_error(error);
     }
 
+    /// Records a note about a nested text. The note already has its own position.
+    pub(crate) fn nested_note(&self, note: Fault) {
+        self.parser.notes.borrow_mut().push(note);
+    }
+
     pub fn line_of(&self, key: &str) -> Option<u32> {
         self.table.get(key).map(|v| self.parser.line(v.span().start))
     }

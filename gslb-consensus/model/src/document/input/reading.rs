@@ -28,6 +28,8 @@ pub struct DocumentParser<'t> {
     file: Option<String>,
     errors: RefCell<Vec<Fault>>,
     strict_errors: RefCell<Vec<Fault>>,
+    /// Advice about nested texts, with its position in them.
+    pub(in crate::document) notes: RefCell<Vec<Fault>>,
     lines: OnceCell<Lines>,
 }
 
@@ -35,8 +37,8 @@ impl<'t> DocumentParser<'t> {
     /// Creates a parser for `text`. `file` is the file name for error messages, if known.
     pub fn new(text: &'t str, file: Option<&str>) -> Self {
         let file = file.map(str::to_owned);
-        let (errors, strict_errors, lines) = Default::default();
-        Self { text, file, errors, strict_errors, lines }
+        let (errors, strict_errors, notes, lines) = Default::default();
+        Self { text, file, errors, strict_errors, notes, lines }
     }
 
     /// Parses the text as TOML or JSON and returns the root table. Syntax errors are recorded, and parsing continues

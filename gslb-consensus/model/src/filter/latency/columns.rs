@@ -35,8 +35,8 @@ impl Start {
     pub(super) fn find(rows: &[StringRecord]) -> Option<Self> {
         let mut has_only_titles = true;
         for (titles, row) in rows.iter().enumerate() {
-            let sample = rows.iter().skip(titles + 1).find(|row| !has_only_clients(row));
-            if let Some(columns) = Columns::of_header(row, sample) {
+            let below = rows.get(titles + 1..).unwrap_or_default();
+            if let Some(columns) = Columns::of_header(row, below) {
                 return Some(Self { titles, has_header: true, columns });
             }
             if let Some(columns) = Columns::of_data(row) {
@@ -76,14 +76,23 @@ impl Start {
 }
 
 impl Columns {
-    /// Returns the layout that a header describes, or `None` if the row is not a header. `sample` is the first row of
-    /// data below it.
+    /// Returns the layout that a header describes, or `None` if the row is not a header. `below` are the next rows.
     pub(super) fn of_header(
         row: &StringRecord,
-        sample: Option<&StringRecord>,
+        below: &[StringRecord],
     ) -> Option<Result<Self, String>> {
+        let is_data = |row: &&StringRecord| !has_only_clients(row) && !starts_with_total(row);
+        let sample = below.iter().find(is_data).or(below.first());
         let sample = |at: usize| sample.and_then(|sample| sample.get(at)).unwrap_or_default();
-        let column = |(at, cell)| Column { at, heading: Heading::new(cell), sample: sample(at) };
+        let known = |at| {
+            below.iter().filter(is_data).filter_map(|row| row.get(at)).find(|it| !is_unknown(it))
+        };
+        let column = |(at, cell)| Column {
+            at,
+            heading: Heading::new(cell),
+            sample: sample(at),
+            known: known(at),
+        };
         let columns: Vec<Column<'_>> = row.iter().enumerate().map(column).collect();
         if let Some((region, ms)) = region_and_rtt(&columns) {
             let others: Vec<_> =
@@ -107,7 +116,19 @@ impl Columns {
     fn of_data(row: &StringRecord) -> Option<Self> {
         let first = row.iter().position(|cell| !cell.is_empty())?;
         let (clients, region, ms) = (row.get(first)?, row.get(first + 1)?, row.get(first + 2)?);
-        (is_clients(clients) && !region.is_empty() && is_rtt(ms)).then(|| Self::in_order(first))
+        let lacks_rtt = is_unknown(ms) && !is_rtt(region) && region.parse::<RegionId>().is_ok();
+        (is_clients(clients) && !region.is_empty() && (is_rtt(ms) || lacks_rtt))
+            .then(|| Self::in_order(first))
+    }
+
+    /// Returns whether a row is a total, such as `Average,,57`, `DE Total,,114` or `,,114`.
+    pub(super) fn is_total(&self, row: &StringRecord) -> bool {
+        let cell = |at: usize| row.get(at).unwrap_or_default();
+        match (cell(self.clients), &self.rtts) {
+            ("", Rtts::Long { region, .. }) if cell(*region).is_empty() => true,
+            ("", _) => starts_with_total(row),
+            (label, _) => is_total_label(label),
+        }
     }
 
     fn in_order(clients: usize) -> Self {
@@ -120,7 +141,14 @@ impl Columns {
             Ok(region) => Ok((at, region)),
             Err(error) => Err(format!("column {cell:?}: expected the ID of a region; {error}")),
         };
-        let regions = named.filter(|(_, cell)| !cell.is_empty()).map(region);
+        // A pivot table ends with a column such as `Grand Total`. A heading in lower case is the ID of a region.
+        let is_total = |at: usize, cell: &str| {
+            at + 1 == header.len()
+                && cell.contains(char::is_uppercase)
+                && Heading::new(cell).is_total()
+        };
+        let regions =
+            named.filter(|(at, cell)| !cell.is_empty() && !is_total(*at, cell)).map(region);
         Ok(Self { clients, rtts: Rtts::Wide(regions.collect::<Result<_, _>>()?) })
     }
 }
@@ -130,12 +158,14 @@ struct Column<'r> {
     at: usize,
     heading: Heading,
     sample: &'r str,
+    /// The first cell that does not stand for an unknown RTT.
+    known: Option<&'r str>,
 }
 
 impl Column<'_> {
     /// Returns whether the column may hold the RTTs of a region, in a table with one column per region.
     fn may_be_region(&self, clients: usize) -> bool {
-        let Self { at, heading, sample } = self;
+        let Self { at, heading, sample, .. } = self;
         let only_describes = match is_number(sample) || is_rtt(sample) {
             true => heading.is_asn() || (*at < clients && heading.is_row_number()),
             false if sample.is_empty() => heading.is_remark() || heading.is_asn(),
@@ -162,9 +192,10 @@ fn region_and_rtt(columns: &[Column<'_>]) -> Option<(usize, usize)> {
     let is_id = |it: &&Column<'_>| !is_rtt(it.sample) && it.sample.parse::<RegionId>().is_ok();
     let mut likely = columns.iter().filter(|it| it.heading.is_likely_region()).filter(is_id);
     let region = exact_region.filter(is_id).or_else(|| likely.next())?;
-    let rtts = columns.iter().filter(|it| is_rtt(it.sample));
-    let best = rtts.filter_map(|it| Some((it.heading.rtt_rank()?, it.at))).min();
-    let ms = exact_rtt.map(|it| it.at).or(best.map(|(_, at)| at))?;
+    let rtts = columns.iter().filter(|it| it.known.is_none_or(is_rtt));
+    let best =
+        rtts.filter_map(|it| Some((it.known.is_none(), it.heading.rtt_rank()?, it.at))).min();
+    let ms = exact_rtt.map(|it| it.at).or(best.map(|(.., at)| at))?;
     // In `region,ms-east,ms-west`, the first column has the clients.
     (region.at > 0 || has_clients).then_some((region.at, ms))
 }
@@ -200,6 +231,16 @@ pub(super) fn is_title(row: &StringRecord) -> bool {
     filled(row).count() == 1 && filled(row).all(|cell| !is_clients(cell) && !is_unsplit_row(cell))
 }
 
+fn is_total_label(cell: &str) -> bool {
+    let label = Heading::new(cell);
+    (label.is_total() || label.is_extreme()) && !is_clients(cell)
+}
+
+fn starts_with_total(row: &StringRecord) -> bool {
+    filled(row).next().is_some_and(is_total_label)
+        && !filled(row).any(|it| is_clients(it) && !is_number(it))
+}
+
 /// Returns whether a row names clients, but has no RTT.
 fn has_only_clients(row: &StringRecord) -> bool {
     let mut cells = filled(row);
@@ -220,7 +261,7 @@ pub(super) fn is_clients(cell: &str) -> bool {
     cell.parse::<Clients>().is_ok()
 }
 
-fn is_rtt(cell: &str) -> bool {
+pub(super) fn is_rtt(cell: &str) -> bool {
     parse_rtt(cell).is_ok()
 }
 

@@ -78,6 +78,10 @@ const CLIENT_WORDS: [&str; 17] = [
     "location",
 ];
 
+/// Words in the label of a total, as English and German spreadsheets write it.
+const TOTAL_WORDS: &str = "total totals subtotal sum average avg mean median overall summe gesamt ergebnis \
+     gesamtergebnis mittelwert durchschnitt";
+
 const ROW_NUMBER: [&str; 8] = ["", "id", "no", "nr", "row", "index", "rank", "unnamed0"];
 const REMARK: [&str; 8] =
     ["note", "notes", "comment", "comments", "remark", "remarks", "description", "name"];
@@ -123,13 +127,20 @@ impl Heading {
     /// Returns how well the column is suited as the RTT (lower is better), or `None` if it holds no RTT in ms.
     pub(super) fn rtt_rank(&self) -> Option<(bool, usize)> {
         let rank = self.first_word_of(&RTT_WORDS)?;
-        let is_extreme = self.first_word_of(&EXTREME_WORDS).is_some();
-        self.first_word_of(&NOT_RTT_WORDS).is_none().then_some((is_extreme, rank))
+        self.first_word_of(&NOT_RTT_WORDS).is_none().then_some((self.is_extreme(), rank))
     }
 
     /// Returns how specific the column's clients are (lower is more specific), or `None` if it holds no clients.
     pub(super) fn clients_rank(&self) -> Option<usize> {
         self.first_word_of(&CLIENT_WORDS)
+    }
+
+    pub(super) fn is_extreme(&self) -> bool {
+        self.first_word_of(&EXTREME_WORDS).is_some()
+    }
+
+    pub(super) fn is_total(&self) -> bool {
+        TOTAL_WORDS.split(' ').any(|total| self.words.iter().any(|word| word == total))
     }
 
     pub(super) fn is_asn(&self) -> bool {

@@ -15,6 +15,7 @@ use super::client::Client;
 use super::{Kind, KindInfo, by_cost};
 use crate::document::Sources;
 use crate::document::input::Fields;
+use crate::error::Fault;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Estimate, is_equal, typical_rtt_tenths};
 use crate::limits::EXPLORE_MAX;
@@ -95,21 +96,24 @@ fn read_table(fields: &Fields<'_, '_>, sources: Sources<'_>) -> ByClients<u16> {
             return ByClients::default();
         }
     };
-    read::read(&bytes).unwrap_or_else(|errors| {
-        for mut diagnostic in errors.0 {
-            diagnostic.path = fields.path("table");
-            match file {
-                Some(file) => diagnostic.file = Some(file.to_owned()),
-                None => {
-                    diagnostic.file = fields.file();
-                    diagnostic.line =
-                        diagnostic.line.and_then(|line| fields.line_within("table", line));
-                }
+    let locate = |mut diagnostic: Fault| {
+        diagnostic.path = fields.path("table");
+        match file {
+            Some(file) => diagnostic.file = Some(file.to_owned()),
+            None => {
+                diagnostic.file = fields.file();
+                diagnostic.line =
+                    diagnostic.line.and_then(|line| fields.line_within("table", line));
             }
-            fields.nested_error(diagnostic);
         }
-        ByClients::default()
-    })
+        diagnostic
+    };
+    let (table, notes) = read::read(&bytes).unwrap_or_else(|errors| {
+        errors.0.into_iter().for_each(|error| fields.nested_error(locate(error)));
+        Default::default()
+    });
+    notes.into_iter().for_each(|note| fields.nested_note(locate(note)));
+    table
 }
 
 impl Latency {

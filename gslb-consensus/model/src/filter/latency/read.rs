@@ -5,7 +5,7 @@
 //! 203.0.113.0/24,fra,12.5                                       DE;18,2;96
 //! ```
 
-use super::columns::{Columns, Rtts, Start, is_clients, is_title};
+use super::columns::{Columns, Rtts, Start, is_clients, is_rtt, is_title};
 use crate::encoding::decode;
 use crate::error::{Fault, Faults};
 use crate::id::RegionId;
@@ -21,28 +21,58 @@ const TENTHS_MAX: f64 = 60_000.0;
 pub(super) const TITLE_ROWS_MAX: usize = 30;
 
 /// Cells that stand for an unknown RTT, in lower case.
-const UNKNOWN: [&str; 9] = ["", "-", "–", "—", "n/a", "#n/a", "na", "nan", "null"];
+const UNKNOWN: [&str; 18] = [
+    "", "-", "--", "–", "—", "?", "n/a", "#n/a", "n.a.", "na", "nan", "null", "none", "unknown",
+    "no data", "#div/0!", "#nv", "k.a.",
+];
 
 /// A parsed row: clients, region, RTT in tenths of a ms, and line number.
 type ParsedRow = (Clients, RegionId, u16, u32);
 
-pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
+/// The number of skipped items of one kind, and the line of the first.
+#[derive(Default)]
+struct Skipped {
+    count: usize,
+    first_line: Option<u32>,
+}
+
+impl Skipped {
+    fn add(&mut self, line: u32) {
+        self.count += 1;
+        self.first_line.get_or_insert(line);
+    }
+
+    fn note(&self, item: &str, effect: &str) -> Option<Fault> {
+        let message = match self.count {
+            0 => return None,
+            1 => format!("skipped {item}: {effect}"),
+            count => format!("skipped {item}, the first of {count}: {effect}"),
+        };
+        Some(Fault { line: self.first_line, ..Fault::new("", message) })
+    }
+}
+
+/// Parses a table. Also returns notes about the cells and rows that it skipped.
+pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults> {
     let (text, _) = decode(bytes);
     let text = String::from_utf8_lossy(&text);
     let (delimiter, start) = find_start(&text);
     let (mut errors, mut rows) = (Faults::default(), Vec::new());
+    let (mut unknown, mut totals) = (Skipped::default(), Skipped::default());
     let mut records = records(&text, delimiter).skip(start.titles).peekable();
     let header = records.next_if(|_| start.has_header);
     let mut columns =
         start.columns.map_err(|message| (header.as_ref().map_or(1, line_of), message));
     while let (Ok(layout), Some(record)) = (&columns, records.next()) {
         let line = line_of(&record);
-        if let Err(message) = row(&record, layout, line as u32, &mut rows) {
+        if let Err(message) = row(&record, layout, line as u32, &mut rows, &mut unknown) {
             // Concatenated tables repeat their title and header rows, which is not an error.
             let may_be_header = !record.get(layout.clients).is_some_and(is_clients);
-            match Columns::of_header(&record, records.peek()).filter(|_| may_be_header) {
+            let below = records.peek().map(std::slice::from_ref).unwrap_or_default();
+            match Columns::of_header(&record, below).filter(|_| may_be_header) {
                 Some(next) => columns = next.map_err(|message| (line, message)),
                 None if is_title(&record) => {}
+                None if layout.is_total(&record) => totals.add(line as u32),
                 None => add_error(&mut errors, line, message),
             }
         }
@@ -58,14 +88,18 @@ pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
         add_error(&mut errors, line, message);
     }
     if rows.is_empty() && errors.0.is_empty() {
-        add_error(
-            &mut errors,
-            1,
-            "the table has no rows: it needs clients, region and ms".to_owned(),
-        );
+        let message = "the table has no rows with an RTT: it needs clients, region and ms";
+        add_error(&mut errors, 1, message.to_owned());
     }
     let table = table(rows, &mut errors);
-    errors.or(table)
+    let notes = [
+        unknown.note(
+            "a cell without an RTT",
+            "a less specific row, a measurement or the distance applies",
+        ),
+        totals.note("a total row", "it names no clients"),
+    ];
+    errors.or((table, notes.into_iter().flatten().collect()))
 }
 
 fn add_error(errors: &mut Faults, line: u64, message: String) {
@@ -79,7 +113,17 @@ fn records(text: &str, delimiter: u8) -> impl Iterator<Item = StringRecord> {
     // A flexible reader cannot fail on valid UTF-8 in memory.
     let records = reader.delimiter(delimiter).from_reader(text.as_bytes()).into_records();
     let is_blank = |cell: &str| cell.bytes().all(|byte| b"-:".contains(&byte));
-    records.map_while(Result::ok).filter(move |record| !record.iter().all(is_blank))
+    let records = records.map_while(Result::ok).filter(move |record| !record.iter().all(is_blank));
+    // The reader's position is the end of the previous row: before empty lines, comments and the LF of a CRLF.
+    records.map(move |mut record| {
+        if let Some(mut position) = record.position().cloned() {
+            let lines = text.get(position.byte() as usize..).unwrap_or_default().lines();
+            let skipped = lines.take_while(|line| line.is_empty() || line.starts_with('#')).count();
+            position.set_line(position.line() + skipped as u64);
+            record.set_position(Some(position));
+        }
+        record
+    })
 }
 
 fn line_of(record: &StringRecord) -> u64 {
@@ -114,24 +158,30 @@ fn row(
     columns: &Columns,
     line: u32,
     rows: &mut Vec<ParsedRow>,
+    unknown: &mut Skipped,
 ) -> Result<(), String> {
     let cell = |at: usize| record.get(at).unwrap_or_default();
     let clients = parse_clients(cell(columns.clients), &columns.rtts)?;
+    let mut add = |region: RegionId, rtt: &str| {
+        match is_unknown(rtt) {
+            true => unknown.add(line),
+            false => rows.push((clients, region, parse_rtt(rtt)?, line)),
+        }
+        Ok(())
+    };
     match &columns.rtts {
         Rtts::Long { region, ms } => {
-            let region: RegionId = match cell(*region) {
-                "" => return Err("the region is missing".to_owned()),
-                text => text.parse().map_err(|error| format!("{text:?}: {error}"))?,
-            };
-            rows.push((clients, region, parse_rtt(cell(*ms))?, line));
+            let (region, rtt) = (cell(*region), cell(*ms));
+            // In `DE,18`, the RTT has moved into the column of the region.
+            if region.is_empty() || is_rtt(region) && rtt.is_empty() {
+                return Err("the region is missing".to_owned());
+            }
+            add(region.parse().map_err(|error| format!("{region:?}: {error}"))?, rtt)
         }
         Rtts::Wide(regions) => {
-            for (at, region) in regions.iter().filter(|(at, _)| !is_unknown(cell(*at))) {
-                rows.push((clients, region.clone(), parse_rtt(cell(*at))?, line));
-            }
+            regions.iter().try_for_each(|(at, region)| add(region.clone(), cell(*at)))
         }
     }
-    Ok(())
 }
 
 /// Parses the clients of a row. Explains the mistake of using a cloud provider's table of RTTs between its regions.

@@ -6,6 +6,10 @@ use gslb_test_traffic::TrafficFile;
 use proptest::prelude::*;
 
 fn read(table: &[u8]) -> Result<Config, String> {
+    read_with_notes(table).map(|(config, _)| config)
+}
+
+fn read_with_notes(table: &[u8]) -> Result<(Config, Vec<String>), String> {
     let mut file = TrafficFile::default();
     file.region("fra").location(50.11, 8.68);
     file.region("iad").location(39.04, -77.49);
@@ -13,7 +17,8 @@ fn read(table: &[u8]) -> Result<Config, String> {
     file.policy("p");
     file.filter("latency").string("file", "rtt.csv");
     let read = read_new(&file.finish(), None, &|_| Ok(table.to_vec()));
-    read.map(|document| document.config).map_err(|errors| errors.to_string())
+    let document = read.map_err(|errors| errors.to_string())?;
+    Ok((document.config, document.notes.iter().map(Fault::to_string).collect()))
 }
 
 /// Returns the ranks of the regions `fra`, `iad` and `sin`, and the explanation for the rank of `fra`.
@@ -105,6 +110,42 @@ fn columns_are_found_by_header_below_title_rows() {
 }
 
 #[test]
+fn unknown_cells_and_totals_are_skipped_with_a_note() {
+    let clean = read_with_notes(b"DE,fra,18\nUS,iad,9\n").unwrap();
+    assert_eq!(clean.1, [""; 0]);
+    // Each table has the line of its first unknown cell, and the line of its first total.
+    for (table, lines) in [
+        ("clients,region,ms\nDE,fra,18\nDE,iad,n/a\nUS,iad,9\nTotal,,27\n", [3, 5]),
+        ("clients,region,ms\r\nDE,iad,\r\nDE,fra,18\r\nUS,iad,9\r\n\r\n,,27\r\n", [2, 6]),
+        ("DE,iad,\nDE,fra,18\nUS,iad,9\nAverage,all,13.5\n", [1, 4]),
+        (
+            "Site,From,Min RTT,Median RTT\niad,DE,1,#N/A\nfra,DE,1,18\niad,US,1,9\nSum,,3,27\n",
+            [2, 5],
+        ),
+        (
+            "Land;Region;ms\nDE;fra;18\nDE Ergebnis;;18\nUS;iad;9\nUS;fra\nGesamt;;12.345,6\n",
+            [5, 3],
+        ),
+        (
+            "Row Labels,fra,iad,Grand Total\nDE,18,,18\nUS,#DIV/0!,9,9\nGrand Total,18,9,27\n",
+            [2, 4],
+        ),
+        ("clients,fra,iad\nTotal:,18,9\nDE,18,N/A\nUS,-,9\n", [3, 2]),
+    ] {
+        let (config, notes) =
+            read_with_notes(table.as_bytes()).unwrap_or_else(|errors| panic!("{table}{errors}"));
+        assert_eq!((config, notes.len()), (clean.0.clone(), 2), "{table}");
+        for ((note, line), item) in notes.iter().zip(lines).zip(["a cell without", "a total row"]) {
+            assert!(
+                note.starts_with(&format!("rtt.csv:{line}: ")) && note.contains(item),
+                "{table}{note}"
+            );
+        }
+    }
+    assert!(read(b"clients,region,ms\nDE,fra,n/a\n").unwrap_err().contains("no rows with an RTT"));
+}
+
+#[test]
 fn first_column_with_clients_keeps_its_meaning() {
     let clean = read(b"AS3320,fra,14\n").unwrap();
     for table in [
@@ -184,6 +225,11 @@ fn table_errors_report_their_line() {
         ("DE,fra,19", "DE has two round trips to fra"),
         ("DE,nrt,19", "there is no region nrt"),
         ("DE,,19", "the region is missing"),
+        ("DE,19", "the region is missing"),
+        (",fra,19", "\"\": expected clients"),
+        ("Atlantis,fra,n/a", "\"Atlantis\": expected clients"),
+        ("FR,fra,#REF!", "\"#REF!\": expected a round trip"),
+        ("\r\n# a comment\r\nFR,fra,1O", "rtt.csv:11: "),
     ] {
         let errors = read(format!("{TABLE}{row}\n").as_bytes()).unwrap_err();
         assert!(errors.contains(expected), "{row}: {errors}");
