@@ -1,2 +1,3 @@
 mod daemons;
+mod monitors;
 mod sites;

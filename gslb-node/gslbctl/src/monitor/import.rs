@@ -39,7 +39,7 @@ impl Import {
             }
         })?;
         for Module { id, notes, .. } in &modules {
-            notes.iter().for_each(|note| session.output.progress(&format!("{id}: {note}")));
+            notes.iter().for_each(|note| session.output.logged_progress(&format!("{id}: {note}")));
         }
         Ok(())
     }
