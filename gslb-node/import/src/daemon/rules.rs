@@ -20,8 +20,8 @@ const ASN_CHOICES_MAX: usize = 6;
 /// The note for rules that omit regions. A `fence` would keep the source's answers after a failure, but it would also
 /// keep the clients on a drained site.
 const OTHER_REGIONS_NOTE: &str = "when all regions of their rule are down or drained, clients are sent to another \
-    region that is up, which the source never did. If they must stay, add a `fence` filter, which also keeps them on a \
-    drained site";
+    region that is up, which the source never did. If they must stay, use a pool with `sources` for networks, or a \
+    `fence` filter for locations, which also keeps them on a drained site";
 
 /// Returns the rule that applies to `clients`: their own rule, or else the rule of the nearest enclosing location.
 pub(crate) fn rule_for<'r, T>(rules: &'r BTreeMap<Clients, T>, clients: &Clients) -> Option<&'r T> {

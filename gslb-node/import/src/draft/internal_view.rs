@@ -152,7 +152,8 @@ impl Draft {
 
 pub(super) fn is_private(address: IpAddr) -> bool {
     match address {
-        IpAddr::V4(address) => address.is_private(),
+        // VPNs use the shared address space 100.64.0.0/10 (RFC 6598).
+        IpAddr::V4(v4) => v4.is_private() || matches!(v4.octets(), [100, 64..=127, ..]),
         IpAddr::V6(address) => address.is_unique_local(),
     }
 }

@@ -199,8 +199,10 @@ impl<'r> Reader<'r> {
             [settings, pool.body, found.body, found.server],
         );
         if endpoint.monitor.is_some() && translation(found.body).is_some() {
-            let text = "probes go to the public address; if the nodes can reach only the translation address, set `probe`";
-            self.draft.harmless_guess(&self.origin, text);
+            self.guess(
+                "probes go to the public address: if the nodes can reach only the translation address, the member \
+                 counts as down and clients can get a failed one, so set `probe`",
+            );
         }
         if endpoint.monitor.is_some()
             && let Some(reason) = probers::restriction(self.gtm, found.server)

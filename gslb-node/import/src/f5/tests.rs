@@ -99,6 +99,17 @@ fn global_availability_keeps_member_order() {
 }
 
 #[test]
+fn probes_that_miss_a_translated_member_change_answers() {
+    let imported = with_pool(
+        "load-balancing-mode global-availability\nmembers { iad:one { } fra:one { member-order 1 } }",
+        "",
+    );
+    // Only the member in Ashburn has failed, but the probes do not reach the public address in Frankfurt either.
+    assert_eq!(imported.answer(WWW, "DE", &[IAD, FRA]), IAD);
+    imported.assert_changes_answers(&["only the translation address"]);
+}
+
+#[test]
 fn ratios_of_pools_and_members_multiply() {
     let imported = with_servers(
         "gtm pool a both { load-balancing-mode ratio members { fra:one { ratio 2 } iad:one { } } }

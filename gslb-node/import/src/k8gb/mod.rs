@@ -19,6 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Region name for addresses whose cluster is not in any input file.
 const OTHER_CLUSTERS_REGION: &str = "other-clusters";
 
+const INGRESS_ADVICE: &str = "they request one path of the Ingress and accept any status below 500, so a cluster keeps \
+     its clients if another service fails or the Ingress is deleted. Give the monitor a `path` that checks every \
+     service, and a `status`";
+
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let objects = objects::read(input)?;
     let hosts = hosts::find(&objects, draft);
@@ -145,14 +149,11 @@ fn has_unweighted_cluster(host: &Host<'_>) -> bool {
 /// Adds the notes about replacing pod readiness with a probe.
 fn report_health(host: &Host<'_>, draft: &mut Draft) {
     let origin = &host.origin;
-    if host.has_ingress {
-        draft.harmless_guess(
-            origin,
-            "k8gb uses pod readiness; the nodes probe the Ingress, which fails without a ready pod",
-        );
-    } else {
-        draft.guess(origin, "k8gb uses pod readiness, which the nodes cannot see: check the port and path of the monitor");
-    }
+    let advice = match host.has_ingress {
+        true => INGRESS_ADVICE,
+        false => "check the port and path of the monitor",
+    };
+    draft.guess(origin, format!("k8gb uses pod readiness, which the nodes cannot see: {advice}"));
     for tag in &host.unhealthy {
         draft.guess(origin, format!("cluster {tag}: k8gb reports no healthy service there, but the nodes answer with its addresses if their probes pass or if all clusters are down"));
     }

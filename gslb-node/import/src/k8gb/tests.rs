@@ -61,7 +61,10 @@ fn cluster_without_weight_disables_the_weights() {
 #[test]
 fn doubtful_health_checks_change_answers() {
     let text = export("eu", "192.0.2.1", "{type: roundRobin}");
-    import("k8gb", &[("a.yaml", &text)]).assert_harmless(&["probe the Ingress"]);
+    let imported = import("k8gb", &[("a.yaml", &text)]);
+    // An ingress controller returns 404 for a deleted Ingress.
+    imported.assert_written(&["status = [\"200-499\"]"]);
+    imported.assert_changes_answers(&["if another service fails or the Ingress is deleted"]);
     let text = text
         .replace("kind: Ingress,", "kind: HTTPRoute,")
         .replace("    servers:", &format!("    serviceHealth: {{{APP}: NotFound}}\n    servers:"));

@@ -34,8 +34,11 @@ const UNSUPPORTED_SETTINGS: [(&str, &str); 4] = [
 /// Zone settings that have no equivalent in a traffic file and do not affect answers.
 const HARMLESS_SETTINGS: [(&str, &str); 2] = [
     ("notify", "its secondaries: add them with `gslbctl secondary add` (docs/zone-transfers.md)"),
-    ("acl", "its ACLs for transfers and updates (docs/zone-transfers.md, docs/records.md)"),
+    ("acl", "its ACLs for transfers (docs/zone-transfers.md)"),
 ];
+
+const UPDATES_NOTE: &str = "its dynamic updates: clients keep getting an address that an update removes, until its \
+     sender updates the nodes (docs/records.md)";
 
 /// Modules that change no record in an answer.
 const HARMLESS_MODULES: [&str; 6] =
@@ -72,6 +75,8 @@ fn is_off(value: &str) -> bool {
 fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let by_id = |name| items(sections, name).filter_map(|item| Some((item.get("id")?, item)));
     let templates: HashMap<&str, &Item> = by_id("template").collect();
+    let update_acls = by_id("acl").filter(|(_, acl)| acl.all("action").any(|it| it == "update"));
+    let update_acls = Vec::from_iter(update_acls.map(|(id, _)| id));
     let mut modules = HashMap::new();
     for (id, item) in by_id("mod-geoip") {
         modules.insert(format!("mod-geoip/{id}"), Module::read(item, sources, draft)?);
@@ -101,6 +106,9 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
         }
         for (_, remedy) in HARMLESS_SETTINGS.into_iter().filter(is_set) {
             draft.harmless_left_out(&origin, remedy);
+        }
+        if defining_item("acl").all("acl").any(|id| update_acls.contains(&id)) {
+            draft.left_out(&origin, UPDATES_NOTE);
         }
         let file = file_name(setting("file").unwrap_or("%s.zone"), &apex);
         let storage = setting("storage").unwrap_or("/var/lib/knot").trim_end_matches('/');

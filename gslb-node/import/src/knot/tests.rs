@@ -131,6 +131,23 @@ fn zone_file_answers_for_types_that_a_view_lacks() {
     imported.assert_changes_answers(&["mod-whoami"]);
 }
 
+#[test]
+fn acl_for_updates_changes_answers() {
+    for (action, has_updates) in [("transfer", false), ("[transfer, update]", true)] {
+        let config = format!(
+            "acl:\n  - id: a\n    action: {action}\ntemplate:\n  - id: default\n    acl: a\n\
+             zone:\n  - domain: example.com"
+        );
+        let zone = "@ SOA ns1 host 1 2 3 4 5\nwww 60 A 192.0.2.9";
+        let files = [("knot.conf", &*config), ("example.com.zone", zone)];
+        let imported = try_import("knot", &["knot.conf"], &files).unwrap();
+        // The address is static, so it stays after a failover script has removed it from Knot.
+        assert_eq!(imported.records("www.example.com"), ["60 A 192.0.2.9"]);
+        let notes = imported.noted_with(crate::Effect::ChangesAnswers);
+        assert_eq!(notes.contains("dynamic updates"), has_updates, "{notes}");
+    }
+}
+
 proptest! {
     #![proptest_config(seeded())]
 

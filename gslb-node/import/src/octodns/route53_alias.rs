@@ -49,7 +49,7 @@ pub(super) fn add(zone: &DnsName, alias: &Record, records: &Records, draft: &mut
     } else if alias.values().all(|value| kind_of(value) != other)
         && !records.contains_key(&(zone.clone(), owner.clone(), other.to_owned()))
     {
-        draft.harmless_guess(origin, ONE_FAMILY_NOTE);
+        draft.guess(origin, ONE_FAMILY_NOTE);
     }
     let from_name = records.range((zone.clone(), owner.clone(), String::new())..);
     let at_name = from_name.take_while(|((_, name, _), _)| name == owner);

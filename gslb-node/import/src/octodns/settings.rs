@@ -43,7 +43,14 @@ fn note_setting(record: &Record, provider: &str, settings: &Node, key: &str, dra
         }
         // The monitor has the timing of the health checks of Route 53.
         ("cloudflare", "proxied" | "auto-ttl") | ("route53", "healthcheck") => {}
-        (_, "comment" | "tags" | "healthcheck") => {
+        (_, "healthcheck") => draft.left_out(
+            origin,
+            format!(
+                "its `healthcheck` for {provider}: the monitor has the default timeouts and quorum, so clients can \
+                 get a server that {provider} counts as down"
+            ),
+        ),
+        (_, "comment" | "tags") => {
             draft.harmless_left_out(origin, format!("its `{key}` for {provider}"));
         }
         _ => draft.left_out(

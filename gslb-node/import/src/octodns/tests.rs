@@ -164,6 +164,8 @@ fn route53_aliases_follow_their_targets() {
     imported.assert_written(&["alias = \"d1.cloudfront.net\"", "name = \"example.com\""]);
     assert_eq!(imported.answer("chain.example.com", "DE", &[]), "d1.cloudfront.net");
     imported.assert_harmless(&[":7): an alias is answered with a CNAME"]);
+    assert_eq!(imported.answer_v6("example.com", "DE", &[]), "d1.cloudfront.net");
+    imported.assert_changes_answers(&["also serves the other family"]);
     assert_eq!(
         imported.records("copy.example.com"),
         ["7 A 192.0.2.1", "7 A 192.0.2.2", "3600 TXT \"apex\""]
@@ -224,6 +226,20 @@ fn only_active_proxy_changes_answers() {
     imported("proxied: true").assert_changes_answers(&["clients now go straight to the origin"]);
     assert_eq!(imported("proxied: false").noted(LeftOut), "");
     imported("auto-ttl: true, comment: x").assert_harmless(&["auto-ttl", "`comment`"]);
+}
+
+#[test]
+fn health_check_settings_of_a_provider_change_answers() {
+    let imported = |settings: &str| {
+        let text = format!(
+            "www: {{type: A, value: 192.0.2.1, geo: {{EU: [198.51.100.1]}}, octodns: {{{settings}}}}}"
+        );
+        import("octodns", &[("example.com.yaml", &text)])
+    };
+    let strict = imported("ns1: {healthcheck: {policy: all, response_timeout: 1}}");
+    // A server that is slow, or that fails for one prober, stays in the answers.
+    assert_eq!(strict.config.monitors, imported("").config.monitors);
+    strict.assert_changes_answers(&["its `healthcheck` for ns1"]);
 }
 
 #[test]

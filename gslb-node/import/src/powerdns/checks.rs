@@ -16,6 +16,9 @@ const KNOWN_OPTIONS: [&str; 8] = [
     "failOnIncompleteCheck",
 ];
 
+const SOURCE_ADVICE: &str = "probes come from the nodes' addresses. If a firewall blocks those, working servers count \
+     as down and clients can get failed ones";
+
 /// Converts a health check. `default_interval` is in seconds.
 pub(super) fn monitor(
     check: &Check,
@@ -29,9 +32,12 @@ pub(super) fn monitor(
         None => Ok(default_value),
     };
     for key in check.options.keys().filter(|key| !KNOWN_OPTIONS.contains(&key.as_str())) {
-        // The option is either `source`, or one that PowerDNS ignores too.
         let message = format!("the option {key} of its health check has no equivalent");
-        draft.harmless_left_out(origin, message);
+        match key.as_str() {
+            "source" => draft.left_out(origin, format!("{message}: {SOURCE_ADVICE}")),
+            // PowerDNS ignores the option too.
+            _ => draft.harmless_left_out(origin, message),
+        }
     }
     let monitor = match check.kind.as_str() {
         "tcp" => Monitor::new("tcp"),

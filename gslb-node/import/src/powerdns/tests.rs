@@ -88,6 +88,32 @@ fn unsupported_scripts_are_left_out_with_cause() {
 }
 
 #[test]
+fn source_address_of_a_check_changes_answers() {
+    let imported =
+        script("ifportup(80, {{'192.0.2.1'}, {'192.0.2.2'}}, {source='192.0.2.53', colour='red'})");
+    // The first server has failed, and the second accepts probes only from 192.0.2.53.
+    assert_eq!(imported.answer("www.example.com", "DE", &["192.0.2.1", "192.0.2.2"]), "192.0.2.1");
+    imported.assert_changes_answers(&["the option source"]);
+    imported.assert_harmless(&["the option colour"]);
+}
+
+#[test]
+fn shared_address_space_is_private() {
+    for (address, is_private) in [
+        ("100.63.255.255", false),
+        ("100.64.0.0", true),
+        ("100.127.255.255", true),
+        ("100.128.0.0", false),
+    ] {
+        let imported =
+            script(&format!("netmask({{'100.64.0.0/10'}}) and '{address}' or '192.0.2.1'"));
+        assert_eq!(imported.answer("www.example.com", "100.64.0.9", &[]), address);
+        let has_view = imported.files[0].text.contains("sources = [\"100.64.0.0/10\"]");
+        assert_eq!(has_view, is_private, "{}", imported.files[0].text);
+    }
+}
+
+#[test]
 fn pickclosest_without_geoip_database_is_noted() {
     script("pickclosest({'192.0.2.1', '198.51.100.1'})")
         .assert_guessed(&["add the .mmdb file", "no location"]);

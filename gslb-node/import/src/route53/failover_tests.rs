@@ -129,6 +129,16 @@ fn check_of_a_steered_name_goes_to_each_endpoint() {
 }
 
 #[test]
+fn alias_for_one_family_changes_answers() {
+    let (v4, v6) = (format!("@ A - {CDN}"), format!("@ AAAA - {CDN}"));
+    let result = imported(std::slice::from_ref(&v4));
+    // Route 53 returns no AAAA record, so nothing shows that the service works over IPv6.
+    assert_eq!(result.answer_v6(APEX, "DE", &[]), CDN);
+    result.assert_changes_answers(&["also serves the other family"]);
+    assert!(!imported(&[v4, v6]).noted(NoteKind::Guess).contains("the other family"));
+}
+
+#[test]
 fn cdn_that_shares_the_clients_is_noted() {
     let result = imported(&[format!("@ A 90 {EU}"), format!("@ A 10 {CDN}")]);
     result.assert_changes_answers(&["all clients that prefer IPv6"]);

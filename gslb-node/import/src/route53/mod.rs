@@ -284,10 +284,8 @@ impl Account {
             steered.families_together = tree.has_standby() && !is_cname && !has_ipv6;
             let has_cdn = endpoints.iter().any(|it| aws::is_cloudfront(&it.target));
             let is_skewed = has_cdn && endpoints.len() > 1 && !is_cname && !tree.has_standby();
-            match (is_one_family, is_skewed) {
-                (true, true) => draft.guess(&set.origin, SKEWED_NOTE),
-                (true, false) => draft.harmless_guess(&set.origin, ONE_FAMILY_NOTE),
-                (false, _) => {}
+            if is_one_family {
+                draft.guess(&set.origin, if is_skewed { SKEWED_NOTE } else { ONE_FAMILY_NOTE });
             }
             if is_cname {
                 draft.harmless_guess(&set.origin, CNAME_NOTE);

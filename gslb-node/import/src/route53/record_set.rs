@@ -11,7 +11,7 @@ pub(crate) const ALIAS_TTL: u32 = 60;
 
 /// The note for an alias that exists for only one of A and AAAA.
 pub(crate) const ONE_FAMILY_NOTE: &str = "an alias for one address family also serves the other family, \
-     if its target has such addresses";
+     if its target has such addresses: check that the service is reachable at them";
 
 /// The note for an alias to a host name, at a name that has no other records.
 pub(crate) const CNAME_NOTE: &str =
