@@ -8,6 +8,7 @@ use super::Capacity;
 use futures::future::join_all;
 use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
+use gslb_model::host_name::HostName;
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -159,7 +160,13 @@ impl Capacity {
         // otherwise have no such reports until its observers report again.
         self.context.cluster.remember_demands(theirs.clone());
         let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
-        ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms)
+        let mut demand = ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms);
+        if state.own_hosts.values().any(|it| matches!(it, HostName::Steered(_))) {
+            let (tally, served) = (demand.tally.clone(), self.context.cluster.served_state());
+            let marked = spawn_blocking(move || tally.with_followed(&served)).await;
+            demand.tally = marked.unwrap_or(demand.tally);
+        }
+        demand
     }
 
     /// Fetches the demand reports of member `id`. Falls back to the member's cached report if the request fails.

@@ -6,8 +6,8 @@ use super::tally::Tally;
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Group, changed_pools, names_by_group};
 use crate::outlook::ClientClass;
-use crate::outlook::Outlook;
-use crate::outlook::{Outlooks, join_ranks};
+use crate::outlook::{Outlook, Shares};
+use crate::outlook::{Outlooks, join_ranks, nested_groups};
 use crate::steer::{MapKey, MapKeys};
 use gslb_api::PoolForecast;
 use gslb_model::small_code::OrderBy;
@@ -56,7 +56,7 @@ impl Cells {
     pub fn new(tally: &Tally, state: &State) -> Self {
         let (mut projector, detours) = (Projector::new(state), state.continents_with_detours());
         let mut sums: HashMap<Group<'_>, HashMap<ClientClass, f64>> = HashMap::new();
-        for (name, client, rate) in tally.lines() {
+        for (name, client, rate) in tally.direct_lines() {
             if let Some((group, mut class)) = projector.ranks(name, client) {
                 class.continent.take_if(|it| !detours.contains(it));
                 *sums.entry(group).or_default().entry(class).or_default() += rate;
@@ -72,21 +72,26 @@ impl Cells {
         let config = &state.config;
         let (countries, detours) = (geo::country::all(), state.continents_with_detours());
         // Many pools have the same regions, so rank each region set only once.
-        let mut ranked: HashMap<Vec<MapKey>, Vec<Cell>> = HashMap::new();
+        let mut ranked: HashMap<Vec<Vec<MapKey>>, Vec<Cell>> = HashMap::new();
         let (mut keys, mut groups) = (MapKeys::new(state), BTreeMap::new());
         for (group, names) in names_by_group(config) {
-            let pools = group.pools(state).filter_map(|id| config.pools.get(id));
-            let rules = group.policy.and_then(|id| config.policies.get(id));
-            let (key, classifiers): (Vec<_>, Vec<_>) =
-                pools.map(|pool| keys.key_and_classifier(rules, pool)).unzip();
+            let nested = nested_groups(state, group).into_values().map(|(_, inner)| inner);
+            let by_group = [group].into_iter().chain(nested).map(|group| -> (Vec<_>, Vec<_>) {
+                let pools = group.pools(state).filter_map(|id| config.pools.get(id));
+                let rules = group.policy.and_then(|id| config.policies.get(id));
+                pools.map(|pool| keys.key_and_classifier(rules, pool)).unzip()
+            });
+            let (key, classifiers): (Vec<_>, Vec<_>) = by_group.unzip();
             let classes = ranked.entry(key).or_insert_with(|| {
                 let mut sums: HashMap<ClientClass, f64> = HashMap::new();
                 for location in &countries {
-                    let ranks = Vec::from_iter(classifiers.iter().map(|it| it.ranks(location)));
+                    let mut all = classifiers.iter().map(|by_pool| {
+                        join_ranks(&Vec::from_iter(by_pool.iter().map(|it| it.ranks(location))))
+                    });
+                    let (ranks, nested) = (all.next().unwrap_or_default(), all.collect());
                     let continent = location.continent.filter(|it| detours.contains(it));
-                    *sums
-                        .entry(ClientClass { ranks: join_ranks(&ranks), continent })
-                        .or_default() += 1.0 / countries.len() as f64;
+                    *sums.entry(ClientClass { ranks, continent, nested }).or_default() +=
+                        1.0 / countries.len() as f64;
                 }
                 cells(sums)
             });
@@ -141,9 +146,13 @@ impl Cells {
 
     /// Returns the load that this demand puts on each region in `state`.
     pub fn loads(&self, state: &State) -> Loads {
-        let (mut loads, mut outlooks) = (Loads::new(), Outlooks::new(state));
-        self.classes()
-            .for_each(|(group, cells)| add_loads(&mut outlooks, group, cells, &mut loads));
+        let (mut loads, mut outlooks) = (Loads::new(), Outlooks::following(state));
+        for (group, cells) in self.classes() {
+            let Some(outlook) = outlooks.get(group) else { continue };
+            cells
+                .iter()
+                .for_each(|(class, rate)| add_shares(&mut loads, &outlook.shares(class), *rate));
+        }
         loads
     }
 
@@ -158,10 +167,21 @@ impl Cells {
         pools.truncate(pools_max);
         let mut by_pool =
             BTreeMap::from_iter(pools.iter().map(|&(id, _)| (id.clone(), Loads::new())));
-        let mut outlooks = Outlooks::new(state);
+        let mut outlooks = Outlooks::following(state);
         for (group, cells) in self.classes() {
-            if let Some(loads) = by_pool.get_mut(group.pool) {
-                add_loads(&mut outlooks, group, cells, loads);
+            if !pools.iter().any(|(id, _)| *id == group.pool) {
+                continue;
+            }
+            let Some(outlook) = outlooks.get(group) else { continue };
+            // A client is load for the pool of each name that it passes.
+            for (class, rate) in cells {
+                for step in outlook.steps(class).0 {
+                    let pool = &step.outlook.source.view.pool.id;
+                    if by_pool.len() < pools_max || by_pool.contains_key(pool) {
+                        let loads = by_pool.entry(pool.clone()).or_default();
+                        add_shares(loads, &step.outlook.own_shares(&step.class), rate * step.part);
+                    }
+                }
             }
         }
         by_pool
@@ -174,15 +194,12 @@ impl Cells {
         let pools = changed_pools(now, after);
         let is_changed =
             |view: &Arc<PoolView>| pools.as_ref().is_none_or(|all| all.contains(&view.pool.id));
-        let (mut old, mut new) = (Outlooks::new(now), Outlooks::new(after));
+        let (mut old, mut new) = (Outlooks::following(now), Outlooks::following(after));
         for (group, cells) in self.classes() {
             let Some(before) = old.get(group) else { continue };
-            let may_move = before
-                .source
-                .fallback
-                .iter()
-                .chain(before.sources().map(|it| &it.view))
-                .any(is_changed);
+            let may_move = before.with_nested().any(|it| {
+                it.source.fallback.iter().chain(it.sources().map(|it| &it.view)).any(is_changed)
+            });
             let later = if may_move { new.get(group).unwrap_or(before) } else { before };
             let mut own = Shift::default();
             for (ranks, rate) in cells {
@@ -251,13 +268,9 @@ impl Cells {
     }
 }
 
-/// Adds the region loads that result from the cells of one pool and policy.
-fn add_loads(outlooks: &mut Outlooks<'_>, group: Group<'_>, cells: &[Cell], loads: &mut Loads) {
-    let Some(outlook) = outlooks.get(group) else { return };
-    for (ranks, rate) in cells {
-        for (region, share) in outlook.shares(ranks).iter() {
-            *loads.entry(region.clone()).or_default() += share * rate;
-        }
+fn add_shares(loads: &mut Loads, shares: &Shares, rate: f64) {
+    for (region, share) in shares.iter() {
+        *loads.entry(region.clone()).or_default() += share * rate;
     }
 }
 

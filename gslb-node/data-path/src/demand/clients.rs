@@ -73,7 +73,8 @@ impl ClientAnswers {
         let all = cells.queries();
         let refused = fraction_in_zones(state, servfail);
         let mut found = Self::default();
-        let (mut outlooks, mut baseline) = (Outlooks::new(state), baseline.map(Outlooks::new));
+        let (mut outlooks, mut baseline) =
+            (Outlooks::following(state), baseline.map(Outlooks::following));
         for (group, classes) in cells.classes() {
             let Some(pool) = state.config.pools.get(group.pool) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();

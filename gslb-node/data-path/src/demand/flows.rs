@@ -25,7 +25,7 @@ pub fn flows(tally: &Tally, state: &State) -> Flows {
     let (mut now, mut before) = (Projector::new(state), Projector::new(&baseline));
     let (mut all, mut sums) = (0.0, BTreeMap::<(String, RegionId), (f64, f64)>::new());
     let mut by_name = BTreeMap::<u64, f64>::new();
-    for (name, client, rate) in tally.lines() {
+    for (name, client, rate) in tally.direct_lines() {
         let Some(shares) = now.shares(name, client) else { continue };
         all += rate;
         *by_name.entry(name).or_default() += rate;

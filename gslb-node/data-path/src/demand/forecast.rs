@@ -14,7 +14,7 @@ const NAMES_WITH_POOLS_MAX: usize = 20;
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
     let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
-    for (name, client, rate) in tally.lines() {
+    for (name, client, rate) in tally.direct_lines() {
         let elsewhere = match (before.shares(name, client), later.shares(name, client)) {
             (None, None) => continue,
             (old, new) => shift.count(rate, &old.unwrap_or_default(), &new.unwrap_or_default()),

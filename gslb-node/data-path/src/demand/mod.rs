@@ -18,17 +18,21 @@
 //!
 //! `region_loss` combines the demand with the load history to forecast the loss of each region.
 //!
-//! All figures count queries, not clients, because a resolver caches an answer for its TTL.
+//! All figures count queries, not clients, because a resolver caches an answer for its TTL. A query that only follows
+//! the CNAME of another steered name is `followed`, and adds no load.
 
 mod arrivals;
 mod cells;
 mod clients;
 mod flows;
+mod followed;
 mod forecast;
 mod geoip_diff;
 #[cfg(test)]
 mod host_name_tests;
 mod name_shares;
+#[cfg(test)]
+mod nested_tests;
 mod networks;
 mod possible_answers;
 mod projector;

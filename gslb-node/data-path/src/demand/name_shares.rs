@@ -36,7 +36,7 @@ pub fn measured_name_shares<'s>(
     tally: &Tally,
     state: &'s State,
 ) -> HashMap<&'s DnsName, RegionShares> {
-    let mut projector = Projector::new(state);
+    let mut projector = Projector::by_name(state);
     let mut sums: HashMap<&DnsName, ShareSum> = HashMap::new();
     for (key, client, rate) in tally.lines().filter(|(_, _, rate)| *rate > 0.0) {
         if let Some((name, shares)) = projector.name(key).zip(projector.shares(key, client)) {

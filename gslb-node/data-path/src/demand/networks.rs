@@ -2,12 +2,14 @@
 
 use super::sampled_query::SampledQuery;
 use super::{ClientPrefix, Sample};
-use crate::compile::Steered;
+use crate::compile::{Group, Steered, names_with_groups};
+use crate::outlook::nested_groups;
 use geo::Prefix;
 use gslb_model::{Filter, Policy, PolicyId};
 use gslb_state::{Feature, State};
 use std::collections::BTreeMap;
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 /// Maximum number of source networks in the tally of one node.
 const SOURCE_RATES_MAX: usize = 2_048;
@@ -67,17 +69,20 @@ impl<'s> RuleNetworks<'s> {
         if !state.steers_with(Feature::FullRanking) {
             return networks;
         }
-        for name in state.config.names.values() {
-            let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
-            if let Some(policy) =
-                policy.filter(|policy| policy.filters.iter().any(Filter::is_subnet))
-            {
-                let (key, groups) =
-                    (Steered::key_of(name.name.wire()), 0..name.groups().len().max(1));
-                networks
-                    .policies
-                    .extend(groups.map(|at| (Steered::key_of_group(key, at), &**policy)));
-            }
+        let has_rules = |policy: &&Arc<Policy>| policy.filters.iter().any(Filter::is_subnet);
+        if !state.config.policies.values().any(|it| has_rules(&it)) {
+            return networks;
+        }
+        let policy_of =
+            |group: Group<'_>| state.config.policies.get(group.policy?).filter(has_rules);
+        let mut known = HashMap::new();
+        for (name, at, group) in names_with_groups(&state.config) {
+            // A name without rules uses those of a nested name, which steers its clients next.
+            let nested =
+                || nested_groups(state, group).into_values().find_map(|it| policy_of(it.1));
+            let policy = *known.entry(group).or_insert_with(|| policy_of(group).or_else(nested));
+            let key = Steered::key_of_group(Steered::key_of(name.name.wire()), at);
+            networks.policies.extend(policy.map(|policy| (key, &**policy)));
         }
         networks
     }

@@ -2,20 +2,22 @@
 
 use crate::compile::{Group, Steered, names_with_groups};
 use crate::outlook::ClientClass;
-use crate::outlook::{Outlook, Shares};
+use crate::outlook::{Outlook, Outlooks, Shares, nested_groups};
 use gslb_model::PoolId;
 use gslb_model::{Client, DnsName, SteeredName};
 use gslb_state::State;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// Predicts, for one state, the regions that the queries for a name are steered to.
 pub struct Projector<'s> {
     state: &'s State,
     names: HashMap<u64, (&'s SteeredName, Group<'s>)>,
     outlooks: HashMap<Group<'s>, Outlook>,
+    source: Outlooks<'s>,
 }
 
 impl<'s> Projector<'s> {
+    /// Creates a projector that follows CNAMEs to the regions in which the clients end up.
     pub fn new(state: &'s State) -> Self {
         let names = names_with_groups(&state.config);
         let names = names
@@ -23,7 +25,21 @@ impl<'s> Projector<'s> {
                 (Steered::key_of_group(Steered::key_of(name.name.wire()), at), (name, group))
             })
             .collect();
-        Self { state, names, outlooks: HashMap::new() }
+        Self { state, names, outlooks: HashMap::new(), source: Outlooks::following(state) }
+    }
+
+    /// Like `new`, but for the regions in each name's own answers.
+    pub(super) fn by_name(state: &'s State) -> Self {
+        Self { source: Outlooks::new(state), ..Self::new(state) }
+    }
+
+    /// Returns the keys of the names whose CNAMEs can lead to steered names.
+    pub(super) fn outer_names(&self) -> HashSet<u64> {
+        let mut known = HashMap::new();
+        let outer = self.names.iter().filter(|(_, (_, group))| {
+            *known.entry(*group).or_insert_with(|| !nested_groups(self.state, *group).is_empty())
+        });
+        outer.map(|(key, _)| *key).collect()
     }
 
     pub(super) fn name(&self, key: u64) -> Option<&'s DnsName> {
@@ -64,10 +80,10 @@ impl<'s> Projector<'s> {
             .collect()
     }
 
-    fn outlook(&mut self, name: u64) -> Option<(Group<'s>, &Outlook)> {
+    pub(super) fn outlook(&mut self, name: u64) -> Option<(Group<'s>, &Outlook)> {
         let (_, key) = *self.names.get(&name)?;
         if !self.outlooks.contains_key(&key) {
-            self.outlooks.insert(key, Outlook::for_group(self.state, key)?);
+            self.outlooks.insert(key, self.source.create(key)?);
         }
         self.outlooks.get(&key).map(|outlook| (key, outlook))
     }

@@ -1,6 +1,7 @@
 //! Demand by name, client location, query type and response code. Other nodes receive it, so its only addresses
 //! are the networks of the resolvers that `sources` lists.
 
+use super::followed::direct_rates;
 use super::networks::RuleNetworks;
 use super::networks::{SourceRate, source_rates};
 use super::query_rates::{QueryRates, QuestionRate, UNKNOWN_TYPE};
@@ -30,6 +31,9 @@ pub struct Tally {
     /// The rates of the names with `sources`. This list is also encoded separately.
     #[serde(skip)]
     sources: Vec<SourceRate>,
+    /// The part of each rate in `lines` that follows no CNAME of a steered name. Empty if that part is not known.
+    #[serde(skip)]
+    direct: Vec<f64>,
 }
 
 /// Maximum number of names that are not steered in the list for older versions.
@@ -78,6 +82,7 @@ impl Tally {
             lines: sums.into_iter().map(line).collect(),
             questions: Vec::new(),
             sources,
+            direct: Vec::new(),
         }
         .with_untyped(&[])
     }
@@ -185,6 +190,22 @@ impl Tally {
     /// Multiplies the load by `factor`. The names stay in use.
     pub fn scale(&mut self, factor: f64) {
         self.lines.iter_mut().for_each(|line| line.queries *= factor);
+    }
+
+    /// Finds the queries that follow the CNAMEs which `state` serves. Call it last, on the demand of all nodes, because a
+    /// resolver may send the two queries to different nodes.
+    #[must_use]
+    pub fn with_followed(self, state: &State) -> Self {
+        Self { direct: direct_rates(&self, state), ..self }
+    }
+
+    /// Like `lines`, but omits the queries that follow the CNAME of a steered name, so that each client counts once.
+    pub(super) fn direct_lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
+        let lines = self.lines().enumerate();
+        lines.filter_map(|(at, (name, client, rate))| match self.direct.get(at) {
+            Some(direct) => (*direct > 0.0).then_some((name, client, *direct)),
+            None => Some((name, client, rate)),
+        })
     }
 
     /// Returns the queries per second by name, type and response code.

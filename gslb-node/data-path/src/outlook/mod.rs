@@ -20,7 +20,9 @@ mod stuck;
 pub use crate::compile::prediction::{
     Answer, AnswerQuality, ClientClass, Outlook, SampleClient, Shares,
 };
-pub(crate) use crate::compile::prediction::{Outlooks, join_ranks, share_of};
+pub(crate) use crate::compile::prediction::{
+    CHAIN_MAX, Outlooks, join_ranks, nested_groups, share_of,
+};
 pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};

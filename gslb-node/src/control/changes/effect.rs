@@ -182,7 +182,8 @@ fn describe(
         )
     } else {
         let shares = at_site.as_ref().map_or_else(|| shares.clone(), |site| site.merge(&shares));
-        let own = shares.get(region).copied().unwrap_or_default();
+        // A region with only aliases to steered names has no share of its own.
+        let Some(&own) = shares.get(region) else { return movement.total() };
         let replaces_weight =
             matches!(command, Command::SetWeight(set) if set.current(before).is_some());
         let until = describe_expiry(after, command).unwrap_or_default();

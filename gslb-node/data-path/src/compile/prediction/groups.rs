@@ -1,5 +1,6 @@
 //! Predicts the answers of a group of names, by combining the predictions for its pools.
 
+use super::nested::{Nested, nested_groups};
 use super::pool::PoolOutlook;
 use super::{Answer, Shares};
 use crate::compile::pool_view::Kind;
@@ -10,7 +11,9 @@ use gslb_model::small_code::OrderBy;
 use gslb_model::{Client, Filter, Policy, RegionId};
 use gslb_state::State;
 use std::borrow::Cow;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
 use std::sync::Arc;
 
 /// The answers for the names of one group in one state.
@@ -20,6 +23,8 @@ pub struct Outlook {
     members: Vec<Member>,
     ipv4_fallback: Option<Member>,
     pub(crate) detours: BTreeMap<Continent, Self>,
+    /// The steered names behind the CNAMEs, sorted by alias. Only [`Outlooks::following`] adds them.
+    pub(super) nested: Vec<Nested>,
 }
 
 /// The properties of a client that determine its answers.
@@ -27,6 +32,8 @@ pub struct Outlook {
 pub struct ClientClass {
     pub ranks: Ranks,
     pub continent: Option<Continent>,
+    /// The ranks in each nested name that the outlook follows.
+    pub nested: Vec<Ranks>,
 }
 
 struct Member {
@@ -73,6 +80,7 @@ impl Outlook {
             members,
             detours: detours.collect::<Option<_>>()?,
             ipv4_fallback: lineup.ipv4_fallback.map(member),
+            nested: Vec::new(),
         })
     }
 
@@ -93,7 +101,8 @@ impl Outlook {
             [only] => only.outlook.ranks(client),
             all => join_ranks(&Vec::from_iter(all.iter().map(|it| it.outlook.ranks(client)))),
         };
-        ClientClass { ranks, continent: client.place.continent }
+        let nested = self.nested.iter().map(|it| it.outlook.ranks(client).ranks).collect();
+        ClientClass { ranks, continent: client.place.continent, nested }
     }
 
     pub(crate) fn detour(&self, class: &ClientClass) -> Option<&Self> {
@@ -134,10 +143,16 @@ impl Outlook {
         all
     }
 
-    /// Returns the shares of the regions in the answers to a class.
-    pub fn shares(&self, class @ ClientClass { ranks, .. }: &ClientClass) -> Shares {
+    /// Returns the shares of the regions that a class is steered to. A client that follows a CNAME counts only in the
+    /// region that the nested name chooses.
+    pub fn shares(&self, class: &ClientClass) -> Shares {
+        if self.nested.is_empty() { self.own_shares(class) } else { self.final_shares(class) }
+    }
+
+    /// Returns the shares of the regions in the group's own answers to a class.
+    pub(crate) fn own_shares(&self, class @ ClientClass { ranks, .. }: &ClientClass) -> Shares {
         if let Some(detour) = self.detour(class) {
-            return detour.shares(class);
+            return detour.own_shares(class);
         }
         if let ([only], None) = (self.members.as_slice(), &self.ipv4_fallback) {
             return only.outlook.shares(ranks);
@@ -175,10 +190,27 @@ impl Outlook {
         let chosen = self.detour(class).unwrap_or(self).chosen(&class.ranks, kind).into_iter();
         Answer::mixed(kind, chosen.map(|(pool, ranks, part)| (pool.answer(&ranks, kind), part)))
     }
+
+    /// Returns the answer of each pool to an A or AAAA query, which may be a CNAME, with its fraction of the queries.
+    pub(crate) fn answers_by_pool(
+        &self,
+        class: &ClientClass,
+        family: Kind,
+    ) -> Vec<(Answer<'_>, f64)> {
+        let chosen = self.detour(class).unwrap_or(self).chosen(&class.ranks, family).into_iter();
+        let answers = chosen.map(|(pool, ranks, part)| {
+            let alias = pool.kinds.contains(&Kind::Alias).then(|| pool.answer(&ranks, Kind::Alias));
+            let alias = alias.filter(|it| !it.endpoints.is_empty());
+            (alias.unwrap_or_else(|| pool.answer(&ranks, family)), part)
+        });
+        answers.collect()
+    }
 }
 
 /// Number of outlooks that are kept, so that later pools can reuse their decisions.
 const RECENT_MAX: usize = 8;
+/// Number of outlooks of nested names that are kept, because many names may lead to the same ones.
+const NESTED_MAX: usize = 64;
 
 /// Creates the outlooks of one state. A pool reuses the decisions of a recent pool with the same regions, health and
 /// policy.
@@ -186,16 +218,42 @@ pub(crate) struct Outlooks<'s> {
     state: &'s State,
     /// The newest outlook is first.
     recent: VecDeque<Outlook>,
+    /// The outlooks of nested names by statistics key, or `None` if CNAMEs are not followed.
+    nested: Option<BTreeMap<u64, Rc<Outlook>>>,
 }
 
 impl<'s> Outlooks<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
-        Self { state, recent: VecDeque::new() }
+        Self { state, recent: VecDeque::new(), nested: None }
+    }
+
+    /// Like `new`, but the outlooks follow CNAMEs to steered names.
+    pub(crate) fn following(state: &'s State) -> Self {
+        Self { nested: Some(BTreeMap::new()), ..Self::new(state) }
+    }
+
+    /// Creates an outlook that the caller owns. Returns `None` if one of the pools does not exist.
+    pub(crate) fn create(&mut self, group: Group<'_>) -> Option<Outlook> {
+        let mut outlook = Outlook::for_group(self.state, group)?;
+        let Some(known) = &mut self.nested else { return Some(outlook) };
+        if known.len() > NESTED_MAX {
+            known.clear();
+        }
+        for (alias, (key, inner)) in nested_groups(self.state, group) {
+            let inner = match known.entry(key) {
+                Entry::Occupied(found) => Rc::clone(found.get()),
+                Entry::Vacant(new) => {
+                    Rc::clone(new.insert(Rc::new(Outlook::for_group(self.state, inner)?)))
+                }
+            };
+            outlook.nested.push(Nested { alias: alias.clone(), key, outlook: inner });
+        }
+        Some(outlook)
     }
 
     /// Returns `None` if the group's pool does not exist.
     pub(crate) fn get(&mut self, group: Group<'_>) -> Option<&Outlook> {
-        let mut outlook = Outlook::for_group(self.state, group)?;
+        let mut outlook = self.create(group)?;
         for Member { outlook: pool, .. } in &mut outlook.members {
             let mut recent = self.recent.iter_mut().flat_map(|recent| &mut recent.members);
             if let Some(alike) = recent.find(|recent| recent.outlook.chooses_same_regions(pool)) {

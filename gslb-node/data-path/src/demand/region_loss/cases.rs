@@ -71,7 +71,8 @@ impl<'s> Cases<'s> {
         };
         let after: Vec<State> = cases.regions.iter().map(|id| without_region(state, id)).collect();
         let baseline = baseline_state(state);
-        let (mut current, mut usual) = (Outlooks::new(state), Outlooks::new(&baseline));
+        let (mut current, mut usual) = (Outlooks::following(state), Outlooks::following(&baseline));
+        let mut after = Vec::from_iter(after.iter().map(Outlooks::following));
         // Start with the busiest names, because a case lists only its first unserved names.
         let mut groups = Vec::from_iter(names_by_group(&state.config));
         groups.sort_by_cached_key(|(group, _)| {
@@ -91,15 +92,15 @@ impl<'s> Cases<'s> {
                     shares: cases.indexed(&outlook.shares(ranks)),
                 }));
             }
-            cases.add(&Service { group, names, outlook, classes }, &after);
+            cases.add(&Service { group, names, outlook, classes }, &mut after);
         }
         cases.single_region_pools.order_by(|a, b| a.pool.cmp(&b.pool));
         cases.single_region_pools.dedup();
         cases
     }
 
-    /// Adds a service to the case of each of its regions. `after` has the state after the loss of each region.
-    fn add(&mut self, service: &Service<'_>, after: &[State]) {
+    /// Adds a service to the case of each of its regions. `after` has the outlooks after the loss of each region.
+    fn add(&mut self, service: &Service<'_>, after: &mut [Outlooks<'_>]) {
         let (source, classes) = (&service.outlook.source, &service.classes);
         for class in classes {
             add_load(&mut self.loads, class.home, &class.shares, class.rate);
@@ -108,7 +109,9 @@ impl<'s> Cases<'s> {
             let (pool, region) = (service.group.pool.to_string(), region.to_string());
             self.single_region_pools.push(SingleRegionPool { pool, region });
         }
-        let is_alone = service.group.split.is_none() && !source.view.is_single_site;
+        let is_alone = service.group.split.is_none()
+            && !source.view.is_single_site
+            && service.outlook.nested().next().is_none();
         let survivors = Survivors::new(source, &self.regions).filter(|_| is_alone);
         let last_regions = [AddressFamily::Ipv4, AddressFamily::Ipv6].map(|family| {
             (last_region_of(service.outlook, &family).and_then(|id| self.index(id)), family)
@@ -125,16 +128,20 @@ impl<'s> Cases<'s> {
                 for class in classes.iter().filter(|class| remaining.may_move(&class.shares)) {
                     case.move_class(class, &remaining.shares(&class.ranks.ranks));
                 }
-            } else if let Some(after) = after.get(lost) {
+            } else if let Some(after) = after.get_mut(lost) {
                 self.add_from_state(service, lost, after, family);
             }
         }
     }
 
-    /// Creates the cases of the regions of a pool and its fallback pool. Returns the regions with an endpoint that is up.
+    /// Creates the cases of the regions of a pool, its fallback pool and its nested names. Returns the regions with an
+    /// endpoint that is up.
     fn register_regions(&mut self, outlook: &Outlook) -> BTreeSet<usize> {
         let mut serving = BTreeSet::new();
-        for view in outlook.sources().map(|it| &it.view).chain(&outlook.source.fallback) {
+        let views = outlook
+            .with_nested()
+            .flat_map(|it| it.sources().map(|it| &it.view).chain(&it.source.fallback));
+        for view in views {
             for (endpoint, state) in view.pool.endpoints.iter().zip(&view.states) {
                 let Some(region) = self.index(endpoint.physical_region()) else { continue };
                 let case = self.by_region.entry(region).or_default();
@@ -153,10 +160,10 @@ impl<'s> Cases<'s> {
         &mut self,
         service: &Service<'_>,
         lost: usize,
-        after: &State,
+        after: &mut Outlooks<'_>,
         family: Option<AddressFamily>,
     ) {
-        let Some(outlook) = Outlook::for_group(after, service.group) else { return };
+        let Some(outlook) = after.create(service.group) else { return };
         let mut case = self.by_region.remove(&lost).unwrap_or_default();
         let is_served = has_healthy_endpoint(&outlook);
         if only_region(endpoints_of(&outlook)).is_none() && has_healthy_endpoint(service.outlook) {
@@ -169,8 +176,10 @@ impl<'s> Cases<'s> {
                 case.add_unserved(&service.names, None, family);
             }
         }
+        // An alias that is served as the last resort still leads to the regions of its nested name.
+        let has_load = outlook.with_nested().any(has_healthy_endpoint);
         for class in &service.classes {
-            let shares = if is_served { outlook.shares(class.ranks) } else { Shares::default() };
+            let shares = if has_load { outlook.shares(class.ranks) } else { Shares::default() };
             case.move_class(class, &self.indexed(&shares));
         }
         self.by_region.insert(lost, case);
@@ -231,9 +240,13 @@ fn without_region(state: &State, region: &RegionId) -> State {
     state
 }
 
-fn home_of<'s>(ClientClass { ranks, .. }: &ClientClass, usual: &'s Shares) -> Option<&'s RegionId> {
+fn home_of<'s>(
+    ClientClass { ranks, nested, .. }: &ClientClass,
+    usual: &'s Shares,
+) -> Option<&'s RegionId> {
     let (region, share) = usual.iter().max_by(|a, b| a.1.total_cmp(&b.1))?;
-    let depends_on_location = ranks.iter().any(|row| !row.is_empty());
+    let depends_on_location =
+        ranks.iter().chain(nested.iter().flatten()).any(|row| !row.is_empty());
     (depends_on_location || *share > 0.5).then_some(region)
 }
 

@@ -64,11 +64,15 @@ impl<'a> Judge<'a> {
         reply.summary.single_region_pools = reply.single_region_pools.len();
         if let Some(weakest) = reply.regions.first() {
             reply.summary = summarize(weakest, &reply);
+            if weakest.verdict == LossVerdict::Until && undeclared_capacity(weakest).is_none() {
+                let other = reply.regions.iter().find_map(undeclared_capacity);
+                reply.summary.cause.extend(other.map(|cause| format!("; {cause}")));
+            }
         }
         reply
     }
 
-    /// Judges one case. Missing data cannot excuse a present problem, but it prevents any promise.
+    /// Judges one case. Missing data cannot excuse a known problem, but it prevents a `yes`.
     fn judge(&self, lost: &RegionId, case: &Case) -> RegionLoss {
         let mut loss = RegionLoss {
             region: lost.to_string(),
@@ -87,6 +91,8 @@ impl<'a> Judge<'a> {
             let (verdict, unknown) = (LossVerdict::Unknown, Some(reason));
             return RegionLoss { verdict, unknown, cause, ..loss };
         }
+        let caveat = undeclared_capacity(&loss);
+        loss.cause.extend(caveat.map(|cause| format!("; {cause}")));
         let verdict = if overload_ms.is_some() { LossVerdict::Until } else { LossVerdict::Yes };
         RegionLoss { verdict, until_ms: overload_ms, ..loss }
     }
@@ -136,10 +142,8 @@ impl<'a> Judge<'a> {
         if self.queries.is_none() {
             return missing(LossUnknown::FewQueries, "too few recent queries to measure the load");
         }
-        if let Some(load) = loss.loads.iter().find(|it| gains(it) && it.answers_max.is_none()) {
-            let (lost, region) = (&loss.region, &load.region);
-            let cause =
-                format!("{region} would take traffic from {lost}, but declares no capacity");
+        if let Some(cause) = undeclared_capacity(loss).filter(|_| first_overload_ms(loss).is_none())
+        {
             return missing(LossUnknown::NoCapacity, &cause);
         }
         let cause = "the current load would fit, but the load history does not cover a whole day";
@@ -180,6 +184,15 @@ fn describe_unserved(loss: &RegionLoss) -> Option<String> {
     Some(format!("without {}, {first} would have no healthy endpoint{more}", loss.region))
 }
 
+/// Describes a region that would gain traffic and declares no capacity, if there is one.
+fn undeclared_capacity(loss: &RegionLoss) -> Option<String> {
+    let load = loss.loads.iter().find(|it| gains(it) && it.answers_max.is_none())?;
+    Some(format!(
+        "{} would take traffic from {}, but declares no capacity",
+        load.region, loss.region
+    ))
+}
+
 fn gains(load: &LoadAfterLoss) -> bool {
     load.after > load.now + LOAD_MIN
 }
@@ -202,14 +215,14 @@ pub(super) fn first_overload_ms(loss: &RegionLoss) -> Option<u64> {
     loss.loads.first()?.overload_ms
 }
 
-/// Orders the cases. `unknown` precedes `until`, which promises that any region can be lost before that time.
+/// Orders the cases. A known overload precedes missing data, which would hide it.
 fn weakest_first(a: &RegionLoss, b: &RegionLoss) -> Ordering {
     let key = |loss: &RegionLoss| {
         let rank = match loss.verdict {
             LossVerdict::No => 0,
-            LossVerdict::Unknown if loss.unknown != Some(LossUnknown::NoHistory) => 1,
-            LossVerdict::Unknown | LossVerdict::Other(_) => 2,
-            LossVerdict::Until => 3,
+            LossVerdict::Until => 1,
+            LossVerdict::Unknown if loss.unknown != Some(LossUnknown::NoHistory) => 2,
+            LossVerdict::Unknown | LossVerdict::Other(_) => 3,
             LossVerdict::Yes => 4,
         };
         (rank, Reverse(loss.unserved_names), loss.until_ms)

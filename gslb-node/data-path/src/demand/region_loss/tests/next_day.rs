@@ -98,3 +98,22 @@ fn history_must_cover_a_day_except_for_short_gaps() {
         assert_eq!(reason(short), Some(LossUnknown::NoHistory));
     }
 }
+
+#[test]
+fn region_without_a_capacity_hides_no_later_overload() {
+    let state = state(&world([0, 300, 900]).finish());
+    let rates = |at_s| if at_s % DAY_S / 3_600 == 18 { [200.0; 3] } else { [100.0; 3] };
+    let inputs = LossInputs { history: history(1_500, rates), ..demand(&state, "www", [100.0; 3]) };
+    let reply = forecast_losses(&state, &inputs);
+    assert_eq!(reply.summary.verdict, LossVerdict::Until);
+    let cause = &reply.summary.cause;
+    assert!(
+        cause.starts_with("without fra, iad would peak at 133 % of its capacity; fra "),
+        "{cause}"
+    );
+    let cause = &case(&reply, "sin").cause;
+    assert!(
+        cause.ends_with("fra would take traffic from sin, but declares no capacity"),
+        "{cause}"
+    );
+}
