@@ -20,6 +20,7 @@ mod routes;
 mod sample;
 #[cfg(test)]
 mod tests;
+pub(crate) mod untested;
 
 pub(crate) use examine::{Mode, Proposed};
 

@@ -86,7 +86,11 @@ pub(crate) async fn emergency_change(
     let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
     let receipt = cluster.submit_emergency(request).await.map_err(api_error)?;
     let before = receipt.plan.before;
-    let summary = changes.summary_on(Arc::clone(&before), &case).await;
+    let (summary, static_note) = tokio::join!(
+        changes.summary_on(Arc::clone(&before), &case),
+        changes.static_note(Arc::clone(&before), &case.command)
+    );
+    case.report.notes.extend(static_note);
     let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
     applied.notes.extend(caveats::notes(&changes.context));
     Ok(Applied { emergency: Some(delivery(receipt.plan.change.id, receipt.nodes)), ..applied })
@@ -134,7 +138,11 @@ async fn commit_change(
     let mut case = Case::new(before.clone(), proposal, operator);
     let (revision, id) = case.commit(changes).await?;
     case.report.notes.extend(split_note(&changes.context));
-    let summary = changes.summary(before.into(), &case, revision).await;
+    let (summary, static_note) = tokio::join!(
+        changes.summary(before.into(), &case, revision),
+        changes.static_note(Arc::clone(&case.before), &case.command)
+    );
+    case.report.notes.extend(static_note);
     Ok(Json(Applied { id, ..reply(case, revision, summary) }))
 }
 

@@ -20,6 +20,7 @@ mod shared_addresses;
 mod shift_notes;
 mod site_change;
 mod site_notes;
+mod static_records;
 pub(crate) mod staying;
 pub(crate) mod summaries;
 mod weights_and_overrides;

@@ -94,6 +94,7 @@ async fn preview(
     if moves_clients(command) || matches!(command, Command::StopDrill(_) | Command::AcceptBrake(_))
     {
         plan = forecast(changes, &case, turn).await?;
+        plan.notes.extend(changes.static_note(Arc::clone(&case.before), command).await);
     } else if let Some(after) = &case.after {
         if let Command::SetSiteRoute(set) = command
             && set.kind.is_some()

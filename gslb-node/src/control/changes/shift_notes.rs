@@ -1,9 +1,17 @@
-//! Notes on a shift: the resulting shares, and the pools that cannot take their share.
+//! Notes on a shift: the resulting shares, the pools that cannot take their share, and the other names of the pools.
 
-use gslb_data_path::compile::pool_shares;
+use gslb_api::shell::quoted;
+use gslb_data_path::compile::{Group, pool_shares};
+use gslb_model::document::units::format_ms;
 use gslb_model::percent::Rounding;
+use gslb_model::text::{abbreviated_list, count};
 use gslb_model::{PoolId, SteeredName};
+use gslb_state::command::{ShiftPool, ShiftTo};
 use gslb_state::{Command, State, shifted_groups};
+use std::collections::BTreeSet;
+
+/// Maximum number of other names that get a command, and of names in one note.
+const LISTED_MAX: usize = 10;
 
 pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
     let Command::ShiftPool(shift) = command else { return Vec::new() };
@@ -11,7 +19,6 @@ pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Ve
         return Vec::new();
     };
     let (name, mut notes): (&SteeredName, _) = (name, Vec::new());
-    let percent = |share: f64| Rounding::TenthsNearLimits.format((share * 1e3).round() / 10.0);
     for group in shifted_groups(name, &shift.pool) {
         let shares =
             pool_shares(state, name, &group).into_iter().zip(pool_shares(after, name, &group));
@@ -29,5 +36,122 @@ pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Ve
             }
         }
     }
+    notes.extend(other_names(state, after, shift, name));
     notes
+}
+
+fn percent(share: f64) -> String {
+    Rounding::TenthsNearLimits.format((share * 1e3).round() / 10.0)
+}
+
+/// Returns the largest share that a pool has in a group of a name, in per mille.
+fn share_of(state: &State, name: &SteeredName, pool: &PoolId) -> u16 {
+    let shares = Group::all_of(name, false).flat_map(|group| group.shares(state));
+    let own = shares.filter(|(id, _)| *id == pool).map(|(_, share)| (share * 1e3).round() as u16);
+    own.max().unwrap_or(0)
+}
+
+/// Lists the names that do not follow a shift, each with the command that repeats the shift. Also lists the names that
+/// cannot be shifted this way, and stay on a pool that the shift reduces or empties.
+fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredName) -> Vec<String> {
+    let pool = &shift.pool;
+    let (per_mille, to) = match shift.to {
+        ShiftTo::Share { per_mille, for_ms } => {
+            let limit = for_ms.map(|ms| format!(" --for {}", format_ms(ms))).unwrap_or_default();
+            (Some(per_mille), format!("{}%{limit}", f64::from(per_mille) / 10.0))
+        }
+        ShiftTo::Declared => (None, "--clear".to_owned()),
+        ShiftTo::Earlier(_) => return Vec::new(),
+    };
+    let others = || state.config.names.values().filter(|it| it.name != own.name);
+    let can_shift =
+        |name: &SteeredName| name.uses_pool(pool) && !shifted_groups(name, pool).is_empty();
+    let mut differing = others().filter(|it| can_shift(it)).filter(|it| match per_mille {
+        Some(per_mille) => share_of(state, it, pool) != per_mille,
+        None => state.shift_of(&it.name, pool).is_some(),
+    });
+    // Only the names of a pool's owner can use the pool.
+    let app = state.apps.owner_of_pool(pool).map(|app| format!(" --app {app}")).unwrap_or_default();
+    let reason = (!shift.reason.is_empty()).then(|| format!(" --reason={}", quoted(&shift.reason)));
+    let reason = reason.unwrap_or_default();
+    let plain = |name: &SteeredName| name.name.to_string().trim_end_matches('.').to_owned();
+    let mut notes = Vec::from_iter(differing.by_ref().take(LISTED_MAX).map(|it| {
+        let (name, share) = (plain(it), percent(f64::from(share_of(state, it, pool)) / 1e3));
+        let command = format!("gslbctl shift {} {pool} {to}{app}{reason}", quoted(&name));
+        format!("{name} still gives pool {pool} {share}: {command}")
+    }));
+    let more = differing.count();
+    notes.extend((more > 0).then(|| {
+        format!("and {} more with pool {pool}: gslbctl names{app} lists the pools", count(more))
+    }));
+    for left in BTreeSet::from_iter(own.pool_ids()) {
+        let (old, new) = (share_of(state, own, left), share_of(after, own, left));
+        if new < old && (new == 0 || left == pool) {
+            let users = others().filter(|it| it.uses_pool(left) && !can_shift(it));
+            let users = users.filter(|it| share_of(state, it, left) > 0).map(|it| plain(it));
+            let names = abbreviated_list(users, LISTED_MAX);
+            notes.extend((!names.is_empty()).then(|| {
+                format!("pool {left} still serves {names}: to move these clients, change the pools in the traffic file")
+            }));
+        }
+    }
+    notes
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::control::tests::test_node::TestNode;
+    use serde_json::{Value, json};
+
+    /// Returns a cluster whose app has `www`, the given copies of `www`, and a name with only the canary.
+    async fn with_copies(copies: impl Iterator<Item = String>) -> TestNode {
+        let pool = |id: &str, address: &str| json!({ "id": id, "endpoints": [{ "id": id, "region": "fra", "address": address }] });
+        let pools = json!([{ "pool": "blue", "weight": 80 }, { "pool": "canary", "weight": 20 }]);
+        let mut names = vec![
+            json!({ "name": "www.s.g.example", "pools": pools }),
+            json!({ "name": "only.s.g.example", "pool": "canary" }),
+        ];
+        names.extend(copies.map(|name| json!({ "name": name, "same_as": "www.s.g.example" })));
+        let pools = [pool("blue", "192.0.2.7"), pool("canary", "192.0.2.8")];
+        let node = TestNode::with_traffic().await;
+        let file = json!({ "pools": pools, "names": names });
+        node.request_ok("PUT", "/v1/apps/shop", &file.to_string()).await;
+        node
+    }
+
+    async fn notes(node: &TestNode, path: &str, name: &str, pool: &str, share: Value) -> String {
+        let shift = json!({ "shift": { "name": name, "pool": pool, "per_mille": share, "reason": "INC 1" } });
+        node.request_ok("POST", path, &shift.to_string()).await["notes"].to_string()
+    }
+
+    #[tokio::test]
+    async fn other_names_of_the_pool_are_listed_with_their_commands() {
+        let node = with_copies(["*.s.g.example".to_owned()].into_iter()).await;
+        let (www, only) = ("www.s.g.example", "pool canary still serves only.s.g.example:");
+        let found = notes(&node, "/v1/plan", www, "blue", json!(1000)).await;
+        assert!(found.contains("'*.s.g.example' blue 100% ") && found.contains(only), "{found}");
+        for path in ["/v1/plan", "/v1/changes"] {
+            let found = notes(&node, path, www, "canary", json!(0)).await;
+            let expected = "*.s.g.example still gives pool canary 20 %: gslbctl shift '*.s.g.example' canary 0% --app \
+                            shop --reason='INC 1'";
+            assert!(found.contains(expected) && found.contains(only), "{found}");
+        }
+        let found = notes(&node, "/v1/changes", "*.s.g.example", "canary", json!(0)).await;
+        assert!(!found.contains("gslbctl shift"), "{found}");
+        let found = notes(&node, "/v1/changes", www, "canary", Value::Null).await;
+        assert!(
+            found.contains("'*.s.g.example' canary --clear") && !found.contains(only),
+            "{found}"
+        );
+    }
+
+    #[tokio::test]
+    async fn the_number_of_commands_is_limited() {
+        for (copies, has_more) in [(10, false), (11, true)] {
+            let node = with_copies((0..copies).map(|n| format!("n{n}.s.g.example"))).await;
+            let found = notes(&node, "/v1/plan", "www.s.g.example", "canary", json!(0)).await;
+            assert_eq!(found.matches("gslbctl shift").count(), 10, "{found}");
+            assert_eq!(found.contains("and 1 more with pool canary"), has_more, "{found}");
+        }
+    }
 }

@@ -19,6 +19,7 @@ use crate::control::changes::{Changes, plan};
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
 use crate::health::site_warnings::site_loss_notes;
+use crate::probe_first::untested::untested_notes;
 use crate::trial::witnesses::memory_notes;
 use crate::tsig;
 use crate::zones::HiddenReport;
@@ -259,6 +260,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             memory_notes(&state, next),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
+            untested_notes(&state, &put),
         ];
         ([apps::adoptions(&state, &put), diff(&state.config, next)].concat(), notes.concat())
     };
