@@ -152,6 +152,7 @@ generations! {
         LongCertificates: "The certificates of joined nodes last as long as the issuer key, and webhooks announce \
             expiries.",
         ClockLead: "Change freezes and weekly drills follow clocks that were set back.",
+        AdoptedRecords: "`apply --app --adopt` replaces static records with the app's steered names.",
         Readmission: "`node readmit` returns a member that has lost its data directory.",
     ]
 }

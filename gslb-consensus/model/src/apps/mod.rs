@@ -10,6 +10,7 @@
 //! belong to an app.
 
 mod owners;
+pub mod records;
 mod references;
 mod rules;
 

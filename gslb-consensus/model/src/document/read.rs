@@ -7,7 +7,7 @@ use super::{
     one_zone, read_location, read_monitor, read_names, read_policy, read_pool, zone_aliases,
     zone_lines,
 };
-use crate::apps::{Owners, app_errors};
+use crate::apps::{Owners, app_errors, records};
 use crate::check;
 use crate::config::Config;
 use crate::error::{Fault, Faults};
@@ -16,7 +16,7 @@ use crate::traffic::geoip_patch::LocationOverride;
 use crate::traffic::load_limits::LoadLimits;
 use crate::traffic::region::Region;
 use crate::zone::read::{AliasLine, GenerateBudget, ZoneText};
-use crate::zone::{self, Primaries, Zone};
+use crate::zone::{self, Primaries, Records, Zone};
 use crate::{AppId, DnsName};
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
@@ -37,6 +37,9 @@ pub struct Document {
     pub warnings: Vec<Fault>,
     /// Advice that does not fail `validate --strict`.
     pub notes: Vec<Fault>,
+    /// The static records that conflict with steered names of apps. The validation omits these records, because only
+    /// the cluster can decide which owner gets such a name.
+    pub contested: Records,
 }
 
 /// Parses and validates a configuration. Errors under the stricter rules for new files are ignored, because the
@@ -185,7 +188,7 @@ fn read_with_base(
     };
     root.finish();
     let (mut errors, mut strict_errors) = parser.finish_both();
-    let (own, merged, mut config_errors) = merge_and_check(config, base);
+    let (own, merged, contested, mut config_errors) = merge_and_check(config, base);
     let config = merged.as_ref().unwrap_or(&own);
     config_errors.0.extend(clashes);
     let mut found = [
@@ -204,7 +207,7 @@ fn read_with_base(
     strict_errors.extend(new_file_errors);
     warnings.extend(config_warnings);
     errors.0.truncate(limits::DIAGNOSTICS_MAX);
-    errors.or(Document { config: own, strict_errors, warnings, notes })
+    errors.or(Document { config: own, strict_errors, warnings, notes, contested })
 }
 
 /// The number and total size of the records in the zones read so far. File sizes would overestimate the size, because
@@ -228,11 +231,14 @@ impl ZonesSize {
 }
 
 /// Completes a partial configuration from its base, if any. Returns the objects of its owner, the whole configuration
-/// if there are other owners, and the validation errors.
-fn merge_and_check(declared: Config, base: Option<Base<'_>>) -> (Config, Option<Config>, Faults) {
+/// if there are other owners, the [contested](Document::contested) records, and the validation errors.
+fn merge_and_check(
+    declared: Config,
+    base: Option<Base<'_>>,
+) -> (Config, Option<Config>, Records, Faults) {
     let Some(Base { config: committed, owners, extent }) = base else {
         let errors = check::check(&declared);
-        return (declared, None, errors);
+        return (declared, None, Records::default(), errors);
     };
     let (own, others) = match extent {
         Extent::MainFile | Extent::App(_) => (declared, Vec::new()),
@@ -242,8 +248,19 @@ fn merge_and_check(declared: Config, base: Option<Base<'_>>) -> (Config, Option<
         Extent::OneZone(zone) => one_zone::merge(&owners.declared(committed, None), zone, declared),
     };
     let app = extent.app();
-    let merged =
+    let mut merged =
         (app.is_some() || !owners.is_empty()).then(|| owners.overlay(committed, app, &own));
+    let mut contested = Records::default();
+    if let Some(whole) = &mut merged {
+        contested = match app {
+            Some(_) => records::conflicting(whole, own.names.keys()),
+            None => {
+                let of_apps = owners.names.keys().filter(|name| !own.names.contains_key(*name));
+                records::conflicting(whole, of_apps)
+            }
+        };
+        records::remove(whole, &contested);
+    }
     let whole = merged.as_ref().unwrap_or(&own);
     let mut errors =
         merged.as_ref().map(|_| owners.endpoint_clashes(committed, app, &own)).unwrap_or_default();
@@ -253,7 +270,7 @@ fn merge_and_check(declared: Config, base: Option<Base<'_>>) -> (Config, Option<
     }
     errors.0.extend(others);
     errors.0.extend(app.into_iter().flat_map(|_| app_errors(&own, whole).0));
-    (own, merged, errors)
+    (own, merged, contested, errors)
 }
 
 /// Adds a parsed object to `map`, and reports an error if its key is already present.

@@ -5,6 +5,7 @@ use crate::history::ReverseDelta;
 use crate::{ApplyDetails, RefusalCode, Reply, State};
 use gslb_model::apps::{Merged, Owners, contains_only_app_objects, describe_owner};
 use gslb_model::limits::APPS_MAX;
+use gslb_model::zone::Records;
 use gslb_model::{AppId, Faults};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,6 +19,9 @@ pub struct Ownership {
     pub owners: Arc<Owners>,
     /// The previous owners of the adopted objects.
     pub adopted_from: BTreeSet<Option<AppId>>,
+    /// Whether objects change their owner, as opposed to only static records.
+    pub(crate) moves_objects: bool,
+    adopted_records: Records,
     source: Option<Arc<str>>,
 }
 
@@ -54,8 +58,10 @@ impl State {
         if app.is_some() {
             contains_only_app_objects(&put.config).or(()).map_err(invalid)?;
         }
-        let Merged { config, owners, adopted_from } =
-            old.merge(&self.config, app, &put.config, details.adopts).map_err(invalid)?;
+        let mut merged = self.merge_objects(&put.config, details).map_err(invalid)?;
+        let moves_objects = !merged.adopted_from.is_empty();
+        let adopted_records = self.move_records(&mut merged, put, details);
+        let Merged { config, owners, adopted_from } = merged;
         if app.is_some_and(|app| !old.has(app)) && owners.apps().len() > APPS_MAX {
             refuse!(Limit, "there are {APPS_MAX} apps already");
         }
@@ -69,8 +75,9 @@ impl State {
             self.check_confirmed(previous.as_ref())?;
         }
         let owners = if owners == **old { Arc::clone(old) } else { Arc::new(owners) };
-        let source = details.source.clone();
-        let ownership = Ownership { app: app.cloned(), owners, adopted_from, source };
+        let (app, source) = (app.cloned(), details.source.clone());
+        let ownership =
+            Ownership { app, owners, adopted_from, moves_objects, adopted_records, source };
         Ok(PutConfig {
             config: Arc::new(config),
             ownership: Some(Arc::new(ownership)),
@@ -98,6 +105,7 @@ impl State {
         let Some(ownership) = &put.ownership else { return };
         let apps = Arc::make_mut(&mut self.apps);
         apps.owners = Arc::clone(&ownership.owners);
+        apps.adopted_records.clone_from(&ownership.adopted_records);
         for app in put.adopted_from().chain([put.app().filter(|_| has_changed)]).flatten() {
             apps.sources.remove(app);
         }

@@ -10,6 +10,7 @@
 
 mod claims;
 mod merge;
+mod records;
 mod rights;
 
 #[cfg(test)]
@@ -17,10 +18,12 @@ pub(crate) mod tests;
 
 pub use merge::Ownership;
 
+use crate::formats::optional;
 use crate::history::PendingRollback;
 use crate::{Feature, Reply, State};
 use gslb_model::apps::Owners;
 use gslb_model::document::input::closest;
+use gslb_model::zone::Records;
 use gslb_model::{AppId, Config, PoolId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -33,6 +36,9 @@ pub struct Apps {
     /// The JSON documents from which the current objects were read. Terraform compares them with its own.
     pub sources: BTreeMap<AppId, Arc<str>>,
     pub(crate) rollbacks: BTreeMap<AppId, Arc<PendingRollback>>,
+    /// The static records of the main file that steered names of apps have replaced.
+    #[serde(with = "optional")]
+    pub adopted_records: Records,
 }
 
 impl Apps {

@@ -245,6 +245,54 @@ fn adoption_changes_only_the_owner() {
     assert_eq!(bench.state.apps.owners.apps(), [&id("shop"), &id("web")].into());
 }
 
+/// Returns the main file with static records at the name of the service `api`.
+fn main_with(records: &str) -> String {
+    [&MAIN.replace("*.static", &format!("{records}\n*.static")), service("web", 1).as_str()]
+        .concat()
+}
+
+#[test]
+fn a_static_name_moves_into_an_app_and_back() {
+    for (records, kept) in [
+        ("www.api 60 A 192.0.2.7\nwww.api 60 A 192.0.2.8", ""),
+        ("www.api 60 A 192.0.2.7\nwww.api 60 TXT x", "www.api 60 TXT x"),
+        ("www.api 60 A 192.0.2.7\nwww.api 60 AAAA 2001:db8::7", "www.api 60 AAAA 2001:db8::7"),
+        ("www.api 60 CNAME ns", ""),
+    ] {
+        let (mut bench, main) = (cluster(), main_with(records));
+        bench.put(&main);
+        let (before, api) = (Arc::clone(&bench.state.config), put_app("api", &service("api", 1)));
+        assert!(bench.first_error(api.clone()).contains("the zone has a"));
+        let old = State { generation: Generation::SEVENTEENTH, ..bench.state.clone() };
+        assert!(old.dry_run(adopting(api.clone())).is_err());
+
+        let adopted = bench.apply_app(adopting(api.clone()));
+        let after = Arc::clone(&bench.state.config);
+        assert_eq!(after.zones, read(&main_with(kept)).zones);
+        assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
+        bench.put(&main);
+        assert_eq!(bench.state.config, after);
+        assert!(bench.first_error(put(&main_with("www.api 60 A 192.0.2.99"))).contains("app api"));
+
+        // The undo keeps a later change of the zone.
+        bench.put(&main_with(&format!("{kept}\nnew 60 TXT x")));
+        bench.done(revert(Some("api"), RevertTarget::Undo(adopted)));
+        assert_eq!(
+            bench.state.config.zones,
+            read(&main_with(&format!("{records}\nnew 60 TXT x"))).zones
+        );
+        bench.put(&main);
+        assert_eq!(bench.state.config, before);
+
+        bench.done(adopting(api));
+        bench.done(adopting(put(&main).into()));
+        assert!(
+            bench.state.config.zones == before.zones && bench.state.config.names == before.names
+        );
+        assert!(bench.state.apps.adopted_records.is_empty());
+    }
+}
+
 #[test]
 fn each_owner_has_its_own_history() {
     let mut bench = cluster();

@@ -31,7 +31,8 @@ pub struct AppliedConfig {
     /// The app whose objects changed. `None` for the main file.
     #[serde(with = "optional")]
     pub app: Option<AppId>,
-    /// Whether objects changed their owner. Each affected owner then has an entry with this revision.
+    /// Whether objects changed their owner. Each affected owner then has an entry with this revision. If only
+    /// static records moved, the app's entry lacks this flag, and can be undone.
     #[serde(with = "optional")]
     pub is_adoption: bool,
 }
@@ -203,7 +204,8 @@ impl State {
             removed: count(&reverse.changes.removed),
             back: reverse.pack(before, self),
             app: owner.cloned(),
-            is_adoption: put.adopted_from().next().is_some(),
+            is_adoption: owner != put.app()
+                || put.ownership.as_ref().is_some_and(|it| it.moves_objects),
         };
         self.note_replaced(&before.config, &reverse.changes);
         let unconfirmed = self.pending_rollback_of(owner).map(|pending| pending.revision);

@@ -49,7 +49,8 @@ pub struct Apply {
     /// stay unchanged.
     #[arg(long, conflicts_with = "zone")]
     app: Option<AppId>,
-    /// Move the file's objects here from the main file or other apps. They must be unchanged.
+    /// Move the file's objects here from the main file or other apps. They must be unchanged. With --app, the
+    /// file's names also replace static records.
     #[arg(long, requires = "file", conflicts_with_all = ["zone", "rollback_after"])]
     adopt: bool,
     /// Apply the configuration of this revision instead of a file (see `gslbctl history`).

@@ -53,7 +53,7 @@ impl TrafficFile {
             Ok(document) if document.config == Config::default() => Err(CtlError::Usage(format!(
                 "{shown} declares nothing, so it would remove everything; nothing was changed"
             ))),
-            Ok(Document { config, strict_errors: tolerated, mut warnings, notes }) => {
+            Ok(Document { config, strict_errors: tolerated, mut warnings, notes, .. }) => {
                 warnings.extend(notes);
                 let exported = exported_revision(&text).filter(|_| zone.is_none());
                 Ok(Self { exported, config: Arc::new(config), tolerated, warnings, zone: None })

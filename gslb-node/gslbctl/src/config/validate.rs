@@ -136,7 +136,7 @@ fn check_file(
         Err(reason) => return failed(vec![Fault::new("", format!("cannot be read: {reason}"))]),
     };
     let extent = zone.map(Extent::OneZone).or(app.map(Extent::App));
-    let Document { mut config, strict_errors, mut warnings, notes } =
+    let Document { mut config, strict_errors, mut warnings, notes, .. } =
         match parse(file, &text, extent.map(|extent| (current, extent))) {
             Ok(document) => document,
             Err(errors) => return failed(errors.0),

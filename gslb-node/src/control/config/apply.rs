@@ -1,5 +1,6 @@
 //! API handlers that receive a traffic file, or the changed parts of one.
 
+use super::apps::check_contested;
 use super::notes::existing_problem_notes;
 use super::replace::{Source, replace};
 use crate::context::budget::run_low_priority;
@@ -63,7 +64,7 @@ pub(super) async fn read(
     let sent = sent_parts(params, before)?;
     let (current, text, geoip_table) =
         (Arc::clone(before), Arc::clone(text), changes.features.geoip.table());
-    let app = params.app.clone();
+    let (app, adopts) = (params.app.clone(), params.adopt);
     let parse = move || -> Result<_, Faults> {
         let extent = match (&app, &zone, &sent) {
             (Some(app), _, _) => Extent::App(app),
@@ -73,7 +74,8 @@ pub(super) async fn read(
         };
         let base = Base { config: &current.config, owners: &current.apps.owners, extent };
         let parsed = document::read_into(&text, None, &no_files, base);
-        let Document { mut config, strict_errors: diagnostics, warnings, notes: advice } = parsed?;
+        let Document { mut config, strict_errors: diagnostics, warnings, notes: advice, contested } =
+            parsed?;
         document::reveal(&mut config, &current.config)?;
         if !current.keeps_letter_case() {
             config.lowercase_rdata();
@@ -83,6 +85,7 @@ pub(super) async fn read(
             let message = "the file declares nothing; to remove the app: gslbctl app remove";
             return Err(Faults(vec![Fault::new("", message)]));
         }
+        notes.extend(check_contested(&current, &contested, app.is_some(), adopts)?);
         notes.extend(lines(&[warnings, advice].concat()));
         if !current.has(Feature::DisabledEndpoints) {
             notes.extend(omit_disabled_endpoints(&mut config));

@@ -12,14 +12,19 @@ use gslb_api::{
 use gslb_model::apps::{Owners, describe_owner};
 use gslb_model::small_code::CollectMap;
 
-use gslb_model::limits::APP_SOURCE_BYTES_MAX;
-use gslb_model::{AppId, Config, document};
+use gslb_model::limits::{APP_SOURCE_BYTES_MAX, DIAGNOSTICS_MAX};
+use gslb_model::text::abbreviated_list;
+use gslb_model::zone::{Records, type_mnemonic};
+use gslb_model::{AppId, Config, Fault, Faults, RecordRef, document};
 use gslb_state::command::PutConfig;
 use gslb_state::{Feature, RefusalCode, State};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
+
+/// Maximum number of names that a note lists.
+const NAMES_LISTED_MAX: usize = 10;
 
 /// `GET /v1/apps`: lists the apps with their objects.
 pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
@@ -105,6 +110,43 @@ async fn for_app(changes: &Changes, app: &str, params: ConfigParams) -> Result<C
 
 fn parse(app: &str) -> Result<AppId> {
     app.parse().map_err(|error| ApiError::bad_request(format!("the app {app:?}: {error}")))
+}
+
+/// Checks that a file may resolve the conflicts between static records and the steered names of apps. Returns a note if
+/// there are such records.
+pub(super) fn check_contested(
+    state: &State,
+    records: &Records,
+    is_app: bool,
+    adopts: bool,
+) -> Result<Option<String>, Faults> {
+    let error = |record: RecordRef<'_>| {
+        let (name, rtype) = (record.owner_name(), type_mnemonic(record.rtype));
+        let advice = if !is_app {
+            let owner = describe_owner(state.apps.owners.names.get(&name));
+            format!("{owner} steers this name, so remove the record from this file")
+        } else if state.has(Feature::AdoptedRecords) {
+            "an operator without limits can replace it with --adopt".to_owned()
+        } else {
+            "--adopt can replace it only after gslbctl cluster finish-upgrade".to_owned()
+        };
+        let message = format!("the main file has a static {rtype} record at this name: {advice}");
+        Fault::new(format!("names[{name}]"), message)
+    };
+    let is_allowed = is_app && adopts && state.has(Feature::AdoptedRecords);
+    let refused = records.missing_in(&state.apps.adopted_records).filter(|_| !is_allowed);
+    let mut errors = Vec::from_iter(refused.take(DIAGNOSTICS_MAX).map(error));
+    errors.dedup();
+    let names = BTreeSet::from_iter(records.iter().map(|record| record.owner_name()));
+    let names = abbreviated_list(names, NAMES_LISTED_MAX);
+    Faults(errors).or((!records.is_empty()).then(|| match (is_app, adopts) {
+        (true, _) => format!("this replaces static records of {names}: delete them from the main file"),
+        (false, true) => format!("this replaces steered names of apps with static records: {names}"),
+        (false, false) => format!(
+            "static records of {names} are ignored, because apps have adopted these names: delete the records from \
+             this file"
+        ),
+    }))
 }
 
 /// Returns a change for each object that `put` adopts.

@@ -192,3 +192,29 @@ async fn a_pool_with_sources_is_not_given_to_everybody() {
         200
     );
 }
+
+#[tokio::test]
+async fn only_an_operator_without_limits_hands_over_a_static_name() {
+    let node = with_team().await;
+    let main = traffic_file().replace("ns1 300 IN A", "old 300 IN A 192.0.2.7\nns1 300 IN A");
+    node.request_ok("PUT", "/v1/config", &main).await;
+    let mut file = app("shop", 3);
+    file["names"] = json!([file["names"][0], { "name": "old.g.example", "pool": "shop" }]);
+    let (status, error) = node.request("PUT", "/v1/apps/shop", &file.to_string()).await;
+    assert!(status == 422 && error.to_string().contains("replace it with --adopt"), "{error}");
+    let path = "/v1/apps/shop?adopt=true";
+    assert_eq!(as_team(&node, "PUT", path, &file).await.0, 403);
+    let adopted = node.request_ok("PUT", path, &file.to_string()).await;
+    assert_note(&adopted, "replaces static records of old.g.example");
+
+    let again = node.request_ok("PUT", "/v1/config", &main).await;
+    assert_note(&again, "static records of old.g.example. are ignored");
+    assert_eq!(again["changes"], json!([]));
+    let (status, error) = node.request("PUT", "/v1/config", &main.replace("2.7", "2.8")).await;
+    assert!(status == 422 && error.to_string().contains("app shop steers this name"), "{error}");
+
+    let undo = format!("/v1/history/{}/undo", text(&adopted["revision"]));
+    assert_eq!(as_team(&node, "POST", &undo, &Value::Null).await.0, 403);
+    node.request_ok("POST", &undo, "").await;
+    assert!(text(&node.request_ok("GET", "/v1/config", "").await).contains("192.0.2.7"));
+}
