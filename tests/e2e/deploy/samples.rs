@@ -9,7 +9,8 @@ use std::process::Command;
 fn every_sample_is_listed_and_tested() {
     let index = std::fs::read_to_string(tree::root().join("deploy/README.md")).unwrap();
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
-    let tests: String = tree::files("tests", ".rs").into_iter().map(read).collect();
+    let sources = [".rs", ".py"].into_iter().flat_map(|suffix| tree::files("tests", suffix));
+    let tests: String = sources.map(read).collect();
     // The Debian files, the chart and the zone file count as tested even if no test names them. Tests use the two
     // directories as a whole, and load the zone file through its traffic file.
     let is_used = |name: &str| {

@@ -5,6 +5,7 @@
 
 mod lab;
 mod page;
+mod script_check;
 
 use gslb_tests::client::Query;
 use gslb_tests::{tree, wait};
@@ -39,6 +40,8 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     latency(&mut lab);
     apex_load_balancer(&mut lab);
     database(&mut lab);
+    lab.followed.insert(script_check::PAGE.to_owned()); // has its own test
+    lab.followed.insert("docs/recipes/kubernetes-clusters.md".to_owned()); // in tests/containers
     for path in tree::files("docs/recipes", ".md").iter().map(|path| tree::relative_path(path)) {
         assert!(path.ends_with("README.md") || lab.followed.contains(&path), "{path} has no test");
     }

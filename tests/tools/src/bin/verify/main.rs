@@ -5,6 +5,7 @@
 
 mod calibration;
 mod conda;
+mod containers;
 mod disk;
 mod documentation;
 mod output;
@@ -37,7 +38,7 @@ use steps::{
 struct Arguments {
     /// Run only the tests whose paths contain this text, or all tests of a target such as `model`, `simulation` or
     /// `gslb-state`. Only their crates are built.
-    #[arg(conflicts_with_all = ["fix", "quick", "full", "released", "release", "conda"])]
+    #[arg(conflicts_with_all = ["fix", "quick", "full", "released", "release", "conda", "containers"])]
     test: Option<String>,
     /// Further arguments for those tests, such as `--nocapture`.
     #[arg(last = true, requires = "test")]
@@ -65,10 +66,14 @@ struct Arguments {
     /// commit with `cargo install --git`. Both checks build from scratch, which takes over 20 minutes.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     release: bool,
-    /// Run only the tests of the Helm chart and the OpenTofu sample, which --full omits. This needs root, and installs
-    /// their programs from conda-forge with your micromamba, mamba or conda.
+    /// Run only the tests of the Helm chart, the OpenTofu sample, the HTML manual and the workflows, which --full omits.
+    /// This needs root, and installs their programs from conda-forge with your micromamba, mamba or conda.
     #[arg(long, conflicts_with_all = ["fix", "quick", "full", "released", "release"])]
     conda: bool,
+    /// Run only the tests in real Docker and Kubernetes, which --full omits. This needs root, and puts those programs
+    /// from Debian and conda-forge into target/containers.
+    #[arg(long, conflicts_with_all = ["fix", "quick", "full", "released", "release", "conda"])]
+    containers: bool,
 }
 
 /// The last line of a default run.
@@ -99,6 +104,9 @@ fn main() -> ExitCode {
     disk::print_free_space();
     if arguments.conda {
         return run_conda(runner, &arguments, configured_slowdown);
+    }
+    if arguments.containers {
+        return run_containers(runner, &arguments, configured_slowdown);
     }
     if arguments.full || arguments.release || arguments.released.is_some() {
         return run_full(runner, &arguments, configured_slowdown);
@@ -195,6 +203,20 @@ fn run_conda(
     runner.run_together(&[&[BUILD]], &[]);
     runner.prepare_tests(configured_slowdown);
     runner.run_together(&[&[CONDA]], &[]);
+    runner.summary()
+}
+
+fn run_containers(
+    mut runner: Runner,
+    arguments: &Arguments,
+    configured_slowdown: Option<u32>,
+) -> ExitCode {
+    if !containers::set_up(!arguments.no_setup) {
+        return ExitCode::FAILURE;
+    }
+    runner.run_together(&[&[BINARIES]], &[]);
+    let slowdown = runner.prepare_tests(configured_slowdown);
+    runner.run_fn("containers", || containers::run(slowdown));
     runner.summary()
 }
 
