@@ -15,6 +15,7 @@ use std::rc::Rc;
 const BYTES_MAX: usize = 256 << 20;
 /// Minimum size that each file counts towards the total. This also limits the number of includes.
 const FILE_BYTES_MIN: usize = 4 << 10;
+const WILDCARDS: [char; 3] = ['*', '?', '['];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Position {
@@ -121,10 +122,13 @@ impl<'s> Sources<'s> {
     /// Returns whether `path` exists. A pattern needs an existing directory, and must not match `file`, in which the
     /// pattern appears. The directory of the main file always exists, so a pattern there must also match some file.
     fn is_present(&self, path: &str, file: &str) -> bool {
-        if !is_pattern(path) {
+        if !self.is_pattern(path) {
             return self.exists(path);
         }
-        let (found, directory) = (self.matching(path), directory_of(path));
+        let (found, mut directory) = (self.matching(path), path);
+        while self.is_pattern(directory) {
+            directory = directory_of(directory);
+        }
         let own = self.input.files.canonical(file);
         match found.is_empty() {
             true => directory != directory_of(self.main) && self.exists(directory),
@@ -141,38 +145,65 @@ impl<'s> Sources<'s> {
         }
     }
 
-    /// Expands `path` to a list of files: the file itself, the files in a directory, or the files that match `*` and
-    /// `?` in the last path component.
+    /// Expands `path` to a list of files: the file itself, the files in a directory, or the files that match a pattern.
     pub(crate) fn matching(&self, path: &str) -> Vec<String> {
         let files = self.input.files;
-        let (directory, pattern) = match is_pattern(path) {
-            true => path.rsplit_once('/').unwrap_or((".", path)),
-            false => (path, "*"),
-        };
-        let Some(entries) = files.list(directory) else {
-            return if is_pattern(path) { Vec::new() } else { vec![path.to_owned()] };
-        };
-        let is_matching_file = |path: &String| {
-            matches(pattern, path.rsplit('/').next().unwrap_or(path)) && files.list(path).is_none()
-        };
-        entries.into_iter().filter(is_matching_file).collect()
+        let mut paths = files.list(path).unwrap_or_else(|| self.expand(path));
+        paths.retain(|path| files.list(path).is_none());
+        paths
+    }
+
+    /// Returns the files and directories that match a pattern, which may have wildcards in any component.
+    fn expand(&self, path: &str) -> Vec<String> {
+        if !self.is_pattern(path) {
+            return vec![path.to_owned()];
+        }
+        let name = last_component(path);
+        let parents = self.expand(directory_of(path)).into_iter();
+        if !name.contains(WILDCARDS) {
+            return parents.map(|it| format!("{it}/{name}")).filter(|it| self.exists(it)).collect();
+        }
+        let entries = parents.filter_map(|parent| self.input.files.list(&parent)).flatten();
+        entries.filter(|entry| matches(name, last_component(entry))).collect()
+    }
+
+    /// Returns whether `path` has wildcards. The name of an existing file or directory is taken literally.
+    fn is_pattern(&self, path: &str) -> bool {
+        path.contains(WILDCARDS) && !self.exists(path)
     }
 }
 
-fn is_pattern(path: &str) -> bool {
-    path.contains(['*', '?'])
+fn last_component(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
 }
 
+/// Returns whether `name` matches a pattern with `*`, `?` and sets such as `[a-z_]` or `[!0-9]`.
 fn matches(pattern: &str, name: &str) -> bool {
     let name: Vec<char> = name.chars().collect();
     // Lengths of the prefixes of `name` that match the pattern read so far, in ascending order.
-    let mut lengths = vec![0];
-    for symbol in pattern.chars() {
-        let fits = |at: &usize| name.get(*at).is_some_and(|c| symbol == '?' || symbol == *c);
+    let (mut lengths, mut symbols) = (vec![0], pattern.chars());
+    while let Some(symbol) = symbols.next() {
+        let set = symbols.as_str().split_once(']').filter(|_| symbol == '[');
+        if let Some((_, rest)) = set {
+            symbols = rest.chars();
+        }
+        let accepts = |c: &char| match set {
+            Some((set, _)) => is_in_set(set, *c),
+            None => symbol == '?' || symbol == *c,
+        };
+        let fits = |at: &usize| name.get(*at).is_some_and(accepts);
         lengths = match (symbol, lengths.first()) {
             ('*', Some(shortest)) => (*shortest..=name.len()).collect(),
             _ => lengths.into_iter().filter(fits).map(|at| at + 1).collect(),
         };
     }
     lengths.contains(&name.len())
+}
+
+fn is_in_set(set: &str, c: char) -> bool {
+    let negated = set.strip_prefix(['!', '^']);
+    let members = Vec::from_iter(negated.unwrap_or(set).chars());
+    let has_c = |it: &[char]| matches!(it, [first, '-', last] if (*first..=*last).contains(&c));
+    let is_member = members.windows(3).any(has_c) || members.contains(&c);
+    is_member == negated.is_none()
 }
