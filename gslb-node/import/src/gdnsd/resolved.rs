@@ -1,9 +1,9 @@
 //! A gdnsd resource with its references resolved, and its conversion to a steered name.
 
 use super::services::Service;
-use crate::Draft;
 use crate::daemon::{MISSING_FAMILY_NOTE, Networks, Rules, add_filters};
 use crate::draft::{Endpoint, Filter, Label, Site, Steered};
+use crate::{Draft, Origin};
 use geo::Point;
 use gslb_model::Target;
 use gslb_model::record::rtype;
@@ -76,6 +76,28 @@ impl Resolved {
         first_choices.into_iter().any(|regions| families(Some(regions)) != all)
     }
 
+    /// Adds the notes about an `up_thresh` that needs more than one address.
+    fn note_threshold(&self, origin: &Origin, draft: &mut Draft) {
+        let mut sizes = BTreeMap::<_, u32>::new();
+        self.endpoints
+            .iter()
+            .for_each(|it| *sizes.entry((&it.region, it.rtype())).or_default() += 1);
+        if self
+            .thresholds
+            .first()
+            .zip(sizes.values().max())
+            .is_some_and(|(percent, size)| percent * size > 100)
+        {
+            let text = "if nothing reaches its up_thresh, clients get the working addresses; gdnsd also returned failed ones";
+            draft.harmless_guess(origin, text);
+            if sizes.keys().zip(sizes.keys().skip(1)).any(|(one, next)| one.0 == next.0) {
+                let text =
+                    "up_thresh now counts the IPv4 and IPv6 addresses together, not each family";
+                draft.guess(origin, text);
+            }
+        }
+    }
+
     pub(super) fn finish(
         mut self,
         mut steered: Steered,
@@ -111,19 +133,7 @@ impl Resolved {
         if aliases == 0 && self.lacks_a_family(&rules) {
             self.guess(MISSING_FAMILY_NOTE);
         }
-        let mut sizes = BTreeMap::<_, u32>::new();
-        self.endpoints
-            .iter()
-            .for_each(|it| *sizes.entry((&it.region, it.rtype())).or_default() += 1);
-        if self
-            .thresholds
-            .first()
-            .zip(sizes.values().max())
-            .is_some_and(|(percent, size)| percent * size > 100)
-        {
-            let text = "if nothing reaches its up_thresh, clients get the working addresses; gdnsd also returned failed ones";
-            draft.harmless_guess(&steered.origin, text);
-        }
+        self.note_threshold(&steered.origin, draft);
         steered.max_answers = self.sizes.iter().flatten().next().copied();
         steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));
         (steered.endpoints, steered.weights) = (self.endpoints, self.weights);

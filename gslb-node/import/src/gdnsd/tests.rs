@@ -97,6 +97,28 @@ fn includes_expand_to_values_and_entries() {
 }
 
 #[test]
+fn includes_have_wildcards_in_any_component() {
+    let files = [
+        ("etc/teams/a1/dns/main", "a => 192.0.2.1"),
+        ("etc/teams/b2/dns/main", "b => 192.0.2.2"),
+        ("etc/teams/c3/README", ""),
+        ("etc/teams/README", ""),
+    ];
+    for (pattern, expected) in [
+        ("teams/*/dns/main", "192.0.2.1 192.0.2.2"),
+        ("/etc/gdnsd/teams/*/dns/*", "192.0.2.1 192.0.2.2"),
+        ("t*/?2/*/m*", "192.0.2.2"),
+        ("teams/[ac][0-9]/dns/main", "192.0.2.1"),
+        ("teams/[!a]*/dns/main", "192.0.2.2"),
+    ] {
+        let config =
+            format!("plugins => {{ multifo => {{ m => {{ $include{{\"{pattern}\"}} }} }} }}");
+        let imported = import(&config, &format!("{HEAD}m DYNA multifo!m"), &files).unwrap();
+        assert_eq!(imported.answer("m.example.com", "DE", &[]), expected, "{pattern}");
+    }
+}
+
+#[test]
 fn invalid_files_report_the_cause() {
     let nested = |depth| format!("a => {}{}", "[".repeat(depth), "]".repeat(depth));
     assert!(import(&nested(32), HEAD, &[]).is_ok());
@@ -190,6 +212,24 @@ fn clients_without_a_location_follow_the_default_order() {
     let listed = |client| imported.answer("listed.example.com", client, &[]);
     assert_eq!(["TR", "US-CA", "203.0.113.1"].map(listed), ["192.0.2.2", "192.0.2.3", "192.0.2.2"]);
     imported.assert_harmless(&["TR in map listed (etc/config:4): GeoIP databases list"]);
+}
+
+#[test]
+fn differences_after_partial_failures_are_reported() {
+    let config = "service_types => { web => { plugin => tcp_connect, port => 80 } }
+        plugins => {
+          multifo => { m => { service_types => web, addrs_v4 => [192.0.2.1, 192.0.2.2, 192.0.2.3], addrs_v6 => [2001:db8::1] } }
+          weighted => { w => { service_types => web, x => { a => [192.0.2.1, 1], b => [192.0.2.2, 1] }, y => { a => [198.51.100.1, 2] } } }
+        }";
+    let imported =
+        import(config, &format!("{HEAD}m DYNA multifo!m\nw DYNA weighted!w"), &[]).unwrap();
+    // gdnsd gives the first group a third of the answers.
+    assert_eq!(
+        imported.answer("w.example.com", "DE", &["192.0.2.1"]),
+        "192.0.2.2 50%, 198.51.100.1 50%"
+    );
+    imported
+        .assert_changes_answers(&["groups keep their shares", "IPv4 and IPv6 addresses together"]);
 }
 
 #[test]

@@ -13,6 +13,8 @@ const PRIVATE_NOTE: &str = "public clients can get its private addresses while t
     to prevent that, put the private addresses into a pool with `sources`";
 const SOURCES_NOTE: &str = "only resolvers in the networks of its internal view get its private addresses, because \
     `sources` ignores ECS: add your internal resolvers if they are in other networks";
+const FAMILIES_NOTE: &str = "`partial_weight` counts the IPv4 and IPv6 addresses of a site together, so the shares \
+    differ from the source while a server is down";
 const MONITORS_NOTE: &str = "a server is listed with different health checks, or once without: its first check now applies to all clients";
 
 fn note(difference: Difference) -> &'static str {
@@ -67,6 +69,7 @@ pub(super) fn apply(
         (endpoint.region, endpoint.weight) = (region_of(&endpoint.target), None);
     }
     rank_standby_regions(steered);
+    notes.extend((steered.partial_weight && has_uneven_families(steered)).then_some(FAMILIES_NOTE));
     if !plan.fallback.is_empty() {
         steered.all_down = AllDown::Fallback(plan.fallback.iter().filter_map(endpoint).collect());
         let is_checked = steered.fallback().iter().all(|spare| spare.monitor.is_some());
@@ -90,6 +93,16 @@ pub(super) fn apply(
         }
     }
     notes
+}
+
+/// Returns whether a region has two address families with different numbers of checked endpoints.
+fn has_uneven_families(steered: &Steered) -> bool {
+    let mut checked = BTreeMap::<_, usize>::new();
+    for it in &steered.endpoints {
+        *checked.entry((&it.region, it.rtype())).or_default() += usize::from(it.monitor.is_some());
+    }
+    let mut neighbours = checked.iter().zip(checked.iter().skip(1));
+    neighbours.any(|(((one, _), count), ((next, _), other))| one == next && count != other)
 }
 
 /// Returns a note if a name gives private addresses to some networks, and public addresses to others.

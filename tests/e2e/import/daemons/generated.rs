@@ -1,9 +1,9 @@
 //! Compares the imports of seeded random configurations with gdnsd and PowerDNS, while more and more servers fail.
 //!
 //! Each address must be in the same share of the answers, within five points. Otherwise the name must have a note about
-//! that kind of difference. `GSLB_TEST_SEEDS=0..10` compares 100 names with each program.
+//! that kind of difference. `GSLB_TEST_SEEDS=0..10` compares at least 100 names with each program.
 
-use super::{Pair, powerdns, query};
+use super::{Pair, gdnsd_forms, powerdns, query};
 use gslb_tests::load::random::{Random, seeds};
 use gslb_tests::operator::list;
 use gslb_tests::{programs, wait};
@@ -11,11 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 /// The servers. The first three letters are the site.
-const SERVERS: [&str; 9] = ["fra1", "fra2", "fra3", "fra4", "iad1", "iad2", "iad3", "sin1", "sin2"];
-const NAMES: usize = 10;
+pub(super) const SERVERS: [&str; 9] =
+    ["fra1", "fra2", "fra3", "fra4", "iad1", "iad2", "iad3", "sin1", "sin2"];
+const POWERDNS_NAMES: usize = 10;
 /// Clients in Frankfurt and Chicago.
 const CLIENTS: [&str; 2] = ["198.18.1.0/24", "198.18.13.0/24"];
-const ZONE: &str =
+pub(super) const ZONE: &str =
     "$TTL 60\n@ SOA ns1 hostmaster 1 7200 900 1209600 60\n@ NS ns1\nns1 A 192.0.2.53\n";
 
 /// The share of the answers that contain each address.
@@ -28,7 +29,7 @@ fn shuffled(random: &mut Random) -> Vec<&'static str> {
 }
 
 /// Returns two disjoint sets of placeholders. In half of the cases, neighbours in a site stay together.
-fn two_sets(random: &mut Random) -> [Vec<String>; 2] {
+pub(super) fn two_sets(random: &mut Random) -> [Vec<String>; 2] {
     let mut all = Vec::from_iter(
         shuffled(random).iter().take(3 + random.below(6)).map(|it| format!("<{it}>")),
     );
@@ -37,59 +38,6 @@ fn two_sets(random: &mut Random) -> [Vec<String>; 2] {
     }
     let second = all.split_off(1 + random.below(all.len() - 1));
     [all, second]
-}
-
-/// Returns a gdnsd plugin and a resource for it.
-fn gdnsd_addresses(random: &mut Random, set: &[String]) -> (&'static str, String) {
-    let threshold = ["0.01", "0.5"][random.below(2)];
-    let (kind, largest) = (random.below(3), [1, 4][random.below(2)]);
-    let mut item = |(at, server)| match kind {
-        0 => format!("s{at} => [{server}, {}]", 1 + random.below(largest)),
-        _ => format!("s{at} => {server}"),
-    };
-    let items = Vec::from_iter(set.iter().enumerate().map(&mut item)).join(", ");
-    match (kind, set) {
-        (0, _) => ("weighted", format!("up_thresh => {threshold}, {items}")),
-        (1, [primary, secondary]) => {
-            ("simplefo", format!("primary => {primary}, secondary => {secondary}"))
-        }
-        _ => ("multifo", format!("up_thresh => {threshold}, {items}")),
-    }
-}
-
-fn gdnsd_files(random: &mut Random) -> Vec<(&'static str, String)> {
-    let all = SERVERS.map(|it| format!("{it} => <{it}>")).join(", ");
-    let mut plugins =
-        BTreeMap::from([("multifo", format!("all => {{ up_thresh => 0.01, {all} }}\n"))]);
-    let mut zone = format!("{ZONE}all DYNA multifo!all\n");
-    for number in 0..NAMES {
-        let [a, b] = two_sets(random).map(|set| gdnsd_addresses(random, &set));
-        let map = format!(
-            "dcmap => {{ a => {{ plugin => {}, {} }}, b => {{ plugin => {}, {} }} }}",
-            a.0, a.1, b.0, b.1
-        );
-        let (plugin, resource) = match random.below(3) {
-            0 => a,
-            1 => ("metafo", format!("datacenters => [a, b], {map}")),
-            _ => ("geoip", format!("map => world, {map}")),
-        };
-        *plugins.entry(plugin).or_default() += &format!("n{number} => {{ {resource} }}\n");
-        zone += &format!("n{number} DYNA {plugin}!n{number}\n");
-    }
-    let maps = "maps => { world => { geoip2_db => <lab>/lab-city.mmdb, datacenters => [a, b], map => { EU => [b, a] } } }";
-    let plugins = String::from_iter(plugins.iter().map(|(plugin, all)| match *plugin {
-        "geoip" => {
-            format!("geoip => {{ service_types => open, {maps}, resources => {{ {all} }} }}\n")
-        }
-        "metafo" => format!("metafo => {{ service_types => open, resources => {{ {all} }} }}\n"),
-        _ => format!("{plugin} => {{ service_types => open, {all} }}\n"),
-    }));
-    let config = format!(
-        "options => {{ listen => <listen>:5300, run_dir => <folder>/run, state_dir => <folder>/state }}
-        service_types => {{ open => {{ plugin => tcp_connect, port => <port>, interval => 2, down_thresh => 1 }} }}
-        plugins => {{ {plugins} }}"
-    );
-    vec![("config", config), ("zones/example.com", zone)]
 }
 
 fn powerdns_files(random: &mut Random) -> Vec<(&'static str, String)> {
@@ -103,7 +51,7 @@ fn powerdns_files(random: &mut Random) -> Vec<(&'static str, String)> {
         "{ZONE}all LUA A \"{}\"\n",
         check(&table(&SERVERS.map(|it| format!("<{it}>"))), "all")
     );
-    for number in 0..NAMES {
+    for number in 0..POWERDNS_NAMES {
         let (sets, selector) = (two_sets(random), ["random", "random", "all"][random.below(3)]);
         let [a, b] = sets.each_ref().map(|set| table(set));
         let [first, second, forward, backward] =
@@ -133,8 +81,13 @@ fn powerdns_files(random: &mut Random) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the shares of the daemon and the node if they differ. Queries are added until the shares are close. With
-/// 4,000 queries, the standard deviation of a difference is at most 1.1 points.
-fn difference(pair: &Pair, name: &str, client: &str) -> Option<[Shares; 2]> {
+/// 4,000 queries, the standard deviation of a difference is at most 1.1 points. A noted difference needs no more queries.
+fn difference(
+    pair: &Pair,
+    name: &str,
+    client: &str,
+    is_noted: impl Fn(&[Shares; 2]) -> bool,
+) -> Option<[Shares; 2]> {
     let (query, mut counts) = (query(name, "A").subnet(client), [Shares::new(), Shares::new()]);
     for sent in 1..=4000 {
         for (counts, server) in counts.iter_mut().zip(pair.servers()) {
@@ -152,12 +105,10 @@ fn difference(pair: &Pair, name: &str, client: &str) -> Option<[Shares; 2]> {
             {
                 break;
             }
-            if !is_same || sent == 4000 {
-                return Some(
-                    counts.map(|all| {
-                        all.into_iter().map(|(it, count)| (it, count / total)).collect()
-                    }),
-                );
+            let share = |(address, count): (&String, &f64)| (address.clone(), count / total);
+            let shares = [old, new].map(|all| all.iter().map(share).collect());
+            if !is_same || sent == 4000 || is_noted(&shares) {
+                return Some(shares);
             }
         }
     }
@@ -168,10 +119,21 @@ fn difference(pair: &Pair, name: &str, client: &str) -> Option<[Shares; 2]> {
 fn excuses([old, new]: &[Shares; 2], failed: &BTreeSet<String>) -> &'static [&'static str] {
     let has_failed = |shares: &Shares| shares.keys().any(|it| failed.contains(it));
     match (has_failed(old), has_failed(new)) {
-        (true, false) => &["up_thresh", "clients are sent to another region"],
-        (true, true) => &["while all its servers are down", "while all addresses are down"],
+        (true, false) => &["up_thresh", "clients are sent to another region", "ignore_health"],
+        // If only one region has IPv6 and is up, the last resort for IPv4 is in that region.
+        (true, true) => &[
+            "while all its servers are down",
+            "while all addresses are down",
+            "only A or only AAAA",
+        ],
         (false, true) => &[],
-        _ if old.keys().eq(new.keys()) => &["shares", "addresses per answer"],
+        _ if old.keys().eq(new.keys()) => &[
+            "shares",
+            "addresses per answer",
+            "with `multi`",
+            "groups are flattened",
+            "all addresses of its group",
+        ],
         _ if failed.is_empty() => &[],
         _ => &[
             "up_thresh now counts",
@@ -183,7 +145,12 @@ fn excuses([old, new]: &[Shares; 2], failed: &BTreeSet<String>) -> &'static [&'s
     }
 }
 
-fn compare(format: &str, command: &str, generate: fn(&mut Random) -> Vec<(&'static str, String)>) {
+fn compare(
+    format: &str,
+    command: &str,
+    names: usize,
+    generate: fn(&mut Random) -> Vec<(&'static str, String)>,
+) {
     let (mut unexplained, mut explained, mut compared) = (Vec::new(), 0, 0);
     for seed in seeds(0..1) {
         let (mut random, mut pair) = (Random::new(seed), Pair::new(&SERVERS));
@@ -212,7 +179,7 @@ fn compare(format: &str, command: &str, generate: fn(&mut Random) -> Vec<(&'stat
                 query("all", "A").until(server, |it| it.data().len() == limit.min(9 - down.len()));
             }
             for (name, client) in
-                (0..NAMES).flat_map(|it| CLIENTS.map(|client| (format!("n{it}"), client)))
+                (0..names).flat_map(|it| CLIENTS.map(|client| (format!("n{it}"), client)))
             {
                 let table = file.split("\n\n").find(|it| it.contains(&format!("name = \"{name}.")));
                 let notes = Vec::from_iter(
@@ -224,8 +191,10 @@ fn compare(format: &str, command: &str, generate: fn(&mut Random) -> Vec<(&'stat
                     excuses(it, &failed).iter().any(|words| notes.contains(words))
                 };
                 // PowerDNS starts a health check only when a query needs it.
-                let deadline = Instant::now() + wait::DEFAULT_TIMEOUT / 2;
-                let mut attempts = std::iter::repeat_with(|| difference(&pair, &name, client));
+                let deadline = Instant::now()
+                    + wait::DEFAULT_TIMEOUT / if format == "powerdns" { 2 } else { 20 };
+                let mut attempts =
+                    std::iter::repeat_with(|| difference(&pair, &name, client, is_noted));
                 match attempts
                     .find(|it| it.as_ref().is_none_or(is_noted) || Instant::now() > deadline)
                     .flatten()
@@ -233,10 +202,10 @@ fn compare(format: &str, command: &str, generate: fn(&mut Random) -> Vec<(&'stat
                     None => {}
                     Some(shares) if is_noted(&shares) => explained += 1,
                     Some(shares) => {
-                        let source = files
-                            .iter()
-                            .flat_map(|it| it.1.lines())
-                            .find(|it| it.contains(&format!("{name} ")));
+                        let source = files.iter().flat_map(|it| it.1.lines()).filter(|it| {
+                            [' ', '-'].iter().any(|end| it.contains(&format!("{name}{end}")))
+                        });
+                        let source = Vec::from_iter(source).join("\n");
                         let names =
                             |all: Shares| {
                                 Vec::from_iter(pair.endpoints.iter().filter_map(|(id, it)| {
@@ -244,7 +213,7 @@ fn compare(format: &str, command: &str, generate: fn(&mut Random) -> Vec<(&'stat
                                 }))
                             };
                         unexplained.push(format!(
-                            "seed {seed}, {client}, {down:?} down: {:.2?}\n{source:?}\n{notes}",
+                            "seed {seed}, {client}, {down:?} down: {:.2?}\n{source}\n{notes}",
                             shares.map(names)
                         ));
                     }
@@ -259,11 +228,11 @@ fn compare(format: &str, command: &str, generate: fn(&mut Random) -> Vec<(&'stat
 #[test]
 fn random_configurations_answer_like_gdnsd() {
     let Some(()) = programs::need(&["gdnsd"]) else { return };
-    compare("gdnsd", "gdnsd -c <folder> start", gdnsd_files);
+    compare("gdnsd", "gdnsd -c <folder> start", gdnsd_forms::NAMES, gdnsd_forms::files);
 }
 
 #[test]
 fn random_configurations_answer_like_powerdns() {
     let Some(()) = programs::need(&["pdns_server", programs::POWERDNS_GEOIP]) else { return };
-    compare("powerdns", "pdns_server --config-dir=<folder>", powerdns_files);
+    compare("powerdns", "pdns_server --config-dir=<folder>", POWERDNS_NAMES, powerdns_files);
 }

@@ -2,6 +2,7 @@
 //! give the same answers.
 
 mod gdnsd;
+mod gdnsd_forms;
 mod generated;
 mod knot;
 mod powerdns;
