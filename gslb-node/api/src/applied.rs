@@ -52,6 +52,10 @@ pub struct Applied {
     /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
+    /// A warning that the change sends clients to an address that is known to fail, or to a name that is known not to
+    /// exist. `notes` starts with this text too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub harm: Option<String>,
     /// The IDs of the endpoints that the change covers. Present only if its target is an address or prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
@@ -71,6 +75,7 @@ impl Applied {
             effect: None,
             notes: Vec::new(),
             stays: Vec::new(),
+            harm: None,
             endpoints: Vec::new(),
             emergency: None,
         }

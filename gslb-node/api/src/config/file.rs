@@ -101,6 +101,10 @@ pub struct ConfigApplied {
     /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
+    /// A warning that the change sends clients to an address that is known to fail, or to a name that is known not to
+    /// exist. `notes` starts with this text too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub harm: Option<String>,
     /// The forecast of how traffic would move. Present only if `plan` was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<PlanReply>,

@@ -3,6 +3,7 @@
 use super::data::{Data, Values};
 use super::steered::{Hosts, Unserved};
 use super::view::{Found, Lookup, View, rebase, records_of};
+use crate::outlook::CHAIN_MAX;
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
 use gslb_model::zone::{lowercase_names, type_number};
@@ -10,9 +11,6 @@ use gslb_model::{DnsName, RecordRef, RegionId, SteeredName};
 use gslb_state::records::ServedZone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-
-/// Maximum number of aliases in a chain. A longer chain counts as a loop, because resolvers give up on it.
-pub(super) const CHAIN_MAX: usize = 16;
 
 pub(super) const ADDRESSES: [u16; 2] = [rtype::A, rtype::AAAA];
 

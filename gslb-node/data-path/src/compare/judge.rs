@@ -337,6 +337,6 @@ fn added(pair: &Pair<'_>, record_type: u16, after: &Rrset) -> Option<Finding> {
 }
 
 /// Returns whether a name has a label with a leading underscore, which marks names that are not hosts (RFC 8552).
-fn is_service_name(name: &DnsName) -> bool {
+pub(super) fn is_service_name(name: &DnsName) -> bool {
     name.labels().any(|label| label.starts_with(b"_"))
 }

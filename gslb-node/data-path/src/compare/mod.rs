@@ -11,11 +11,14 @@
 //! The comparison reads the states directly and compiles nothing. `view` applies the same lookup rules as the compiler,
 //! and a property test checks the results against the answer engine. Unlike the engine, the comparison follows aliases
 //! from one of the cluster's zones into another, as a resolver does. Names outside these zones are assumed to work.
+//!
+//! `destinations` adds health and steering, and finds the clients that a change sends to an address that fails.
 
 mod affected;
 mod answers;
 mod broken;
 mod data;
+mod destinations;
 mod fences;
 mod judge;
 mod losses;
@@ -32,10 +35,12 @@ mod tests;
 
 pub use broken::broken_targets;
 pub use data::is_private;
+pub use destinations::{Destination, FinalShares, final_shares, new_dead_ends};
 pub use losses::still_lost;
 pub use name_servers::Host;
 pub use report::ZoneUsage;
 
+use crate::outlook::CHAIN_MAX;
 use affected::Affected;
 use answers::{Answers, Rrset};
 use gslb_model::DnsName;
@@ -123,7 +128,7 @@ fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
     let (mut judge, mut pointers) = (Judge::new(&old, &new), None);
     let (mut next, mut changed, mut judged) = (names, subtrees, BTreeSet::new());
     // Each round goes one alias further away from the changed names.
-    for _ in 0..=answers::CHAIN_MAX {
+    for _ in 0..=CHAIN_MAX {
         for name in &next {
             // A name without answers cannot lose any.
             if follow == Follow::Losses && !old.lookup(name).is_answered() {

@@ -1,10 +1,10 @@
 //! Tests of the comparison with mistakes and harmless changes.
 
-use super::answers::CHAIN_MAX;
 use super::pointers::REDIRECTED_MAX;
 use super::*;
 use crate::compile::Steered;
 use crate::demand::{QueryRates, Sample, Tally};
+use crate::outlook::CHAIN_MAX;
 use crate::tests::{sampled_a_query, state, two_regions, with_override};
 use gslb_api::AnswerChanges;
 use gslb_model::record::rtype;

@@ -169,11 +169,23 @@ pub(crate) fn print_applied(applied: &Applied, o: Output) {
 }
 
 fn print_outcome(applied: &Applied, outcome: &str, o: Output) {
+    let notes = print_harm(applied.harm.as_ref(), &applied.notes, o);
     if let Some(effect) = &applied.effect {
         o.line(&effect.summary);
     }
     o.line(outcome);
-    print_notes(&applied.notes, &applied.stays, o);
+    print_notes(notes, &applied.stays, o);
+}
+
+/// Prints the warning that starts a preview or a reply, and returns the other notes.
+pub(crate) fn print_harm<'n>(
+    harm: Option<&String>,
+    notes: &'n [String],
+    o: Output,
+) -> &'n [String] {
+    let Some(harm) = harm else { return notes };
+    o.styled_line(Tone::Bad, &format!("warning: {harm}"));
+    notes.strip_prefix(std::slice::from_ref(harm)).unwrap_or(notes)
 }
 
 /// Prints notes. Those about clients that lose their answer are warnings.

@@ -11,9 +11,10 @@ const COUNTRIES_MAX: usize = 6;
 
 /// Prints a plan. `answers` are the changes to answers that the caller has printed, if it has compared them.
 pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Output) {
+    let notes = super::print_harm(reply.harm.as_ref(), &reply.notes, o);
     let headline = format!("plan: {}; nothing was changed", format_timestamps(&reply.change));
     o.paragraph(Tone::Strong, &headline);
-    super::labelled(&reply.notes, &reply.stays).for_each(|(tone, line)| o.paragraph(tone, &line));
+    super::labelled(notes, &reply.stays).for_each(|(tone, line)| o.paragraph(tone, &line));
     if let Some(Settings { now, after }) = &reply.settings {
         o.line(&format!("  now:   {}", format_timestamps(now)));
         o.line(&format!("  after: {}", format_timestamps(after)));

@@ -35,6 +35,7 @@ pub(super) fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
 }
 
 pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
+    let notes = crate::change::print_harm(applied.harm.as_ref(), &applied.notes, output);
     print_changes(&applied.changes, output);
     output.line(&summary(applied));
     if let Some(answers) = &applied.answers {
@@ -56,7 +57,7 @@ pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
     // The node repeats the listed losses in a note, for older clients.
     let repeated =
         applied.answers.as_ref().map(|answers| answers.losses_in_use().summarize_losses());
-    for note in applied.notes.iter().filter(|note| repeated.as_ref() != Some(*note)) {
+    for note in notes.iter().filter(|note| repeated.as_ref() != Some(*note)) {
         output.line(&format!("note: {note}"));
     }
     if let Some(rollback) = &applied.rollback {

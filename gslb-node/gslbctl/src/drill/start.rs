@@ -89,6 +89,7 @@ impl Start {
         let (client, output) = (session.client()?, session.output);
         let started: DrillStarted = client.change(&change).await?;
         if !output.json {
+            let notes = crate::change::print_harm(started.harm.as_ref(), &started.notes, output);
             let (id, at) = (started.id, started.revision);
             output.line(&format!("{}: drill {id}, committed at revision {at}", started.change));
             let caveat = if started.measured {
@@ -106,9 +107,9 @@ impl Start {
             }
             // Nodes before 0.7 send no notes.
             let notes = if started.notes.is_empty() {
-                &StayingNames::describe(&started.stays)
+                &StayingNames::describe(&started.stays)[..]
             } else {
-                &started.notes
+                notes
             };
             print_notes(notes, &started.stays, output);
         }

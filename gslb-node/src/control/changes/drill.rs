@@ -17,7 +17,7 @@ pub(crate) async fn start(
 ) -> Result<Json<DrillStarted>> {
     let start = request.to_start_drill()?;
     let before = changes.context.cluster.state();
-    let Json(Applied { id, revision, change, stays, notes, .. }) =
+    let Json(Applied { id, revision, change, stays, harm, notes, .. }) =
         change(&changes, operator, &ChangeRequest::Drill(request)).await?;
     let after = with_region_out(&before, start.effect(&before));
     let projection = timeout(summaries::TIMEOUT, changes.features.capacity.project(after))
@@ -33,6 +33,7 @@ pub(crate) async fn start(
         projected,
         measured,
         stays,
+        harm,
         notes,
     }))
 }

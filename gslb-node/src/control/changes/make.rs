@@ -5,6 +5,7 @@ use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::Summary;
+use super::harm::{find_harm, lead_with};
 use super::shared_addresses::shared_notes;
 use super::shift_notes::shift_notes;
 use super::site_notes::site_notes;
@@ -86,12 +87,14 @@ pub(crate) async fn emergency_change(
     let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
     let receipt = cluster.submit_emergency(request).await.map_err(api_error)?;
     let before = receipt.plan.before;
-    let (summary, static_note) = tokio::join!(
+    let (summary, harm, static_note) = tokio::join!(
         changes.summary_on(Arc::clone(&before), &case),
+        changes.summaries.compute(find_harm(&case)),
         changes.static_note(Arc::clone(&before), &case.command)
     );
     case.report.notes.extend(static_note);
     let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
+    applied.harm = lead_with(harm.flatten(), &mut applied.notes);
     applied.notes.extend(caveats::notes(&changes.context));
     Ok(Applied { emergency: Some(delivery(receipt.plan.change.id, receipt.nodes)), ..applied })
 }
@@ -138,12 +141,15 @@ async fn commit_change(
     let mut case = Case::new(before.clone(), proposal, operator);
     let (revision, id) = case.commit(changes).await?;
     case.report.notes.extend(split_note(&changes.context));
-    let (summary, static_note) = tokio::join!(
+    let (summary, harm, static_note) = tokio::join!(
         changes.summary(before.into(), &case, revision),
+        changes.summaries.compute(find_harm(&case)),
         changes.static_note(Arc::clone(&case.before), &case.command)
     );
     case.report.notes.extend(static_note);
-    Ok(Json(Applied { id, ..reply(case, revision, summary) }))
+    let is_incomplete = summary.is_incomplete || harm.is_none();
+    let mut applied = reply(case, revision, Summary { is_incomplete, ..summary });
+    Ok(Json(Applied { id, harm: lead_with(harm.flatten(), &mut applied.notes), ..applied }))
 }
 
 fn reply(

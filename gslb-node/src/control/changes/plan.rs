@@ -3,6 +3,7 @@
 use super::address_overrides::covered_endpoints;
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::{Movement, affected_region, failing_after};
+use super::harm::{find_harm, lead_with};
 use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
 use super::{Changes, make};
@@ -105,6 +106,9 @@ async fn preview(
         let (now, after) = command.before_and_after(&now, after);
         plan.settings = Some(Settings { now, after });
     }
+    let harm =
+        run_low_priority("cannot preview the change: see the node's log", find_harm(&case)).await?;
+    plan.harm = lead_with(harm, &mut plan.notes);
     plan.notes.extend(case.report.notes);
     Ok(plan)
 }

@@ -12,6 +12,7 @@ use crate::context::consistency::has_lost_quorum;
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::admission::Case;
 use crate::control::changes::effect::affected_region;
+use crate::control::changes::harm::{find_harm, lead_with};
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::staying::staying_after;
 use crate::control::changes::summaries::OMITTED;
@@ -192,11 +193,18 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     // The diff has no timeout, because an empty list of changes would suggest that nothing changed.
     let is_described = describe(&mut case).await.is_ok();
     case.report.notes.extend(resulting_notes(&case));
-    let summary = changes.summaries.compute(consequences(&case)).await.filter(|_| is_described);
+    let (summary, harm) = tokio::join!(
+        changes.summaries.compute(consequences(&case)),
+        changes.summaries.compute(find_harm(&case))
+    );
+    let summary = summary.filter(|_| is_described);
+    let is_harm_omitted = harm.is_none() && summary.is_some();
     case.report.notes.extend(summary.is_none().then(|| OMITTED.to_owned()));
     let is_config = case.put().is_some();
     let mut reply =
         ConfigApplied { revision: committed, removal: None, ..summary.unwrap_or(case.report) };
+    reply.notes.extend(is_harm_omitted.then(|| OMITTED.to_owned()));
+    reply.harm = lead_with(harm.flatten(), &mut reply.notes);
     let earlier =
         RollbackLine::from_state(&case.before, case.params.app.as_ref()).filter(|_| is_config);
     rollback::report(&changes.context, earlier, &case.params, &mut reply).await;
@@ -208,6 +216,8 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     case.admit(changes).await?;
     case.report.notes.extend(resulting_notes(&case));
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
+    let harm = run_low_priority("cannot preview the change", find_harm(&case)).await?;
+    reply.harm = lead_with(harm, &mut reply.notes);
     let (before, refused) = (&case.before, case.refused());
     match case.put() {
         Some(put) => {

@@ -15,7 +15,7 @@ pub(super) mod groups;
 pub(super) mod known_tables;
 pub mod pool_choice;
 pub(super) mod region_records;
-mod sample;
+pub(super) mod sample;
 pub mod sticky;
 pub(super) mod table;
 

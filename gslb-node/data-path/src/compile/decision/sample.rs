@@ -5,7 +5,7 @@ use gslb_model::limits::ENDPOINTS_PER_REGION_MAX;
 use std::collections::BTreeSet;
 
 /// Fixed-point scale of the answer shares within a region: this value represents 100 %.
-pub(super) const SHARE_SCALE: u32 = 1 << 16;
+pub(in crate::compile) const SHARE_SCALE: u32 = 1 << 16;
 
 /// Maximum number of subsets, each of which is encoded and signed. Shares are exact for up to this many items.
 const SUBSETS_MAX: usize = 256;
@@ -19,7 +19,7 @@ const _: () = assert!(ENDPOINTS_PER_REGION_MAX <= SUBSETS_MAX);
 /// spaced marks are placed on the line, and the items that they hit form a subset. Shifting the marks changes the
 /// subset whenever a mark enters the next item, and the length of the shift between two changes is the subset's share.
 /// An item that is longer than the distance between two marks is in every subset.
-pub(super) fn subsets(weights: &[u16], max_size: usize) -> Vec<(Vec<usize>, u32)> {
+pub(in crate::compile) fn subsets(weights: &[u16], max_size: usize) -> Vec<(Vec<usize>, u32)> {
     if weights.len() <= max_size || max_size == 0 {
         return vec![((0..weights.len()).collect(), SHARE_SCALE)];
     }

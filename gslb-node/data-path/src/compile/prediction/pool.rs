@@ -2,12 +2,14 @@
 
 use super::Answer;
 use super::answer::AnswerQuality;
+use crate::compile::decision::sample::{SHARE_SCALE, subsets};
 use crate::compile::pool::rulings::Service;
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider, Outcome};
 use crate::steer::{Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
+use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::small_code::CollectMap;
-use gslb_model::{AllDown, Client, Fallback, Policy, RegionId, Target};
+use gslb_model::{AllDown, Client, Endpoint, Fallback, Policy, RegionId, Target};
 use gslb_state::State;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
@@ -20,6 +22,23 @@ pub type Shares = Arc<[(RegionId, f64)]>;
 
 pub(crate) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
     shares.iter().find(|(id, _)| id == region).map_or(0.0, |(_, share)| *share)
+}
+
+/// Returns the share of each endpoint in answers with at most `answers_max` addresses. The addresses of one answer count
+/// equally, so weights have no effect if all endpoints fit.
+fn shares_in_answers(served: &[&Endpoint], weights: &[u16], answers_max: u8) -> Vec<f64> {
+    let mut shares = vec![0.0; served.len()];
+    for (subset, part) in subsets(weights, answers_max.into()) {
+        let target = |at: &usize| served.get(*at).map(|it| &it.target);
+        let copies = |at| subset.iter().filter(|other| target(other) == target(at)).count() as f64;
+        let distinct: f64 = subset.iter().map(|at| 1.0 / copies(at)).sum();
+        for at in &subset {
+            if let Some(share) = shares.get_mut(*at) {
+                *share += f64::from(part) / f64::from(SHARE_SCALE) / distinct / copies(at);
+            }
+        }
+    }
+    shares
 }
 
 /// The answers for the names of one pool and policy in one state.
@@ -91,19 +110,29 @@ impl PoolOutlook {
         let view = self.steered.as_ref().map_or(&*self.source.view, |pool| &pool.view);
         let parts = if kind == Kind::V6 { decision.parts.last() } else { decision.parts.first() };
         let whole = parts.into_iter().flatten().map(|part| part.part).sum::<u64>().max(1) as f64;
-        let mut endpoints = Vec::new();
+        let (mut endpoints, policy) =
+            (Vec::new(), self.steered.as_ref().and_then(|it| it.policy.as_deref()));
+        let answers_max = match self.source.policy.as_deref() {
+            _ if kind == Kind::Alias || policy.is_some_and(Policy::is_sticky) => 1,
+            own => own.map_or(ANSWERS_MAX, |it| it.max_answers),
+        };
         for part in parts.into_iter().flatten() {
-            for (region, share) in shares(slice::from_ref(part)) {
-                let (basis, share) = (part.choice.basis, share * part.part as f64 / whole);
-                let on_trial = view.trial_endpoints(region, basis, kind);
-                let trial = if on_trial.is_empty() { 0.0 } else { view.trial_share(&[region]) };
-                let regular = view.served_endpoints(region, basis, kind);
-                for (served, part) in [(regular, 1.0 - trial), (on_trial, trial)] {
-                    // Endpoints of weight 0 are served only if all have that weight, and then count equally.
-                    let weights =
-                        view.weights_of(&served).into_iter().map(|it| f64::from(it.max(1)));
-                    let unit = share * part / weights.clone().sum::<f64>();
-                    endpoints.extend(served.into_iter().zip(weights.map(|weight| weight * unit)));
+            let (basis, by_region) = (part.choice.basis, shares(slice::from_ref(part)));
+            // The filter `all` puts the endpoints of all chosen regions into one answer.
+            let sets = match policy.is_some_and(Policy::answers_all) {
+                true => vec![(Vec::from_iter(by_region.into_keys()), 1.0)],
+                false => by_region.into_iter().map(|(at, share)| (vec![at], share)).collect(),
+            };
+            for (regions, share) in sets {
+                let on_trial = regions.iter().flat_map(|at| view.trial_endpoints(*at, basis, kind));
+                let regular = regions.iter().flat_map(|at| view.served_endpoints(*at, basis, kind));
+                let (on_trial, regular) = (Vec::from_iter(on_trial), Vec::from_iter(regular));
+                let trial = if on_trial.is_empty() { 0.0 } else { view.trial_share(&regions) };
+                for (served, fraction) in [(regular, 1.0 - trial), (on_trial, trial)] {
+                    let unit = share * fraction * part.part as f64 / whole;
+                    let within = shares_in_answers(&served, &view.weights_of(&served), answers_max);
+                    endpoints
+                        .extend(served.into_iter().zip(within.into_iter().map(|it| it * unit)));
                 }
             }
         }

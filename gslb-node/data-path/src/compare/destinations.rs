@@ -1,0 +1,456 @@
+//! Follows clients to the addresses that they end up with, and finds the dead ends that a change sends them to.
+
+use super::affected::Affected;
+use super::answers::{Answers, Failure};
+use super::judge::is_service_name;
+use super::pointers::Pointers;
+use super::view::View;
+use crate::compile::Group;
+use crate::compile::pool_view::Kind;
+use crate::outlook::{AnswerQuality, CHAIN_MAX, ClientClass, Outlook, Outlooks, SampleClient};
+use gslb_model::host_name::HostName;
+use gslb_model::{Client, DnsName, Target};
+use gslb_state::addresses::Exclusion;
+use gslb_state::{CheckResult, Checks, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+const FAMILIES: [Kind; 2] = [Kind::V4, Kind::V6];
+/// Smallest growth of a share that is not a rounding error.
+const GROWTH_MIN: f64 = 1e-4;
+
+/// The end of a client's chain of CNAMEs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Destination {
+    /// An address, or a name outside the cluster's zones, that is not known to fail.
+    Working(Target),
+    /// An address, or a name outside the cluster's zones, that fails a health check.
+    Failing(Target),
+    /// A name in the cluster's zones that does not exist.
+    Missing(DnsName),
+    /// A name outside the cluster's zones for which the nodes have found no address.
+    Unresolved(DnsName),
+    Loop,
+}
+
+impl Destination {
+    fn is_dead_end(&self) -> bool {
+        !matches!(self, Self::Working(_))
+    }
+
+    fn serves(&self, family: Kind) -> bool {
+        match self {
+            Self::Working(it @ Target::Address(_)) | Self::Failing(it @ Target::Address(_)) => {
+                family.matches(it)
+            }
+            _ => true,
+        }
+    }
+}
+
+/// The fraction of the clients at each destination. The remaining clients get no address. The addresses of one answer
+/// count equally.
+pub type FinalShares = BTreeMap<Destination, f64>;
+
+/// Predicts where the A or AAAA queries of a client end, if no `sources` lists its resolver.
+pub fn final_shares(
+    state: &State,
+    name: &DnsName,
+    client: Client<'_>,
+    family: Kind,
+) -> FinalShares {
+    let (failing, mut shares) = (failing_addresses([state; 2]), FinalShares::new());
+    let mut resolver = Resolver::new(state, &failing);
+    let start = resolver.start(name);
+    start.fixed_shares(family, 1.0, &mut shares);
+    let is_public =
+        state.config.names.get(name).is_none_or(|it| it.public_pools().next().is_some());
+    if let Some(outlook) = resolver.outlooks(&start).first().filter(|_| is_public) {
+        resolver.follow(outlook, &outlook.ranks(client), family, 1.0, &mut shares);
+    }
+    shares
+}
+
+/// Returns the dead ends that get more clients in `new` than in `old`, each with the names that lead there.
+pub fn new_dead_ends(old: &State, new: &State) -> BTreeMap<Destination, BTreeSet<DnsName>> {
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
+    let Affected { names: mut next, subtrees: mut worse } =
+        Affected::find(&View::new(old), &View::new(new));
+    if next.is_empty() {
+        return found;
+    }
+    let failing = failing_addresses([old, new]);
+    let [mut before, mut after] = [old, new].map(|state| Resolver::new(state, &failing));
+    let (mut known, mut judged, mut pointers) = (BTreeMap::new(), BTreeSet::new(), None);
+    // Each round goes one alias further away from the changed names.
+    for _ in 0..=CHAIN_MAX {
+        for name in &next {
+            let start = after.start(name);
+            if !after.may_fail(&start) {
+                continue;
+            }
+            let grown = known
+                .entry([before.start(name), start])
+                .or_insert_with_key(|starts| grown_dead_ends([&mut before, &mut after], starts));
+            for end in &*grown {
+                worse.insert(name.clone());
+                // The removal of a name is intended, and names such as `_acme-challenge` have no clients.
+                if *end != Destination::Missing(name.clone()) && !is_service_name(name) {
+                    found.entry(end.clone()).or_default().insert(name.clone());
+                }
+            }
+        }
+        if worse.is_empty() {
+            break;
+        }
+        judged.append(&mut next);
+        next = pointers.get_or_insert_with(|| Pointers::new(new)).leading_to(&worse);
+        next.retain(|name| !judged.contains(name));
+        worse.clear();
+    }
+    found
+}
+
+/// Compares the dead ends of one name before and after a change, for sample clients of all its regions.
+fn grown_dead_ends<'s>(
+    [before, after]: [&mut Resolver<'s>; 2],
+    [old, new]: &[Start<'s>; 2],
+) -> Vec<Destination> {
+    let (outlooks, mut clients) = (after.outlooks(new), vec![SampleClient::default()]);
+    for outlook in outlooks.iter().flat_map(Outlook::with_nested) {
+        let regions = outlook.sources().flat_map(|it| &it.view.regions);
+        clients
+            .extend(regions.flat_map(|region| SampleClient::of_region(outlook, region)).flatten());
+    }
+    let mut ends = after.dead_ends(new, &outlooks, &clients);
+    if !ends.is_empty() {
+        let outlooks = before.outlooks(old);
+        let known = before.dead_ends(old, &outlooks, &clients);
+        ends.retain(|end, share| *share > known.get(end).unwrap_or(&0.0) + GROWTH_MIN);
+    }
+    ends.into_keys().collect()
+}
+
+/// Returns the addresses that fail a health check in one of the states, and pass none in the second.
+fn failing_addresses(states @ [_, new]: [&State; 2]) -> BTreeSet<IpAddr> {
+    let mut failing = BTreeSet::new();
+    let checks = states.map(Checks::from_state);
+    for (state, checks) in states.iter().zip(&checks) {
+        let endpoints = checks.failing().filter_map(|id| state.config.endpoint(id));
+        for (pool, endpoint) in
+            endpoints.filter(|(pool, it)| state.nested_failure(pool, it).is_none())
+        {
+            let fails = checks.result(pool, endpoint) == CheckResult::Failing;
+            failing
+                .extend(state.answer_addresses(endpoint).filter(|_| fails).into_iter().flatten());
+        }
+    }
+    let [_, checks] = &checks;
+    for (pool, endpoint) in new.config.endpoints() {
+        if failing.is_empty() {
+            break;
+        }
+        if let Target::Address(address) = &endpoint.target
+            && failing.contains(address)
+            && checks.result(pool, endpoint) == CheckResult::Passing
+        {
+            failing.remove(address);
+        }
+    }
+    let excluded = states.iter().flat_map(|state| state.excluded_addresses.values().flatten());
+    failing.extend(
+        excluded.filter(|(_, cause)| **cause == Exclusion::Down).map(|(address, _)| *address),
+    );
+    failing
+}
+
+/// What a name is, or what its static CNAME records lead to.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Start<'s> {
+    Steered(Vec<Group<'s>>),
+    Fixed(Vec<Destination>),
+}
+
+impl Start<'_> {
+    fn fixed_shares(&self, family: Kind, part: f64, shares: &mut FinalShares) {
+        let Self::Fixed(all) = self else { return };
+        let own = all.iter().filter(|it| it.serves(family));
+        let each = part / own.clone().count() as f64;
+        own.for_each(|it| *shares.entry(it.clone()).or_default() += each);
+    }
+}
+
+struct Resolver<'s> {
+    view: View<'s>,
+    outlooks: Outlooks<'s>,
+    checks: Checks,
+    failing: &'s BTreeSet<IpAddr>,
+    /// Whether no check fails, and no path is broken.
+    is_all_well: bool,
+}
+
+impl<'s> Resolver<'s> {
+    fn new(state: &'s State, failing: &'s BTreeSet<IpAddr>) -> Self {
+        let checks = Checks::from_state(state);
+        let is_all_well = failing.is_empty()
+            && !checks.have_failures()
+            && state.continents_with_detours().is_empty();
+        Self {
+            view: View::new(state),
+            outlooks: Outlooks::following(state),
+            checks,
+            failing,
+            is_all_well,
+        }
+    }
+
+    fn start(&self, name: &DnsName) -> Start<'s> {
+        let state = self.view.state;
+        let host = match state.config.names.contains_key(name) {
+            true => HostName::Steered(name.clone()),
+            false => state.host_name(name),
+        };
+        Start::Fixed(match host {
+            HostName::Steered(steered) => {
+                let steered = state.config.names.get(&steered).into_iter();
+                let groups =
+                    steered.flat_map(|it| Group::all_of(it, state.config.resolves_aliases(it)));
+                return Start::Steered(groups.collect());
+            }
+            HostName::Foreign(host)
+                if self.view.zone_of(&host).is_none() || state.hosts.contains_key(&host) =>
+            {
+                match state.hosts.get(&host).is_some_and(Vec::is_empty) {
+                    true => vec![Destination::Unresolved(host)],
+                    false => vec![Destination::Working(Target::Alias(host))],
+                }
+            }
+            HostName::Own(all) if !all.is_empty() => {
+                all.into_iter().map(|it| self.address(it)).collect()
+            }
+            HostName::Own(_) | HostName::Foreign(_) => {
+                let failures = Answers::of(&self.view, name).failures.into_iter();
+                let ends = failures.filter_map(|(failure, at)| match failure {
+                    Failure::Missing => Some(Destination::Missing(at)),
+                    Failure::Loop => Some(Destination::Loop),
+                    Failure::Servfail | Failure::Empty => None,
+                });
+                ends.collect()
+            }
+        })
+    }
+
+    fn address(&self, address: IpAddr) -> Destination {
+        match self.failing.contains(&address) {
+            true => Destination::Failing(Target::Address(address)),
+            false => Destination::Working(Target::Address(address)),
+        }
+    }
+
+    /// Returns `false` if no client can reach a dead end. This is much faster than steering the clients.
+    fn may_fail(&self, start: &Start<'s>) -> bool {
+        let (state, config) = (self.view.state, &self.view.state.config);
+        match start {
+            Start::Fixed(all) => all.iter().any(Destination::is_dead_end),
+            Start::Steered(_) if !self.is_all_well => true,
+            Start::Steered(groups) => groups.iter().any(|group| {
+                let fallback = group.policy.and_then(|id| config.policies.get(id)?.all_down.pool());
+                let mut pools =
+                    group.pools(state).chain(fallback).filter_map(|id| config.pools.get(id));
+                pools.any(|pool| pool.families(None).alias)
+            }),
+        }
+    }
+
+    fn outlooks(&mut self, start: &Start<'s>) -> Vec<Outlook> {
+        let Start::Steered(groups) = start else { return Vec::new() };
+        groups.iter().filter_map(|group| self.outlooks.create(*group)).collect()
+    }
+
+    /// Returns the shares of the dead ends, summed over both address families.
+    fn dead_ends(
+        &self,
+        start: &Start<'s>,
+        outlooks: &[Outlook],
+        clients: &[SampleClient<'_>],
+    ) -> FinalShares {
+        let (mut shares, each) =
+            (FinalShares::new(), 1.0 / (outlooks.len() * clients.len()) as f64);
+        FAMILIES.into_iter().for_each(|family| start.fixed_shares(family, 1.0, &mut shares));
+        for outlook in outlooks {
+            let mut classes = BTreeMap::<_, f64>::new();
+            clients.iter().for_each(|it| *classes.entry(outlook.ranks(it)).or_default() += each);
+            for (class, part) in &classes {
+                FAMILIES
+                    .into_iter()
+                    .for_each(|family| self.follow(outlook, class, family, *part, &mut shares));
+            }
+        }
+        shares.retain(|end, _| end.is_dead_end());
+        shares
+    }
+
+    /// Adds the destinations of a class that has the fraction `part` of the clients.
+    fn follow(
+        &self,
+        outlook: &Outlook,
+        class: &ClientClass,
+        family: Kind,
+        part: f64,
+        shares: &mut FinalShares,
+    ) {
+        let (steps, endless) = outlook.steps(class);
+        if endless > 0.0 {
+            *shares.entry(Destination::Loop).or_default() += part * endless;
+        }
+        for step in steps {
+            for (answer, of_pool) in step.outlook.answers_by_pool(&step.class, family) {
+                let part = part * step.part * of_pool;
+                let fallback = answer.addresses.iter().map(|it| self.address(*it));
+                Start::Fixed(fallback.collect()).fixed_shares(family, part, shares);
+                for ((endpoint, share), (quality, _)) in
+                    answer.endpoints.iter().zip(answer.qualities(&self.checks))
+                {
+                    // The check of an endpoint overrules the checks of other endpoints with the same address.
+                    let end = match (&endpoint.target, quality) {
+                        _ if outlook.position_of(endpoint).is_some() => continue,
+                        (Target::Alias(host), _) => match self.start(host) {
+                            Start::Fixed(all)
+                                if quality == AnswerQuality::Failing
+                                    && !all.iter().any(Destination::is_dead_end) =>
+                            {
+                                Start::Fixed(vec![Destination::Failing(endpoint.target.clone())])
+                            }
+                            other => other,
+                        },
+                        (target, AnswerQuality::Failing) => {
+                            Start::Fixed(vec![Destination::Failing(target.clone())])
+                        }
+                        (target, AnswerQuality::Healthy) => {
+                            Start::Fixed(vec![Destination::Working(target.clone())])
+                        }
+                        (Target::Address(address), _) => Start::Fixed(vec![self.address(*address)]),
+                    };
+                    end.fixed_shares(family, part * share, shares);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{set_health, two_regions, with_override};
+    use gslb_model::document;
+    use gslb_state::command::PutConfig;
+    use gslb_state::{Command, Generation, OverrideKind};
+    use gslb_test_traffic::TrafficFile;
+    use std::sync::Arc;
+
+    /// Returns a file in which `outer` fails over from `near` to the host name `spare`.
+    fn file(records: &str) -> TrafficFile {
+        let mut file = TrafficFile::extending(two_regions());
+        file.zone("g.example").records(format!(
+            "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\nwww 60 CNAME outer\n{records}"
+        ));
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad"]);
+        file.pool("outer");
+        file.endpoint("to-near", "fra").alias("near.g.example");
+        file.endpoint("to-spare", "iad").alias("spare.g.example");
+        file.name("outer.g.example", "outer").policy("order");
+        file
+    }
+
+    fn applied(state: &State, file: TrafficFile) -> State {
+        let config = document::read(&file.finish(), None, &|_| Err(String::new()));
+        let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
+        state.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap()
+    }
+
+    /// Returns a state in which 192.0.2.2 fails its check.
+    fn state(file: TrafficFile) -> State {
+        let mut state =
+            applied(&State { generation: Generation::NEWEST, ..State::default() }, file);
+        set_health(&mut state, &["f1", "i1"], true);
+        set_health(&mut state, &["f2"], false);
+        state
+    }
+
+    fn dead_ends(old: &State, new: &State) -> Vec<(Destination, String)> {
+        let labels = |names: BTreeSet<DnsName>| {
+            Vec::from_iter(names.iter().map(|it| it.to_string().replace(".g.example.", "")))
+                .join(" ")
+        };
+        new_dead_ends(old, new).into_iter().map(|(end, names)| (end, labels(names))).collect()
+    }
+
+    fn failing() -> Destination {
+        Destination::Failing(Target::Address([192, 0, 2, 2].into()))
+    }
+
+    fn missing(label: &str) -> Destination {
+        Destination::Missing(format!("{label}.g.example").parse().unwrap())
+    }
+
+    #[test]
+    fn drain_is_followed_through_cnames_to_static_records() {
+        for (records, expected) in [
+            ("spare 60 A 192.0.2.1", None),
+            ("spare 60 A 192.0.2.2", Some(failing())),
+            ("spare 60 CNAME old\nold 60 A 192.0.2.2\nold 60 AAAA 2001:db8::1", Some(failing())),
+        ] {
+            let now = state(file(records));
+            let drained = with_override(&now, "to-near", OverrideKind::Drain);
+            let expected = Vec::from_iter(expected.map(|end| (end, "outer www".to_owned())));
+            assert_eq!(dead_ends(&now, &drained), expected, "{records}");
+            assert_eq!(dead_ends(&drained, &now), [], "{records}");
+        }
+    }
+
+    #[test]
+    fn forced_endpoint_is_reported_for_every_name_that_leads_to_it() {
+        let now = state(file("spare 60 A 192.0.2.1"));
+        let forced = with_override(&now, "f2", OverrideKind::ForceUp);
+        assert_eq!(dead_ends(&now, &forced), [(failing(), "*.any near outer rule www".to_owned())]);
+        assert_eq!(
+            dead_ends(&forced, &with_override(&forced, "to-spare", OverrideKind::Drain)),
+            []
+        );
+    }
+
+    #[test]
+    fn apply_reports_only_new_dead_ends() {
+        let records = "spare 60 A 192.0.2.1\nbroken 60 CNAME nowhere\napi 60 CNAME host\n";
+        let now = state(file(&format!("{records}host 60 A 192.0.2.1")));
+        for (changed, expected) in [
+            ("host 60 A 192.0.2.3\n_acme-challenge 60 CNAME later", None),
+            ("host 60 A 192.0.2.2", Some((failing(), "api host"))),
+            ("", Some((missing("host"), "api"))),
+            ("host 60 CNAME typo", Some((missing("typo"), "api host"))),
+            ("host 60 CNAME api", Some((Destination::Loop, "api host"))),
+        ] {
+            let after = applied(&now, file(&format!("{records}{changed}")));
+            let expected = Vec::from_iter(expected.map(|(end, names)| (end, names.to_owned())));
+            assert_eq!(dead_ends(&now, &after), expected, "{changed}");
+        }
+    }
+
+    #[test]
+    fn endpoint_weights_count_only_if_an_answer_omits_addresses() {
+        for (answers_max, heavy) in [(8, 0.5), (1, 0.9)] {
+            let mut file = file("spare 60 A 192.0.2.1");
+            file.pool("pair");
+            file.endpoint("heavy", "fra").address("198.51.100.1").value("weight", 900);
+            file.endpoint("light", "fra").address("198.51.100.2");
+            file.policy("few").value("max_answers", answers_max);
+            file.filter("weighted");
+            file.name("pair.g.example", "pair").policy("few");
+            let (name, place) = ("pair.g.example".parse().unwrap(), geo::Place::default());
+            let shares = final_shares(&state(file), &name, (&place).into(), Kind::V4);
+            let share = shares[&Destination::Working(Target::Address([198, 51, 100, 1].into()))];
+            assert!((share - heavy).abs() < 1e-3, "{answers_max}: {shares:?}");
+        }
+    }
+}

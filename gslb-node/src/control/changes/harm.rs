@@ -1,0 +1,86 @@
+//! Warns that a change sends clients to an address that fails, or to a name that does not exist. The warning refuses
+//! nothing, and a reply computes it after the commit.
+
+use crate::control::admission::Case;
+use crate::control::status::affected_names::format_names;
+use gslb_data_path::compare::{Destination, new_dead_ends};
+
+/// Maximum number of destinations that the warning lists.
+const LISTED_MAX: usize = 3;
+
+/// Returns the slow work that finds the warning for a checked change.
+pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> {
+    let states = case.settled();
+    move || {
+        let [before, after] = states?;
+        let found = new_dead_ends(&before, &after);
+        let mut parts = Vec::from_iter(found.iter().take(LISTED_MAX).map(|(end, names)| {
+            format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
+        }));
+        let more = found.len().saturating_sub(LISTED_MAX);
+        parts.extend((more > 0).then(|| format!("and {more} more")));
+        (!parts.is_empty()).then(|| format!("with this change, {}", parts.join("; ")))
+    }
+}
+
+fn describe(end: &Destination) -> String {
+    let plain = |name: &dyn ToString| name.to_string().trim_end_matches('.').to_owned();
+    match end {
+        Destination::Working(target) => plain(target),
+        Destination::Failing(target) => format!("{}, which fails its health check", plain(target)),
+        Destination::Missing(name) => format!("a CNAME to {}, which does not exist", plain(name)),
+        Destination::Unresolved(name) => {
+            format!("a CNAME to {}, which does not exist or has no address", plain(name))
+        }
+        Destination::Loop => "a CNAME loop".to_owned(),
+    }
+}
+
+/// Puts the warning at the start of `notes`, where the console and older clients show it, and returns the warning.
+pub(crate) fn lead_with(harm: Option<String>, notes: &mut Vec<String>) -> Option<String> {
+    notes.splice(..0, harm.clone());
+    harm
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::control::tests::test_node::TestNode;
+    use gslb_test_traffic::TrafficFile;
+    use serde_json::{Value, json};
+
+    fn file(target: &str) -> String {
+        let mut file = TrafficFile::default();
+        file.zone("shop.example").records(format!(
+            "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\nhost 60 A 192.0.2.1\nspare 60 CNAME {target}\n"
+        ));
+        file.region("fra");
+        file.region("iad");
+        file.pool("web");
+        file.endpoint("f1", "fra").alias("host.shop.example");
+        file.endpoint("i1", "iad").alias("spare.shop.example");
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad"]);
+        file.name("www.shop.example", "web").policy("order");
+        file.finish()
+    }
+
+    fn assert_starts_with(reply: &Value, name: &str) {
+        let expected = format!(
+            "with this change, clients of {name}.shop.example get a CNAME to typo.shop.example, which does not exist"
+        );
+        assert_eq!([&reply["harm"], &reply["notes"][0]], [&json!(expected); 2], "{reply}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn previews_and_replies_start_with_the_dead_end() {
+        let node = TestNode::start().await;
+        assert!(node.request_ok("PUT", "/v1/config", &file("host")).await["harm"].is_null());
+        for path in ["/v1/config?dry_run=true", "/v1/config"] {
+            assert_starts_with(&node.request_ok("PUT", path, &file("typo")).await, "spare");
+        }
+        let weight = json!({ "weight": { "region": "fra", "weight": 50 } }).to_string();
+        for path in ["/v1/plan", "/v1/changes"] {
+            assert_starts_with(&node.request_ok("POST", path, &weight).await, "www");
+        }
+    }
+}
