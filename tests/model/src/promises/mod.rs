@@ -6,6 +6,7 @@
 //! ```
 //!
 //! `survival` compares a node without a quorum with a cluster that has one.
+//! `previews` compares the previewed share of each address with the answers after a change.
 //! `single_site` turns the names into databases, and follows their active sites.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
 //!
@@ -22,6 +23,7 @@ pub mod nodes;
 pub mod notation;
 mod paths;
 pub mod plan;
+mod previews;
 pub mod run;
 pub mod servers;
 mod single_site;

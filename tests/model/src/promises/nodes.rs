@@ -30,6 +30,8 @@ pub struct Nodes {
     pub commands: Vec<Command>,
     /// The preview of the last emergency change, and the state that the change gave.
     pub previewed: Option<[State; 2]>,
+    /// The preview of the last command of an operator.
+    pub rehearsed: Option<State>,
     /// The nodes that have probe results.
     probing: BTreeSet<u64>,
     /// The nodes that have just started, and have no results yet.
@@ -82,6 +84,7 @@ impl Nodes {
             layout,
             commands,
             previewed,
+            rehearsed: None,
             probing,
             starting,
             emergency,
@@ -367,7 +370,15 @@ impl Nodes {
         let override_safety = (command.moves_traffic() && !has_own_flag).then(reason);
         let proposal = Proposal { override_safety, ..command.into() };
         if !self.is_alone() {
-            return self.commit(proposal);
+            let Fixture { state, now_ms, .. } = &self.fixture;
+            let resolved = state.resolved(&proposal).ok().flatten();
+            let by = Sender { name: "ann", caller: None };
+            let preview = state.rehearse(by, resolved.as_ref().unwrap_or(&proposal), *now_ms);
+            let is_done = self.commit(proposal);
+            if is_done {
+                self.rehearsed = preview.ok().map(|(state, _)| state);
+            }
+            return is_done;
         }
         let (view, stamp_ms) = (self.view(), self.fixture.now_ms);
         let own_verdicts =
@@ -391,6 +402,7 @@ impl Nodes {
         let Ok(change) = view.accept(submission) else { return false };
         self.emergency.push(Arc::new(change));
         self.advance();
+        self.rehearsed = preview.as_ref().ok().map(|(state, _)| state.clone());
         self.previewed = Some([preview.unwrap().0, State::clone(&self.view().served)]);
         true
     }

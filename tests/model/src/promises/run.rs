@@ -173,7 +173,11 @@ impl Run {
         self.answers(&published)
     }
 
-    fn publish(&mut self) -> Published {
+    pub(super) fn places(&mut self, state: &State) -> Arc<PlaceTable> {
+        self.compiler.patched_geoip(state, &self.geoip).unwrap()
+    }
+
+    pub(super) fn publish(&mut self) -> Published {
         let state = self.world.served();
         self.compiler.compile(&state, &self.geoip).unwrap()
     }

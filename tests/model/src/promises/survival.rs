@@ -45,7 +45,20 @@ impl Run {
             twin.nodes.replace_others();
             self.twin = Some(twin);
         }
-        let is_done = self.world.start(event);
+        let is_done = self.world.make(event);
+        // The other events also send commands, but these come from nodes and have no preview.
+        let is_change = !matches!(
+            event,
+            Event::Uplink(..)
+                | Event::LoseQuorum
+                | Event::KillNode
+                | Event::RegainQuorum
+                | Event::TakeOver
+        );
+        if let Some(preview) = self.world.nodes.rehearsed.take().filter(|_| is_change) {
+            self.check_preview(&preview)?;
+        }
+        self.world.report();
         // The drains and shifts of a node without a quorum do not expire.
         let (state, now_ms) = (self.world.committed(), self.world.nodes.fixture.now_ms);
         let mut expiries = state

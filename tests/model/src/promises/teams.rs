@@ -143,8 +143,12 @@ impl Teams {
         let predicted = preview.ok().filter(|(_, findings)| findings.is_empty());
         assert_eq!(predicted.is_some(), matches!(reply, Reply::Done { .. }), "{story}");
         self.seen.insert(if predicted.is_some() { "done" } else { "refused" });
-        assert!(predicted?.0.has_same_traffic(&after), "{story}");
+        let (predicted, _) = predicted?;
+        assert!(predicted.has_same_traffic(&after), "{story}");
         self.run.world.config = Arc::clone(&after.config);
+        self.run
+            .check_preview(&predicted)
+            .unwrap_or_else(|found| panic!("{story}\n{found:?}\n{}", self.plan.service));
         self.run.world.report();
         let answers = self
             .run

@@ -160,9 +160,15 @@ impl World {
 
     /// Returns `false` if the event is a command that was refused.
     pub fn start(&mut self, event: &Event) -> bool {
-        let is_done = self.command_for(event).is_none_or(|command| self.send(command));
+        let is_done = self.make(event);
         self.report();
         is_done
+    }
+
+    /// Like `start`, but the probes have not noticed the event yet.
+    pub fn make(&mut self, event: &Event) -> bool {
+        self.nodes.rehearsed = None;
+        self.command_for(event).is_none_or(|command| self.send(command))
     }
 
     pub fn settle(&mut self) {
