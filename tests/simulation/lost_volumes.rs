@@ -48,7 +48,7 @@ impl ThreeNodes {
         self.commit(victim, token("first")).await;
         self.fill_log(second, random.below(60)).await;
         self.until_united().await;
-        self.expect_refusal(second, readmit(victim), "is not empty").await;
+        self.expect_refusal(second, readmit(victim), "needs no readmission").await;
 
         self.crash(&self.nodes).await;
         let old_volume = node.copy();
@@ -60,7 +60,7 @@ impl ThreeNodes {
         self.commit(second, token("second")).await;
         self.until_refused(victim, Acceptance::Stranger).await;
         assert!(self.cluster(victim).propose(token("lost"), admin("lab")).await.is_err());
-        self.expect_refusal(second, readmit(third), "is not empty").await;
+        self.expect_refusal(second, readmit(third), "needs no readmission").await;
         self.readmit_with_crash(victim, second, &mut random).await;
 
         // After a further restart, the readmitted node is needed for the quorum.

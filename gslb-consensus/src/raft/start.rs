@@ -12,6 +12,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::acceptance::Objections;
 use super::cluster::ClusterConfig;
 use super::core::Core;
 use super::emergency::{self, EmergencyPart};
@@ -94,7 +95,7 @@ pub(super) fn new_core(
         started: Instant::now(),
         time: Timekeeper::new(config.clock.clone()),
         generation_lock: tokio::sync::Mutex::new(()),
-        objections: Default::default(),
+        objections: Objections::load(&config.data_dir, data_dir.data_uuid()).into(),
         last_stray: Mutex::default(),
         lost_entries: Arc::default(),
         agreement: Arc::default(),

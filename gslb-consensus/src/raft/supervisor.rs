@@ -103,6 +103,7 @@ impl Running {
             addresses: Arc::clone(&core.addresses),
             lost_entries: Arc::clone(&core.lost_entries),
             agreement: Arc::clone(&core.agreement),
+            objections: Arc::clone(&core.objections),
         };
         let is_new_founder = store.is_new() && core.identity.founder;
         let should_initialize =

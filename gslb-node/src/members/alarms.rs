@@ -433,7 +433,7 @@ pub(crate) mod tests {
             &cluster,
             &[
                 "1 of 3 voters unreachable or stopped: n2",
-                "node n2 has the wrong data directory ... Put the old directory back ... gslbctl node remove n2",
+                "node n2 has the wrong data directory ... Put the right directory back ... gslbctl node readmit n2",
             ],
         );
     }

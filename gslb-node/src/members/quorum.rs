@@ -140,8 +140,11 @@ impl Members<'_> {
         }
         let spare = (voters.saturating_sub(1) / 2).saturating_sub(lost.len());
         let (count, names) = (lost.len(), self.names(lost));
+        let is_stranger = |id: &u64| self.reports().any(|it| it.id == *id && it.is_stranger);
+        let needs_no_restart = lost.iter().all(is_stranger);
         let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
         match spare {
+            0 if needs_no_restart => format!("{lost}. If one more fails, changes are refused"),
             0 => format!(
                 "{lost}. If one more fails, changes are refused. Start it again, or add a node and run gslbctl \
                  node replace"

@@ -64,9 +64,9 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
     }
     if report.is_stranger {
         alarms.push(format!(
-            "node {name} has the wrong data directory: not the one with which it joined the cluster. It \
-             gets no updates and cannot vote. Put the old directory back; if it is lost: gslbctl node \
-             readmit {name}"
+            "node {name} has the wrong data directory: not the one that the cluster expects. It gets no updates \
+             and cannot vote. Put the right directory back. If that is lost, start the node with an empty one, and \
+             run: gslbctl node readmit {name}"
         ));
     }
     match &report.halted {

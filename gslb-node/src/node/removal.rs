@@ -15,7 +15,7 @@ use crate::context::Context;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Sets `is_barred` while this node must not answer: it was removed before it started, or its empty state may not be
+/// Sets `is_barred` while this node must not answer: it was removed before it started, or its state may not be
 /// that of the cluster.
 pub(super) async fn watch_removal(context: Arc<Context>, is_barred: watch::Sender<bool>) {
     let (cluster, mut was_member, mut is_logged) = (&context.cluster, false, false);
@@ -27,7 +27,8 @@ pub(super) async fn watch_removal(context: Arc<Context>, is_barred: watch::Sende
         let is_out = match cluster.acceptance() {
             Acceptance::Accepted => is_removed && !was_member,
             Acceptance::Retired => !was_member,
-            Acceptance::Unconfirmed | Acceptance::Stranger => cluster.state().config_index == 0,
+            Acceptance::Unconfirmed => cluster.is_founding(),
+            Acceptance::Stranger => true,
         };
         is_barred.send_if_modified(|shown| replace(shown, is_out) != is_out);
         if is_removed && !is_logged {
@@ -50,7 +51,7 @@ pub(super) async fn watch_removal(context: Arc<Context>, is_barred: watch::Sende
 
 /// Runs a task that records this node's history. It waits while a readmission may still replace that history.
 pub(super) async fn once_accepted(cluster: Cluster, task: impl Future<Output = ()>) {
-    while cluster.acceptance() != Acceptance::Accepted {
+    while cluster.may_be_replaced() {
         sleep(POLL_INTERVAL / 10).await;
     }
     task.await;

@@ -2,7 +2,7 @@
 
 use crate::traffic;
 use gslb_tests::client::Query;
-use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::cluster::Cluster;
 use gslb_tests::node::Node;
 use gslb_tests::operator::find;
 use gslb_tests::registers::only;
@@ -14,6 +14,10 @@ use std::time::Duration;
 
 fn www() -> Query {
     Query::new("www.shop.example.", "A")
+}
+
+fn voters(list: &serde_json::Value) -> usize {
+    list.to_string().matches("\"voter\"").count()
 }
 
 /// Stops a node and moves its data away, as if it had never started. Returns the path of the old data.
@@ -30,19 +34,17 @@ fn lose_volume(node: &mut Node) -> PathBuf {
 fn wait_until_closed(node: &Node, reason: &str) {
     wait::until_true("the API", || TcpStream::connect(node.plain()).is_ok());
     wait::until_matches(reason, || node.get("/readyz"), |(_, body)| body.contains(reason));
-    assert!(TcpStream::connect(node.dns()).is_err(), "{} answers DNS queries", node.name);
+    wait::until_true("a closed DNS port", || TcpStream::connect(node.dns()).is_err());
 }
 
 fn readmit_first_node(cluster: &Cluster) {
     cluster.operator.wait_for("status", "gslbctl node readmit n1");
-    cluster.operator.run("node readmit n1 --plan", &[]);
+    cluster.operator.retry("node readmit n1 --plan", &[]);
     cluster.operator.run("node readmit n1 --reason test", &[]);
     // The first answer must already come from the cluster's state.
     let first = wait::until("an answer", || www().send(cluster.nodes[0].dns()));
     assert_eq!((first.rcode.as_str(), first.answers.len()), ("NOERROR", 1));
-    only(cluster, 0).until("three voters", "node list", |list| {
-        list.to_string().matches("\"voter\"").count() == 3
-    });
+    only(cluster, 0).until("three voters", "node list", |list| voters(list) == 3);
 }
 
 #[test]
@@ -50,7 +52,7 @@ fn founder_without_data_serves_nothing_until_it_is_readmitted() {
     let mut cluster = traffic::cluster(3);
     for more in [&[][..], &["--plan"]] {
         let refused = cluster.operator.attempt("node readmit n1", more);
-        assert!((refused.out + &refused.err).contains("the data directory of n1 is not empty"));
+        assert!((refused.out + &refused.err).contains("n1 needs no readmission"));
     }
     cluster.nodes[1..].iter_mut().for_each(Node::kill);
     let old = lose_volume(&mut cluster.nodes[0]);
@@ -78,6 +80,11 @@ fn founder_without_data_serves_nothing_until_it_is_readmitted() {
     cluster.nodes[0].start();
     wait_until_closed(&cluster.nodes[0], "an admin has replaced this data directory");
 
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    cluster.nodes[0].start();
+    wait_until_closed(&cluster.nodes[0], "an admin has replaced this data directory");
+    cluster.nodes[1..].iter_mut().for_each(Node::start);
+
     // With its identity directory intact, the founder starts no cluster at all.
     cluster.nodes[0].kill();
     fs::remove_dir_all(&data).unwrap();
@@ -86,14 +93,49 @@ fn founder_without_data_serves_nothing_until_it_is_readmitted() {
     readmit_first_node(&cluster);
 }
 
+/// A founder cannot tell a lost volume from its first start while all other members are down.
 #[test]
-fn founder_without_its_peers_serves_its_first_configuration() {
-    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
+fn lone_founder_serves_a_configuration_until_the_cluster_objects() {
+    let mut cluster = traffic::cluster(3);
+    cluster.nodes[1..].iter_mut().for_each(Node::kill);
+    lose_volume(&mut cluster.nodes[0]);
     cluster.nodes[0].start();
     only(&cluster, 0).wait_for("node list", "voter");
-    wait_until_closed(&cluster.nodes[0], "waiting for another initial member");
-    only(&cluster, 0).run("apply -f", &[&cluster.write("traffic.toml", traffic::file(&[]))]);
+    let file = cluster.write("alone.toml", traffic::file(&[]));
+    let applied = only(&cluster, 0).run("apply -f", &[&file]);
+    assert!((applied.out + &applied.err).contains("the cluster will not get this change"));
     cluster.wait_for_answer(&[0], &www(), |answer| answer.answers.len() == 1);
+
+    cluster.nodes[1..].iter_mut().for_each(Node::start);
+    wait_until_closed(&cluster.nodes[0], "has lost its data directory");
+    cluster.operator.retry("token add kept --role viewer", &[]);
+    let status = cluster.operator.wait_for("status", "gslbctl node readmit n1");
+    assert!(!status.contains("split"), "{status}");
+    let refused = cluster.operator.attempt("node readmit n1", &[]);
+    assert!(refused.err.contains("the data directory of n1 is not empty"), "{refused:?}");
+}
+
+#[test]
+fn two_of_five_without_data_give_up_their_empty_cluster() {
+    let mut cluster = traffic::cluster(5);
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    for node in &mut cluster.nodes[..2] {
+        lose_volume(node);
+        node.start();
+    }
+    only(&cluster, 0).until("two voters", "node list", |list| voters(list) == 2);
+    cluster.nodes[2..].iter_mut().for_each(Node::start);
+    for node in &cluster.nodes[..2] {
+        wait_until_closed(node, "has lost its data directory");
+    }
+    for name in ["n1", "n2"] {
+        cluster.operator.retry(&format!("node readmit {name}"), &[]);
+    }
+    cluster.wait_for_answer(&[0, 1], &www(), |answer| answer.answers.len() == 1);
+    only(&cluster, 1).until("five voters", "node list", |list| voters(list) == 5);
+    only(&cluster, 1).retry("audit verify", &[]);
+    let status = cluster.operator.run("status", &[]).out;
+    assert!(!status.contains("split"), "{status}");
 }
 
 #[test]

@@ -10,18 +10,23 @@
 pub(super) mod hello;
 pub(super) mod readmit;
 
+use std::fs;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::cluster::Cluster;
 use super::core::Core;
 use super::types::StoredMembership;
+use crate::background::in_place;
+use gslb_identity::write_atomic;
+use gslb_state::{KnownNode, State};
 
 /// The standing of this node's data directory, as far as the other nodes have reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acceptance {
     /// No other node has objected.
     Accepted,
-    /// This node has founded an empty cluster, which no other initial member has joined. The real cluster may exist
+    /// This node has founded a cluster that no other initial member has joined. The real cluster may exist
     /// elsewhere.
     Unconfirmed,
     /// The cluster expects another directory. The node waits for an admin to readmit it.
@@ -37,36 +42,67 @@ impl Acceptance {
     }
 }
 
-/// What the other nodes have reported about this node's data directory. None of it is stored.
-#[derive(Default)]
+/// The file in a retired data directory that holds its UUID, so that a restart without peers does not revive it.
+pub(super) const RETIRED_FILE: &str = "retired";
+
+/// What the other nodes have reported about this node's data directory.
 pub(crate) struct Objections {
     is_unexpected: AtomicBool,
     is_retired: AtomicBool,
 }
 
+impl Objections {
+    pub(super) fn load(data_dir: &Path, data_uuid: &str) -> Self {
+        let is_retired =
+            fs::read(data_dir.join(RETIRED_FILE)).is_ok_and(|it| it == data_uuid.as_bytes());
+        Self { is_unexpected: false.into(), is_retired: is_retired.into() }
+    }
+
+    /// Returns whether this node must send no Raft messages. Several nodes without data may have formed a cluster of
+    /// their own, which must not disturb the first of them that is readmitted.
+    pub(super) fn silence(&self, state: &State) -> bool {
+        self.is_retired.load(Ordering::Relaxed)
+            || (self.is_unexpected.load(Ordering::Relaxed) && state.config_index == 0)
+    }
+}
+
 impl Core {
     pub(super) fn acceptance(&self) -> Acceptance {
         let (state, own) = (self.view.state(), self.identity.node_id);
-        let is_alone =
-            || self.read_metrics(|it| it.membership_config.nodes().count() <= 1) != Some(false);
-        let is_empty = state.config_index == 0;
-        let mut founders = self.identity.founders.iter();
+        let is_alone = || self.read_membership(|it| it.nodes().count() <= 1);
+        // A restore or a takeover starts another history.
+        let awaits = |other: &KnownNode| {
+            other.id != own && !state.has_removed(other.id) && state.history == 0
+        };
         if self.objections.is_retired.load(Ordering::Relaxed) {
             Acceptance::Retired
-        } else if self.has_unexpected_directory() && (is_empty || is_alone()) {
+        } else if self.has_unexpected_directory() && (state.config_index == 0 || is_alone()) {
             Acceptance::Stranger
-        } else if is_empty
-            && founders.any(|it| it.id != own && !state.has_removed(it.id))
-            && is_alone()
-        {
+        } else if self.identity.founders.iter().any(awaits) && is_alone() {
             Acceptance::Unconfirmed
         } else {
             Acceptance::Accepted
         }
     }
 
+    /// Returns whether the cluster has no configuration and still lacks an initial member. Its log may then be that of
+    /// nodes that have lost their data, which a readmission replaces.
+    pub(super) fn is_forming(&self) -> bool {
+        let state = self.view.state();
+        let is_missing =
+            |it: &KnownNode| !state.has_removed(it.id) && self.recorded_directory(it.id).is_none();
+        let mut initial = self.identity.founders.iter().chain(&self.identity.members);
+        state.config_index == 0 && state.history == 0 && initial.any(is_missing)
+    }
+
+    /// Passes the Raft membership to `read`. While Raft is stopped, this is the last applied membership.
+    fn read_membership<T>(&self, read: impl Fn(&StoredMembership) -> T) -> T {
+        self.read_metrics(|metrics| read(&metrics.membership_config))
+            .unwrap_or_else(|| read(&self.view.committed().0.last_membership))
+    }
+
     pub(super) fn has_unexpected_directory(&self) -> bool {
-        let Objections { is_unexpected, is_retired } = &self.objections;
+        let Objections { is_unexpected, is_retired } = &*self.objections;
         is_unexpected.load(Ordering::Relaxed) || is_retired.load(Ordering::Relaxed)
     }
 
@@ -90,23 +126,29 @@ impl Core {
                 "an admin has replaced this data directory (gslbctl node readmit), so it can never be used again. Stop \
                  this node; it can return only with its new or an empty data directory"
             );
+            let path = self.data_dir.join(RETIRED_FILE);
+            if let Err(error) = in_place(|| write_atomic(&path, self.data_uuid.as_bytes(), 0o644)) {
+                tracing::warn!(%error, "cannot mark the data directory as replaced");
+            }
             self.refresh_status();
         }
     }
 
-    /// Returns the directory that the Raft membership records for a node, also while Raft is stopped.
+    /// Returns the directory that the Raft membership records for a node.
     pub(super) fn recorded_directory(&self, id: u64) -> Option<String> {
-        let recorded =
-            |it: &StoredMembership| Some(it.membership().get_node(&id)?.data_uuid.clone());
-        self.read_metrics(|metrics| recorded(&metrics.membership_config))
-            .unwrap_or_else(|| recorded(&self.view.committed().0.last_membership))
+        self.read_membership(|it| Some(it.membership().get_node(&id)?.data_uuid.clone()))
     }
 
     /// Checks the directory that a Raft message expects. Returns whether it is this node's directory.
     pub(super) fn check_expected_directory(&self, expected: &str) -> bool {
-        let is_own = expected == self.data_uuid;
-        // A member that lags behind a readmission still expects the lost directory.
-        if is_own || !self.view.state().has_retired(self.identity.node_id, expected) {
+        let (is_own, state) = (expected == self.data_uuid, self.view.state());
+        let counts = match is_own {
+            // Another node without data proves nothing.
+            true => state.config_index > 0 || state.history > 0,
+            // A member that lags behind a readmission still expects the lost directory.
+            false => !state.has_retired(self.identity.node_id, expected),
+        };
+        if counts {
             self.set_unexpected_directory(!is_own);
         }
         is_own
@@ -116,5 +158,15 @@ impl Core {
 impl Cluster {
     pub fn acceptance(&self) -> Acceptance {
         self.core.acceptance()
+    }
+
+    /// Returns whether a readmission may still replace this node's log.
+    pub fn may_be_replaced(&self) -> bool {
+        self.core.is_forming() || self.acceptance().is_refused()
+    }
+
+    /// Returns whether this node has founded a cluster that has neither another member nor a configuration yet.
+    pub fn is_founding(&self) -> bool {
+        self.acceptance() == Acceptance::Unconfirmed && self.state().config_index == 0
     }
 }

@@ -14,14 +14,15 @@ use std::sync::Arc;
 
 use reqwest::{Method, StatusCode};
 
+use super::Acceptance;
 use super::hello::HELLO_TIMEOUT;
 use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_state::Command;
 
-/// Path of the request for the UUID of a node's data directory, which only a node without a configuration returns.
-pub(in crate::raft) const EMPTY_PATH: &str = "/cluster/v1/empty-directory";
+/// Path of the request for the UUID of a node's data directory. Unlike a hello, it is never refused.
+pub(in crate::raft) const DIRECTORY_PATH: &str = "/cluster/v1/directory";
 
 /// Path of the leader's offer, which replaces the hello. The request body lists the node's retired directories.
 pub(in crate::raft) const OFFER_PATH: &str = "/cluster/v1/readmit";
@@ -46,32 +47,40 @@ impl Core {
                 "{name} needs no readmission: it joins by itself once it runs with an empty data directory"
             ));
         };
-        let has_data = || {
-            format!(
-                "the data directory of {name} is not empty. If it is damaged or the wrong one, stop the node, move the \
-                 directory away, and start the node"
-            )
+        let response = match id == self.identity.node_id {
+            true => Ok((StatusCode::OK, self.data_uuid.clone().into())),
+            false => {
+                self.messenger
+                    .call(Lane::Request, Method::GET, DIRECTORY_PATH, id, "", HELLO_TIMEOUT)
+                    .await
+            }
         };
-        if id == self.identity.node_id {
-            return Err(has_data());
-        }
-        match self
-            .messenger
-            .call(Lane::Request, Method::GET, EMPTY_PATH, id, "", HELLO_TIMEOUT)
-            .await
-        {
-            Ok((StatusCode::OK, own)) if own != lost.as_bytes() => Ok(lost),
-            Ok(_) => Err(has_data()),
+        match response {
+            Ok((_, own))
+                if own == lost.as_bytes() && self.acceptance() == Acceptance::Unconfirmed =>
+            {
+                Err(format!(
+                    "{name} reaches no other member. Start the others, and repeat the command once they have a quorum"
+                ))
+            }
+            Ok((_, own)) if own == lost.as_bytes() => Err(format!(
+                "{name} needs no readmission: it has the data directory that the cluster expects"
+            )),
+            Ok((StatusCode::OK, _)) => Ok(lost),
+            Ok(_) => Err(format!(
+                "the data directory of {name} is not empty, and not the one that the cluster expects. Stop the node, move \
+                 the directory away, and start the node. Changes that only this directory has must be repeated"
+            )),
             Err(error) => Err(format!(
                 "{name} does not respond ({error}). Start it with an empty data directory, and repeat the command"
             )),
         }
     }
 
-    pub(in crate::raft) fn empty_directory(&self) -> Result<String, StatusCode> {
-        (self.view.state().config_index == 0)
-            .then(|| self.data_uuid.clone())
-            .ok_or(StatusCode::CONFLICT)
+    /// Returns this node's directory, with a conflict if it holds a configuration.
+    pub(in crate::raft) fn describe_directory(&self) -> (StatusCode, String) {
+        let is_empty = self.view.state().config_index == 0;
+        (if is_empty { StatusCode::OK } else { StatusCode::CONFLICT }, self.data_uuid.clone())
     }
 
     /// Requests the directory of a node that this leader is about to add.
@@ -118,7 +127,10 @@ impl Core {
             self.set_unexpected_directory(false);
             return Ok(self.data_uuid.clone());
         }
-        self.empty_directory().inspect_err(|_| self.set_unexpected_directory(true))?;
+        if state.config_index > 0 {
+            self.set_unexpected_directory(true);
+            return Err(StatusCode::CONFLICT);
+        }
         let core = Arc::clone(self);
         // The download may take longer than the leader waits. Further offers fail while Raft is paused.
         self.runtime.spawn(async move {

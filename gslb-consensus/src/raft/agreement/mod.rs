@@ -118,6 +118,11 @@ impl Core {
         is_current
     }
 
+    /// Returns whether this node's log is worth comparing. That of a founder without data differs, but is no side to choose.
+    fn is_a_side(&self) -> bool {
+        self.acceptance() == Acceptance::Accepted && !self.is_forming()
+    }
+
     fn checkpoint_for(&self, node: u64) -> Vec<u8> {
         let (process, branch) = (self.agreement.process, Branch::of(&self.view.state()));
         let (newest, differs_at) =
@@ -158,7 +163,7 @@ impl Core {
 
     async fn check_member(self: &Arc<Self>, node: u64) -> Option<()> {
         let has_hashes = self.observer.is_none() && self.view.state().has(Feature::LogHashes);
-        if !has_hashes || self.acceptance() != Acceptance::Accepted {
+        if !has_hashes || !self.is_a_side() {
             return None;
         }
         let theirs = self.exchange_hashes(node).await?;
@@ -197,8 +202,7 @@ pub(super) async fn respond(
     theirs: Bytes,
 ) -> Result<Vec<u8>, StatusCode> {
     let Peer::Node(node) = peer else { return Err(StatusCode::FORBIDDEN) };
-    // The log of a founder without data differs, but it is no side to choose.
-    if core.acceptance() != Acceptance::Accepted {
+    if !core.is_a_side() {
         return Err(StatusCode::SERVICE_UNAVAILABLE);
     }
     core.compare(node, &theirs);

@@ -24,6 +24,7 @@ use super::messages::Appended;
 use super::upload::Payload;
 use super::wire::Wire;
 use crate::background::in_background;
+use crate::raft::acceptance::Objections;
 use crate::raft::agreement::Agreement;
 use crate::raft::disk::snapshots::SnapshotFile;
 use crate::raft::takeover::Branch;
@@ -43,6 +44,7 @@ pub(crate) struct Network {
     pub(crate) addresses: Arc<AddressBook>,
     pub(crate) lost_entries: Arc<LostEntries>,
     pub(crate) agreement: Arc<Agreement>,
+    pub(crate) objections: Arc<Objections>,
 }
 
 impl Network {
@@ -92,6 +94,11 @@ impl Link {
         request: &Q,
         ttl: Duration,
     ) -> Result<A, RPCError<TypeConfig>> {
+        if self.network.objections.silence(&self.network.messenger.view.state()) {
+            return Err(RPCError::Unreachable(Unreachable::from_string(
+                "this node's data directory is refused",
+            )));
+        }
         let network = |error| RPCError::Network(NetworkError::new(&error));
         let body = request.encode_appending(Payload::default()).map_err(network)?;
         let answer = self.network.messenger.post(lane, path, self.callee(), body, ttl).await;

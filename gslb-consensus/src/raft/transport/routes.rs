@@ -96,8 +96,8 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
             get(async |call: Call<String>| call.core.respond_to_hello(call.from, &call.body)),
         )
         .route(
-            readmit::EMPTY_PATH,
-            get(async |State(core): State<Arc<Core>>| core.empty_directory()),
+            readmit::DIRECTORY_PATH,
+            get(async |State(core): State<Arc<Core>>| core.describe_directory()),
         )
         .route(readmit::OFFER_PATH, post(offer))
         .route(

@@ -1,7 +1,7 @@
 //! The `gslbctl dnssec status` command.
 
 use super::next_step::{NextStep, join_tags};
-use crate::print::{Cell, Table, Tone, ago, utc};
+use crate::print::{Cell, Table, Tone, ago, now_ms, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
@@ -50,6 +50,13 @@ impl Status {
                 let paused =
                     "key rollovers are paused since a takeover: see gslbctl cluster takeovers";
                 o.styled_line(Tone::Warn, paused);
+            }
+            if reply.now_ms.saturating_sub(now_ms()) > 60_000 {
+                let note = format!(
+                    "these times are in cluster time, which is {} now and ahead of this machine's clock: see gslbctl status",
+                    utc(reply.now_ms)
+                );
+                o.styled_line(Tone::Warn, &note);
             }
             print_staleness(o, reply.revision, &reply.read);
         })

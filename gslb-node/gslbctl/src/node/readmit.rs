@@ -23,7 +23,7 @@ impl Readmit {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let NodeAndReason { node, setting } = self.of;
         let next =
-            format!("{node} answers queries again once it has caught up: see gslbctl node list.");
+            format!("{node} gets its role back once it has caught up: see gslbctl node list.");
         let request = ReadmitNodeRequest { node, reason: setting.reason };
         session.set(&ChangeRequest::ReadmitNode(request), setting.preview, &next).await
     }

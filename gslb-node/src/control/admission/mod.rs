@@ -25,6 +25,7 @@ use crate::control::changes::{Changes, Turn};
 use crate::trial::runner::{LargeChange, Purpose};
 use findings::Finding;
 use gslb_api::{ConfigApplied, ConfigParams, ErrorCode};
+use gslb_consensus::raft::Acceptance;
 use gslb_model::small_code::OrderBy;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
@@ -33,6 +34,9 @@ use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, Served
 use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
+
+const FOUNDER_NOTE: &str = "none of the other initial members has joined this node. If the cluster already existed, \
+    this node has lost its data, and the cluster will not get this change";
 
 #[derive(Clone, Copy)]
 enum Check {
@@ -262,6 +266,9 @@ impl Case {
 
     /// Predicts the refusals that a commit gets from Raft.
     async fn check_quorum(&mut self, Context { cluster, heartbeats, .. }: &Context) {
+        if cluster.acceptance() == Acceptance::Unconfirmed {
+            self.report.notes.push(FOUNDER_NOTE.to_owned());
+        }
         if !self.is_preview() || self.is_emergency {
             return;
         }

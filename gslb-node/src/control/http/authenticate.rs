@@ -24,7 +24,6 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use gslb_api::{ErrorCode, PERSON_HEADER};
-use gslb_consensus::raft::Acceptance;
 use gslb_identity::{Peer, Validity};
 use gslb_state::access::Action;
 use gslb_state::{Caller, Grant, Proof, Role};
@@ -151,8 +150,7 @@ pub(crate) async fn wait_for_dns(
 ) -> Result<Response> {
     let deadline = Instant::now() + DNS_OPEN_TIMEOUT;
     // A founder that runs alone opens DNS with its first configuration.
-    let is_founding = || context.cluster.acceptance() == Acceptance::Unconfirmed;
-    while request.method() != Method::GET && !dns.is_open() && !is_founding() {
+    while request.method() != Method::GET && !dns.is_open() && !context.cluster.is_founding() {
         if Instant::now() >= deadline {
             let message = "this node does not answer DNS queries yet: see /readyz";
             return Err(ApiError::unavailable(ErrorCode::Starting, message));

@@ -64,7 +64,9 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     if served > Revision::default() {
         lines.add("[+]", duty, &format!("ok, revision {served}"));
     } else {
-        lines.add("[-]", duty, "no revision yet");
+        let is_stranger = features.context.cluster.acceptance() == Acceptance::Stranger;
+        let advice = if is_stranger { "; see gslbctl node readmit" } else { "" };
+        lines.add("[-]", duty, &format!("no revision yet{advice}"));
     }
     match raft.leader {
         None if raft.role == Role::Observer => match feed_line(&features)
@@ -74,7 +76,7 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
             None => lines.add("[!]", "feed", "not connected; answering from the last known state"),
         },
         Some(id) => lines.add("[+]", "leader", &format!("ok, node {id}")),
-        None if is_witness => lines.add("[!]", "leader", "none known"),
+        None if is_witness || !features.dns.is_open() => lines.add("[!]", "leader", "none known"),
         None => lines.add("[!]", "leader", "none known; answering from the last committed state"),
     }
     if served >= committed {

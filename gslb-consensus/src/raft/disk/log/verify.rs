@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::data_dir::Manifest;
 use super::database::{Contents, Database};
 use super::dir_lock;
+use crate::raft::acceptance::RETIRED_FILE;
 use crate::raft::disk::snapshots::{NEXT_BRANCH, SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
@@ -110,7 +111,7 @@ pub fn verify_data(dir: &Path) -> io::Result<DataReport> {
         report.add("snapshots", Verdict::Damaged, reason);
     }
     let known = [dir_lock::NAME, "data.toml", "log.redb", "snapshots"];
-    let known = [&known[..], &NON_RAFT_ENTRIES].concat();
+    let known = [&known[..], &NON_RAFT_ENTRIES, &[RETIRED_FILE]].concat();
     for name in names.iter().filter(|name| !known.contains(&name.as_str())) {
         report.add(name, Verdict::Foreign, describe_foreign_file(name));
     }
