@@ -64,10 +64,7 @@ impl Table {
         left_out
             .insert(0, format!("{} with fewer than {} connections", all - rows.len(), self.least));
         let summary = format!("{} networks; left out: {}", rows.len(), left_out.join(", "));
-        match rows.is_empty() {
-            true => session.output.logged_progress(&summary),
-            false => session.output.progress(&summary),
-        }
+        session.output.logged_progress(&summary);
         Ok(())
     }
 
