@@ -202,7 +202,8 @@ fn read_with_base(
         found = found.map(|found| locator.locate(found));
         found.iter_mut().for_each(|found| zone_lines::locate(found, &zones, sources));
     }
-    let [config_errors, new_file_errors, config_warnings, notes] = found;
+    let [config_errors, new_file_errors, config_warnings, mut notes] = found;
+    notes.extend(parser.notes.take());
     errors.0.extend(config_errors);
     strict_errors.extend(new_file_errors);
     warnings.extend(config_warnings);
