@@ -153,6 +153,8 @@ generations! {
             expiries.",
         ClockLead: "Change freezes and weekly drills follow clocks that were set back.",
         AdoptedRecords: "`apply --app --adopt` replaces static records with the app's steered names.",
+        NestedLoad: "A client behind a nested CNAME counts once, in its final region. This changes forecasts, and can \
+            change load shedding.",
         Readmission: "`node readmit` returns a member that has lost its data directory.",
     ]
 }

@@ -1,6 +1,7 @@
 //! Records how far cluster time is ahead of the voters' clocks, after those clocks have been set back.
 //!
-//! Durations are measured in cluster time, which never decreases. Rules that name a date or a weekday follow the clocks.
+//! Durations are measured in cluster time, which never decreases. Rules that name a date or a weekday follow the
+//! clocks.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

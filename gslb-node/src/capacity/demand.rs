@@ -9,7 +9,7 @@ use futures::future::join_all;
 use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
 use gslb_model::host_name::HostName;
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -161,7 +161,8 @@ impl Capacity {
         self.context.cluster.remember_demands(theirs.clone());
         let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         let mut demand = ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms);
-        if state.own_hosts.values().any(|it| matches!(it, HostName::Steered(_))) {
+        let is_nested = |host: &HostName| matches!(host, HostName::Steered(_));
+        if state.has(Feature::NestedLoad) && state.own_hosts.values().any(is_nested) {
             let (tally, served) = (demand.tally.clone(), self.context.cluster.served_state());
             let marked = spawn_blocking(move || tally.with_followed(&served)).await;
             demand.tally = marked.unwrap_or(demand.tally);

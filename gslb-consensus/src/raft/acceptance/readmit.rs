@@ -37,8 +37,8 @@ impl Cluster {
 }
 
 impl Core {
-    /// Returns the directory that a member has lost. Fails unless the member runs with a new, empty directory, because a
-    /// member that is only unreachable may still have its data.
+    /// Returns the directory that a member has lost. Fails unless the member runs with a new, empty directory, because
+    /// a member that is only unreachable may still have its data.
     pub(in crate::raft) async fn lost_directory(&self, id: u64) -> Result<String, String> {
         let state = self.view.state();
         let name = state.nodes.get(&id).map_or_else(|| id.to_string(), |it| it.name.clone());

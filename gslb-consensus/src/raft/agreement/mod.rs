@@ -118,7 +118,8 @@ impl Core {
         is_current
     }
 
-    /// Returns whether this node's log is worth comparing. That of a founder without data differs, but is no side to choose.
+    /// Returns whether this node's log is worth comparing. That of a founder without data differs, but is no side to
+    /// choose.
     fn is_a_side(&self) -> bool {
         self.acceptance() == Acceptance::Accepted && !self.is_forming()
     }

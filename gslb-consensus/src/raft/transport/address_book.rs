@@ -12,7 +12,8 @@ use tokio::time::Instant;
 
 use gslb_identity::node_of_host;
 
-/// How long the source of a node's connection is a candidate for its address. It outlasts the caches of a cluster's DNS.
+/// How long the source of a node's connection is a candidate for its address. It outlasts the caches of a cluster's
+/// DNS.
 const SOURCE_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The `host:port` of the Raft listener of each known node.

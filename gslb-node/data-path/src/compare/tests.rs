@@ -424,8 +424,8 @@ fn only_the_sources_that_send_queries_can_lose_an_answer_in_use() {
     }
 }
 
-/// Returns a state in which `www.s` flattens these endpoints. Each is `ID:HOST`, and the ID starts with the region. The host
-/// `none` has no record.
+/// Returns a state in which `www.s` flattens these endpoints. Each is `ID:HOST`, and the ID starts with the region. The
+/// host `none` has no record.
 fn flattening(endpoints: &str, policy: &str) -> State {
     let mut file = TrafficFile::default();
     file.zone("s").records(

@@ -146,7 +146,7 @@ impl Cells {
 
     /// Returns the load that this demand puts on each region in `state`.
     pub fn loads(&self, state: &State) -> Loads {
-        let (mut loads, mut outlooks) = (Loads::new(), Outlooks::following(state));
+        let (mut loads, mut outlooks) = (Loads::new(), Outlooks::for_load(state));
         for (group, cells) in self.classes() {
             let Some(outlook) = outlooks.get(group) else { continue };
             cells
@@ -167,7 +167,7 @@ impl Cells {
         pools.truncate(pools_max);
         let mut by_pool =
             BTreeMap::from_iter(pools.iter().map(|&(id, _)| (id.clone(), Loads::new())));
-        let mut outlooks = Outlooks::following(state);
+        let mut outlooks = Outlooks::for_load(state);
         for (group, cells) in self.classes() {
             if !pools.iter().any(|(id, _)| *id == group.pool) {
                 continue;
@@ -194,7 +194,7 @@ impl Cells {
         let pools = changed_pools(now, after);
         let is_changed =
             |view: &Arc<PoolView>| pools.as_ref().is_none_or(|all| all.contains(&view.pool.id));
-        let (mut old, mut new) = (Outlooks::following(now), Outlooks::following(after));
+        let (mut old, mut new) = (Outlooks::for_load(now), Outlooks::for_load(after));
         for (group, cells) in self.classes() {
             let Some(before) = old.get(group) else { continue };
             let may_move = before.with_nested().any(|it| {

@@ -74,7 +74,7 @@ impl ClientAnswers {
         let refused = fraction_in_zones(state, servfail);
         let mut found = Self::default();
         let (mut outlooks, mut baseline) =
-            (Outlooks::following(state), baseline.map(Outlooks::following));
+            (Outlooks::for_load(state), baseline.map(Outlooks::for_load));
         for (group, classes) in cells.classes() {
             let Some(pool) = state.config.pools.get(group.pool) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();

@@ -42,8 +42,8 @@ pub(super) fn direct_rates(tally: &Tally, state: &State) -> Vec<f64> {
                 }
             }
         }
-        // A sparse sample has the followed queries at other locations. After a recent move, the sample still has them at
-        // the previous target.
+        // A sparse sample has the followed queries at other locations. After a recent move, the sample still has them
+        // at the previous target.
         let lines_of = |key: &u64| by_name.get(key).map_or(&[][..], Vec::as_slice);
         unmatched
             .iter_mut()

@@ -25,7 +25,7 @@ impl<'s> Projector<'s> {
                 (Steered::key_of_group(Steered::key_of(name.name.wire()), at), (name, group))
             })
             .collect();
-        Self { state, names, outlooks: HashMap::new(), source: Outlooks::following(state) }
+        Self { state, names, outlooks: HashMap::new(), source: Outlooks::for_load(state) }
     }
 
     /// Like `new`, but for the regions in each name's own answers.

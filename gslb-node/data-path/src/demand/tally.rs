@@ -192,8 +192,8 @@ impl Tally {
         self.lines.iter_mut().for_each(|line| line.queries *= factor);
     }
 
-    /// Finds the queries that follow the CNAMEs which `state` serves. Call it last, on the demand of all nodes, because a
-    /// resolver may send the two queries to different nodes.
+    /// Finds the queries that follow the CNAMEs which `state` serves. Call it last, on the demand of all nodes, because
+    /// a resolver may send the two queries to different nodes.
     #[must_use]
     pub fn with_followed(self, state: &State) -> Self {
         Self { direct: direct_rates(&self, state), ..self }

@@ -81,7 +81,8 @@ fn powerdns_files(random: &mut Random) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the shares of the daemon and the node if they differ. Queries are added until the shares are close. With
-/// 4,000 queries, the standard deviation of a difference is at most 1.1 points. A noted difference needs no more queries.
+/// 4,000 queries, the standard deviation of a difference is at most 1.1 points. A noted difference needs no more
+/// queries.
 fn difference(
     pair: &Pair,
     name: &str,

@@ -9,7 +9,7 @@ use crate::steer::{Ranks, RegionStatus, pool_parts};
 use geo::Continent;
 use gslb_model::small_code::OrderBy;
 use gslb_model::{Client, Filter, Policy, RegionId};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
@@ -230,6 +230,16 @@ impl<'s> Outlooks<'s> {
     /// Like `new`, but the outlooks follow CNAMEs to steered names.
     pub(crate) fn following(state: &'s State) -> Self {
         Self { nested: Some(BTreeMap::new()), ..Self::new(state) }
+    }
+
+    /// Returns the outlooks from which the load of regions is computed. That load decides the shedding, so it follows
+    /// CNAMEs only once the upgrade is finished.
+    pub(crate) fn for_load(state: &'s State) -> Self {
+        if state.steers_with(Feature::NestedLoad) {
+            Self::following(state)
+        } else {
+            Self::new(state)
+        }
     }
 
     /// Creates an outlook that the caller owns. Returns `None` if one of the pools does not exist.

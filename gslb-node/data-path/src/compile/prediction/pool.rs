@@ -24,8 +24,8 @@ pub(crate) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
     shares.iter().find(|(id, _)| id == region).map_or(0.0, |(_, share)| *share)
 }
 
-/// Returns the share of each endpoint in answers with at most `answers_max` addresses. The addresses of one answer count
-/// equally, so weights have no effect if all endpoints fit.
+/// Returns the share of each endpoint in answers with at most `answers_max` addresses. The addresses of one answer
+/// count equally, so weights have no effect if all endpoints fit.
 fn shares_in_answers(served: &[&Endpoint], weights: &[u16], answers_max: u8) -> Vec<f64> {
     let mut shares = vec![0.0; served.len()];
     for (subset, part) in subsets(weights, answers_max.into()) {

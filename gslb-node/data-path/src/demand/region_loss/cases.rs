@@ -71,8 +71,8 @@ impl<'s> Cases<'s> {
         };
         let after: Vec<State> = cases.regions.iter().map(|id| without_region(state, id)).collect();
         let baseline = baseline_state(state);
-        let (mut current, mut usual) = (Outlooks::following(state), Outlooks::following(&baseline));
-        let mut after = Vec::from_iter(after.iter().map(Outlooks::following));
+        let (mut current, mut usual) = (Outlooks::for_load(state), Outlooks::for_load(&baseline));
+        let mut after = Vec::from_iter(after.iter().map(Outlooks::for_load));
         // Start with the busiest names, because a case lists only its first unserved names.
         let mut groups = Vec::from_iter(names_by_group(&state.config));
         groups.sort_by_cached_key(|(group, _)| {

@@ -66,8 +66,8 @@ struct Arguments {
     /// commit with `cargo install --git`. Both checks build from scratch, which takes over 20 minutes.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     release: bool,
-    /// Run only the tests of the Helm chart, the OpenTofu sample, the HTML manual and the workflows, which --full omits.
-    /// This needs root, and installs their programs from conda-forge with your micromamba, mamba or conda.
+    /// Run only the tests of the Helm chart, the OpenTofu sample, the HTML manual and the workflows, which --full
+    /// omits. This needs root, and installs their programs from conda-forge with your micromamba, mamba or conda.
     #[arg(long, conflicts_with_all = ["fix", "quick", "full", "released", "release"])]
     conda: bool,
     /// Run only the tests in real Docker and Kubernetes, which --full omits. This needs root, and puts those programs
