@@ -8,6 +8,9 @@ use crate::id::RegionId;
 use crate::latency::Clients;
 use csv::StringRecord;
 
+/// The labels that a pivot table gives to the rows without a value.
+const BLANK: [&str; 2] = ["(blank)", "(Leer)"];
+
 /// The column layout of an RTT table.
 pub(super) struct Columns {
     /// The index of the clients column.
@@ -121,11 +124,12 @@ impl Columns {
             .then(|| Self::in_order(first))
     }
 
-    /// Returns whether a row is a total, such as `Average,,57`, `DE Total,,114` or `,,114`.
+    /// Returns whether a row is a total, such as `Average,,57`, `DE Total,,114`, `DE,Total,114` or `,,114`.
     pub(super) fn is_total(&self, row: &StringRecord) -> bool {
         let cell = |at: usize| row.get(at).unwrap_or_default();
         match (cell(self.clients), &self.rtts) {
             ("", Rtts::Long { region, .. }) if cell(*region).is_empty() => true,
+            (_, Rtts::Long { region, .. }) if is_subtotal(cell(*region)) => true,
             ("", _) => starts_with_total(row),
             (label, _) => is_total_label(label),
         }
@@ -233,7 +237,14 @@ pub(super) fn is_title(row: &StringRecord) -> bool {
 
 fn is_total_label(cell: &str) -> bool {
     let label = Heading::new(cell);
-    (label.is_total() || label.is_extreme()) && !is_clients(cell)
+    (label.is_total() || label.is_extreme() || BLANK.contains(&cell)) && !is_clients(cell)
+}
+
+/// Returns whether a cell of the region column labels a subtotal. `total`, `AVG` and `Sum-1` may be the IDs of regions.
+pub(super) fn is_subtotal(cell: &str) -> bool {
+    let is_text = cell.len() > 3 && cell.chars().all(|c| c.is_alphabetic() || " :".contains(c));
+    BLANK.contains(&cell)
+        || is_text && cell.contains(char::is_uppercase) && Heading::new(cell).is_total()
 }
 
 fn starts_with_total(row: &StringRecord) -> bool {

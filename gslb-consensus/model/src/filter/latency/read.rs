@@ -5,7 +5,7 @@
 //! 203.0.113.0/24,fra,12.5                                       DE;18,2;96
 //! ```
 
-use super::columns::{Columns, Rtts, Start, is_clients, is_rtt, is_title};
+use super::columns::{Columns, Rtts, Start, is_clients, is_rtt, is_subtotal, is_title};
 use crate::encoding::decode;
 use crate::error::{Fault, Faults};
 use crate::id::RegionId;
@@ -20,11 +20,9 @@ const TENTHS_MAX: f64 = 60_000.0;
 /// Maximum number of title rows above the header.
 pub(super) const TITLE_ROWS_MAX: usize = 30;
 
-/// Cells that stand for an unknown RTT, in lower case.
-const UNKNOWN: [&str; 18] = [
-    "", "-", "--", "–", "—", "?", "n/a", "#n/a", "n.a.", "na", "nan", "null", "none", "unknown",
-    "no data", "#div/0!", "#nv", "k.a.",
-];
+/// Words that stand for an unknown RTT, in lower case.
+const UNKNOWN: [&str; 12] =
+    ["?", "n/a", "#n/a", "n.a.", "na", "nan", "null", "none", "unknown", "no data", "#nv", "k.a."];
 
 /// A parsed row: clients, region, RTT in tenths of a ms, and line number.
 type ParsedRow = (Clients, RegionId, u16, u32);
@@ -54,7 +52,8 @@ impl Skipped {
 
 /// Parses a table. Also returns notes about the cells and rows that it skipped.
 pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults> {
-    let (text, _) = decode(bytes);
+    let (text, encoding) = decode(bytes);
+    let text = encoding.convert_to_utf8(&text);
     let text = String::from_utf8_lossy(&text);
     let (delimiter, start) = find_start(&text);
     let (mut errors, mut rows) = (Faults::default(), Vec::new());
@@ -97,7 +96,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults>
             "a cell without an RTT",
             "a less specific row, a measurement or the distance applies",
         ),
-        totals.note("a total row", "it names no clients"),
+        totals.note("a total row", "it names no clients or no region"),
     ];
     errors.or((table, notes.into_iter().flatten().collect()))
 }
@@ -173,7 +172,7 @@ fn row(
         Rtts::Long { region, ms } => {
             let (region, rtt) = (cell(*region), cell(*ms));
             // In `DE,18`, the RTT has moved into the column of the region.
-            if region.is_empty() || is_rtt(region) && rtt.is_empty() {
+            if region.is_empty() || is_subtotal(region) || is_rtt(region) && rtt.is_empty() {
                 return Err("the region is missing".to_owned());
             }
             add(region.parse().map_err(|error| format!("{region:?}: {error}"))?, rtt)
@@ -195,8 +194,13 @@ fn parse_clients(text: &str, rtts: &Rtts) -> Result<Clients, String> {
     })
 }
 
+/// Returns whether a cell is empty, or has only dashes, a word such as `n/a` or an error value such as `#VALUE!`.
 pub(super) fn is_unknown(cell: &str) -> bool {
-    UNKNOWN.iter().any(|known| known.eq_ignore_ascii_case(cell))
+    cell.chars().all(|c| matches!(c, '-' | '\u{2010}'..='\u{2015}' | '\u{2212}'))
+        || cell
+            .strip_prefix('#')
+            .is_some_and(|it| it.starts_with(char::is_alphabetic) && it.ends_with(['!', '?']))
+        || UNKNOWN.iter().any(|known| known.eq_ignore_ascii_case(cell))
 }
 
 /// Parses an RTT such as `12.5`, `12,5` or `12.5 ms`, and returns it in tenths of a ms.

@@ -131,6 +131,10 @@ fn unknown_cells_and_totals_are_skipped_with_a_note() {
             [2, 4],
         ),
         ("clients,fra,iad\nTotal:,18,9\nDE,18,N/A\nUS,-,9\n", [3, 2]),
+        ("clients,region,ms\nDE,fra,18\nDE,iad,#VALUE!\nDE,Total,18\nUS,iad,9\n", [3, 4]),
+        ("clients,region,ms\nDE,Subtotal,18\nDE,fra,18\nDE,iad,#NAME?\nUS,iad,9\n", [4, 2]),
+        ("clients,region,ms\nDE,fra,18\nDE,(blank),7\nUS,iad,9\nUS,fra,---\n", [5, 3]),
+        ("Row Labels,fra,iad\nDE,18,#REF!\nUS,\u{2212},9\n(blank),40,50\n", [2, 4]),
     ] {
         let (config, notes) =
             read_with_notes(table.as_bytes()).unwrap_or_else(|errors| panic!("{table}{errors}"));
@@ -142,6 +146,10 @@ fn unknown_cells_and_totals_are_skipped_with_a_note() {
             );
         }
     }
+    // 0x96 is the en dash of Windows-1252.
+    assert_eq!(read(b"Country;fra;iad\nDE;18;\x96\nUS;;9\n").unwrap(), clean.0);
+    let unlabelled = read(b"Country,fra,iad\nDE,12,90\n,12,90\n").unwrap_err();
+    assert!(unlabelled.contains("rtt.csv:3: "), "{unlabelled}");
     assert!(read(b"clients,region,ms\nDE,fra,n/a\n").unwrap_err().contains("no rows with an RTT"));
 }
 
@@ -228,7 +236,9 @@ fn table_errors_report_their_line() {
         ("DE,19", "the region is missing"),
         (",fra,19", "\"\": expected clients"),
         ("Atlantis,fra,n/a", "\"Atlantis\": expected clients"),
-        ("FR,fra,#REF!", "\"#REF!\": expected a round trip"),
+        ("FR,fra,#12!", "\"#12!\": expected a round trip"),
+        ("DE,total,19", "there is no region total"),
+        ("DE,AVG,19", "there is no region avg"),
         ("\r\n# a comment\r\nFR,fra,1O", "rtt.csv:11: "),
     ] {
         let errors = read(format!("{TABLE}{row}\n").as_bytes()).unwrap_err();
