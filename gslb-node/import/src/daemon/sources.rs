@@ -51,6 +51,8 @@ pub(crate) struct Sources<'s> {
     bytes: Cell<usize>,
     /// Directories that the configuration refers to, and whose files also exist in the imported copy.
     ignored: RefCell<BTreeSet<String>>,
+    /// The includes whose patterns match no file.
+    unmatched: RefCell<Vec<Origin>>,
 }
 
 impl<'s> Sources<'s> {
@@ -61,6 +63,7 @@ impl<'s> Sources<'s> {
             open: RefCell::default(),
             bytes: Cell::new(0),
             ignored: RefCell::default(),
+            unmatched: RefCell::default(),
         }
     }
 
@@ -136,13 +139,30 @@ impl<'s> Sources<'s> {
         }
     }
 
-    /// Adds a note for each directory whose files were ignored in favour of their copies.
+    /// Adds a note for each directory whose files were ignored in favour of their copies, and for each include
+    /// that matched no file.
     pub(crate) fn note_ignored(&self, draft: &mut Draft) {
         let message = "this machine also has files at the configured paths: the files in the imported directory \
              were read instead";
         for directory in self.ignored.take() {
             draft.harmless_guess(&Origin::without_file(directory), message);
         }
+        for include in self.unmatched.take() {
+            draft.left_out(
+                &include,
+                "no file matches this pattern: correct it, or copy the missing files",
+            );
+        }
+    }
+
+    /// Returns the files that an include names, and records a pattern that matches none.
+    pub(crate) fn included(&self, at: &Position, named: &str) -> Vec<String> {
+        let path = self.locate(&at.file, named);
+        let paths = self.matching(&path);
+        if paths.is_empty() && self.is_pattern(&path) {
+            self.unmatched.borrow_mut().push(at.origin(format!("the include {named}")));
+        }
+        paths
     }
 
     /// Expands `path` to a list of files: the file itself, the files in a directory, or the files that match a pattern.

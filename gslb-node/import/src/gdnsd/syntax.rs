@@ -209,7 +209,7 @@ impl<'p> Parser<'p> {
         if !self.eat("}") {
             return Err(self.expected("`}`"));
         }
-        let paths = self.sources.matching(&self.sources.locate(&self.at.file, &pattern));
+        let paths = self.sources.included(&self.at, &pattern);
         paths.iter().map(|path| file(path, Some(&self.at), self.sources, self.depth)).collect()
     }
 }

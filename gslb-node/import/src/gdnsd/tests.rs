@@ -94,6 +94,7 @@ fn includes_expand_to_values_and_entries() {
         import(config, &format!("{HEAD}m DYNA multifo!m\ns DYNA static!s"), &more).unwrap();
     assert_eq!(imported.answer("m.example.com", "DE", &[]), "192.0.2.1");
     assert_eq!(imported.records("s.example.com"), ["86400 A 192.0.2.2"]);
+    imported.assert_left_out(&["the include empty/* (etc/config:1): no file matches"]);
 }
 
 #[test]
