@@ -10,11 +10,14 @@ use gslb_model::apps::Owners;
 use gslb_model::document::Extent;
 use gslb_model::document::{self, Document, ToleratedErrors};
 use gslb_model::error::lines;
+use gslb_model::zone::type_mnemonic;
 use gslb_model::{Config, DnsName, Fault, check};
 use serde::Serialize;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+const NEEDS_ADOPT: &str = "the first apply needs --adopt";
 
 /// Check traffic files without a cluster.
 #[derive(Debug, Args)]
@@ -136,7 +139,7 @@ fn check_file(
         Err(reason) => return failed(vec![Fault::new("", format!("cannot be read: {reason}"))]),
     };
     let extent = zone.map(Extent::OneZone).or(app.map(Extent::App));
-    let Document { mut config, strict_errors, mut warnings, notes, .. } =
+    let Document { mut config, strict_errors, mut warnings, mut notes, contested } =
         match parse(file, &text, extent.map(|extent| (current, extent))) {
             Ok(document) => document,
             Err(errors) => return failed(errors.0),
@@ -156,6 +159,22 @@ fn check_file(
         main.pools.retain(|id, _| !config.pools.contains_key(id));
         main.policies.retain(|id, _| !config.policies.contains_key(id));
         main.names.retain(|name, _| !config.names.contains_key(name));
+        let records = contested.iter().map(|record| {
+            let message = format!(
+                "the main file has a static {} record at this name: {NEEDS_ADOPT}",
+                type_mnemonic(record.rtype)
+            );
+            Fault::new(format!("names[{}]", record.owner_name()), message)
+        });
+        let mut moved = Vec::from_iter(records);
+        moved.dedup();
+        notes.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, moved));
+        if main != *current {
+            notes.push(Fault::new(
+                "",
+                format!("the main file has objects of this file: {NEEDS_ADOPT}"),
+            ));
+        }
         match Owners::default().merge(&main, app, &config, false) {
             Ok(merged) => config = merged.config,
             Err(errors) => {
@@ -306,6 +325,27 @@ endpoints = [
         command.against = Some(dir.path().join("old.toml"));
         command.zone = Some("a.example".to_owned());
         assert!(command.report().unwrap().valid);
+    }
+
+    #[test]
+    fn hand_over_to_an_app_is_noted() {
+        let app = "pools = [{ id = 'api', endpoints = [{ id = 'a1', region = 'fra', address = '192.0.2.5' }] }]\n\
+                   names = [{ name = 'api.a.example', pool = 'api' }]\n";
+        let moved = &TRAFFIC[TRAFFIC.find("monitors").unwrap()..];
+        for (text, records, expected) in [
+            (app, "", &[][..]),
+            (app, "api 60 A 192.0.2.5\napi 60 A 192.0.2.6\n", &["new.toml:2"]),
+            (app, "api 60 CNAME www\n", &["new.toml:2"]),
+            (moved, "", &["new.toml:0"]),
+        ] {
+            let (dir, mut command) = command(text, &format!("{ZONE}{records}"));
+            command.against = Some(dir.path().join("old.toml"));
+            command.app = "api".parse().ok();
+            let mut report = command.report().unwrap();
+            assert!(report.valid, "{report:?}");
+            report.found.notes.retain(|note| note.message.contains("needs --adopt"));
+            assert_eq!(positions(&dir, &report.found.notes), expected, "{report:?}");
+        }
     }
 
     #[test]
