@@ -7,7 +7,8 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::{loopback, programs, traffic, tree, wait};
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::process::Command;
 use std::time::UNIX_EPOCH;
 
 const REGIONS: usize = 60;
@@ -60,12 +61,20 @@ fn legends(series: &[Value], template: &str) -> Vec<String> {
     legends
 }
 
-fn traffic_file(healthy: &Endpoint, failing: &Endpoint) -> String {
+fn boards() -> [Value; 2] {
+    ["grafana-traffic.json", "grafana-nodes.json"].map(|name| {
+        let path = tree::root().join(format!("deploy/monitoring/{name}"));
+        serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+    })
+}
+
+fn traffic_file(healthy: &Endpoint, failing: &Endpoint, flaky: &Endpoint) -> String {
     let mut file = TrafficFile::extending(traffic::ZONE);
     for region in 0..REGIONS {
         file.region(format!("r{region}")).value("capacity", 1_000);
     }
     file.monitor("http", "http").path("/").interval("20s").timeout("10s").fall(1);
+    file.monitor("fast", "http").interval("300ms").recheck("100ms").timeout("5s");
     for pool in 0..POOLS {
         file.pool(format!("p{pool}")).monitor("http");
         for region in 0..REGIONS {
@@ -75,6 +84,10 @@ fn traffic_file(healthy: &Endpoint, failing: &Endpoint) -> String {
                 .probe(server.address());
         }
     }
+    file.endpoint("flaky", "r59")
+        .address("198.18.60.1")
+        .probe(flaky.address())
+        .string("monitor", "fast");
     file.name("www.shop.example.", "p20");
     file.finish()
 }
@@ -82,15 +95,12 @@ fn traffic_file(healthy: &Endpoint, failing: &Endpoint) -> String {
 #[test]
 fn dashboards_stay_readable_and_mark_drains_and_drills() {
     let Some(()) = programs::need(&["prometheus", "curl"]) else { return };
-    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    let [healthy, failing] = [(); 2].map(|()| Endpoint::start(loopback::fresh()));
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let [healthy, failing, flaky] = [(); 3].map(|()| Endpoint::start(loopback::fresh()));
     failing.answer_with(503);
-    cluster.apply(&traffic_file(&healthy, &failing));
+    cluster.apply(&traffic_file(&healthy, &failing, &flaky));
     let prometheus = Prometheus::start(&cluster, &format!("{}s", scaled_count(2)));
-    let boards = ["grafana-traffic.json", "grafana-nodes.json"].map(|name| {
-        let path = tree::root().join(format!("deploy/monitoring/{name}"));
-        serde_json::from_slice::<Value>(&std::fs::read(path).unwrap()).unwrap()
-    });
+    let boards = boards();
     let totals = find(&boards[0]["panels"], "title", "Endpoints up and down");
     let failed = || {
         (0..20).for_each(|_| drop(traffic::www().ask(cluster.nodes[0].dns())));
@@ -98,6 +108,7 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
         list(&series.first()?["values"]).last()?[1].as_str()?.parse::<usize>().ok()
     };
     wait::until_matches("the failed endpoints", failed, |count| *count == Some(FAILING * FAILING));
+    flaky.fail_every_second_request(true);
     cluster.operator.run("drill start r30 --pool p20 --for 1h --reason test", &[]);
     for board in &boards {
         annotation_shows(&prometheus, board, "Drills", &["Drill 1 in r30. gslbctl drill report 1"]);
@@ -118,6 +129,66 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
         annotation_shows(&prometheus, board, "Drains", &drains);
     }
     variables_select_endpoints(&prometheus, &boards[0]);
+    let lines = |board: &Value, title| {
+        let target = &find(&board["panels"], "title", title)["targets"][0];
+        let mut series = ALL.series(&prometheus, target).unwrap();
+        series.retain(|series| list(&series["values"]).last().unwrap()[1] == "1");
+        legends(&series, target["legendFormat"].as_str().unwrap())
+    };
+    assert_eq!(lines(&boards[0], "Degraded endpoints by region, top 10"), ["r59"]);
+    wait::until_matches("no node down", || lines(&boards[1], "Nodes down"), Vec::is_empty);
+    let node = cluster.nodes[0].api().to_string();
+    cluster.nodes[0].kill();
+    wait::until_matches("the dead node", || lines(&boards[1], "Nodes down"), |it| *it == [&*node]);
+}
+
+/// Evaluates the queries on samples that are 15 s apart, as in `prometheus.yml`. The failure lasts from 600 to 630 s.
+#[test]
+fn dashboards_resolve_a_failover_of_30_seconds() {
+    let Some(()) = programs::need(&["promtool"]) else { return };
+    let [traffic, nodes] = boards();
+    let (dip, peak) = ("1x40 0 0 1x20", "0x40 1 1 0x20");
+    let input = [
+        (r#"gslb_dns_steered_total{region="fra"}"#, "0+150x40 6000 6000 6150+150x20"),
+        (r#"gslb_endpoint_up{region="fra",pool="web",endpoint="a"}"#, dip),
+        (r#"gslb_endpoint_degraded{region="fra",pool="web",endpoint="b"}"#, "_x41 1 1 stale"),
+        (r#"gslb_clients_ratio{get="failing"}"#, peak),
+        (r#"up{job="gslb"}"#, dip),
+    ];
+    let check = |board: &Value, title, step: &str, at_s: u32, labels: &str, value: u32| {
+        let query = find(&board["panels"], "title", title)["targets"][0]["expr"].as_str().unwrap();
+        json!({ "expr": ALL.expand(&query.replace("$__interval", step).into()), "eval_time": format!("{at_s}s"),
+            "exp_samples": [{ "labels": labels, "value": value }] })
+    };
+    let fra = r#"{region="fra"}"#;
+    let mut checks =
+        Vec::from([(600, 10), (615, 0), (630, 0), (645, 10)].map(|(at_s, rate)| {
+            check(&traffic, "Answers by region, top 10", "15s", at_s, fra, rate)
+        }));
+    for (board, title, labels) in [
+        (&traffic, "Endpoints down by region, top 10", fra),
+        (&traffic, "Endpoints down by pool, top 10", r#"{pool="web"}"#),
+        (&traffic, "Degraded endpoints by region, top 10", fra),
+        (&traffic, "Clients by their answer", r#"{get="failing"}"#),
+        (&nodes, "Nodes down", "{}"),
+    ] {
+        assert_eq!(board["time"]["from"], "now-1h");
+        // With a range of a day, the failure lies between two points of the chart.
+        checks.extend(
+            [("15s", 630), ("2m", 720)]
+                .map(|(step, at_s)| check(board, title, step, at_s, labels, 1)),
+        );
+    }
+    let input = input.map(|(series, values)| json!({ "series": series, "values": values }));
+    let tests = json!({ "tests": [{ "interval": "15s", "input_series": input, "promql_expr_test": checks }] });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, tests.to_string()).unwrap();
+    let out = Command::new("promtool").args(["test", "rules"]).arg(file.path()).output().unwrap();
+    assert!(
+        out.status.success(),
+        "{}",
+        String::from_utf8_lossy(&[out.stdout, out.stderr].concat())
+    );
 }
 
 fn panel_has_few_lines(prometheus: &Prometheus, cluster: &Cluster, panel: &Value) {
