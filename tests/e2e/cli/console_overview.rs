@@ -110,6 +110,30 @@ mod run_alone {
     }
 
     #[test]
+    fn ramp_is_one_entry_of_the_history() {
+        let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+        let scene = Scene::start(Size::Small, 1);
+        let browser = &scene.browser;
+        scene.cluster.operator.run("drill start fra --for 1h --ramp 8s --reason DR-1", &[]);
+        browser.click("#events summary");
+        for (path, list) in [(None, "#events"), (Some("/names/www.shop.example"), "#history")] {
+            if let Some(path) = path {
+                scene.open(path);
+                browser.click("#history summary");
+            }
+            let entries = || {
+                let all = browser.texts(&format!("{list} li > div"));
+                Vec::from_iter(all.into_iter().filter(|text| text.starts_with("drill 1: ")))
+            };
+            let is_whole =
+                |all: &Vec<String>| matches!(&all[..], [one] if one.contains("gets 0.0 %"));
+            wait::until_matches("one entry for the ramp", entries, is_whole);
+            // On the overview, the entry was expanded before the last steps were added.
+            assert!(!browser.texts(&format!("{list} details[open] p")).is_empty());
+        }
+    }
+
+    #[test]
     fn three_regions_are_shown_correctly_without_a_quorum() {
         let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
         let mut scene = Scene::start(Size::Small, 3);
@@ -138,6 +162,8 @@ mod run_alone {
         }
 
         scene.cluster.nodes[1].kill();
+        dead_node_is_one_problem(&scene);
+        scene.open("/nodes");
         scene.cluster.nodes[2].kill();
         let browser = &scene.browser;
         wait_for_texts(browser, "h1", &["1 of 3 nodes answer, and there is no quorum"]);
@@ -159,7 +185,8 @@ mod run_alone {
         browser.wait_for("#critical", "changes are refused");
         browser.wait_for("#figures", "2 of 3");
         browser.wait_for("#figures", "on 1 of 3 nodes");
-        browser.wait_for("#warnings", "2 similar warnings for n2, n3");
+        wait_for_texts(browser, "#node-problems h3", &["nodes n2, n3 are unreachable"]);
+        assert!(!browser.text("#warnings").contains("unreachable"));
         wait_for_texts(browser, "#region-fra .load", &["0 %"]);
         write_picture(browser, "console-no-quorum.png");
         scene.open("/regions/fra");
@@ -169,6 +196,16 @@ mod run_alone {
             "{states:?}"
         );
     }
+}
+
+fn dead_node_is_one_problem(scene: &Scene) {
+    let browser = &scene.browser;
+    scene.open("/");
+    wait_for_texts(browser, "#node-problems h3", &["node n2 is unreachable"]);
+    browser.wait_for("#node-problems", "If one more fails");
+    assert!(!browser.texts("#critical li, #warnings li").concat().contains("unreachable"));
+    browser.click("#node-details summary");
+    browser.wait_for("#node-details", "gslb-node is not running there");
 }
 
 fn updates_are_small(browser: &Browser) {
@@ -186,6 +223,8 @@ fn layout_fits_every_screen(browser: &Browser) {
         assert!(browser.texts(LABELS).len() >= 3, "{width} px");
         assert_eq!(browser.run(MISPLACED_LABELS), json!([]), "{width} px");
         assert!(number(browser, "document.documentElement.scrollWidth") <= f64::from(width));
+        let problems = |key| number(browser, &format!("document.getElementById('problems').{key}"));
+        assert!(problems("scrollHeight") <= problems("offsetHeight"), "cut off at {width} px");
     }
     let top = |id| number(browser, &format!("document.getElementById('{id}').offsetTop"));
     assert!(top("problems") < top("map-panel"));

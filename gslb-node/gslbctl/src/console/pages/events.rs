@@ -1,5 +1,6 @@
 //! The timeline of recent events, which merges operator changes and health transitions.
 
+use super::steps::Steps;
 use crate::client::Client;
 use crate::console::frame::Failure;
 use crate::console::serve::Console;
@@ -21,8 +22,10 @@ const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
 const NAMED_ENDPOINTS_MAX: usize = 3;
 
-/// Maximum number of stored events on the page of a name.
+/// Maximum number of stored events on the page of a name, in addition to the steps of ramps and load shedding.
 const STORED_EVENTS_MAX: usize = 50;
+/// Number of audit records that are fetched. One ramp can have dozens.
+const RECORDS_MAX: usize = 200;
 
 pub(in crate::console) struct EventLine {
     pub(in crate::console) at_ms: u64,
@@ -31,11 +34,27 @@ pub(in crate::console) struct EventLine {
     pub(in crate::console) detail: String,
     /// The revision to pass to undo. `None` if the event cannot be undone.
     pub(in crate::console) undo: Option<String>,
+    /// The earlier steps of the same ramp or period of load shedding, newest first.
+    pub(in crate::console) earlier: Vec<Self>,
+}
+
+impl EventLine {
+    /// Iterates over this event and its earlier steps.
+    pub(super) fn steps(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.earlier)
+    }
+
+    /// Returns an element ID that stays the same while steps are added, so that an expanded entry stays expanded.
+    pub(in crate::console) fn id(&self) -> Option<String> {
+        let first = self.earlier.last()?;
+        let words = first.what.replace(|c: char| !c.is_ascii_alphanumeric(), "");
+        Some(format!("steps-{}-{words}", first.at_ms))
+    }
 }
 
 /// Fetches the latest changes and health transitions, newest first.
 pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure> {
-    let newest = AuditParams { limit: Some(50), ..AuditParams::default() };
+    let newest = AuditParams { limit: Some(RECORDS_MAX), ..AuditParams::default() };
     let (lines, audit, history) = tokio::join!(
         console.client.get::<TurnsReply>("/v1/turns", &()),
         console.client.get::<AuditReply>("/v1/audit", &newest),
@@ -53,12 +72,7 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
         .map(|record| change(record, may_change && undoable.contains(&record.revision)));
     let mut events: Vec<EventLine> = transitions(&lines).into_iter().chain(changes).collect();
     events.order_by_key(|event| std::cmp::Reverse(event.at_ms));
-    // Show only the newest of consecutive drill steps.
-    let is_notable = |event: &EventLine| event.undo.is_some() || !event.detail.is_empty();
-    events.dedup_by(|next, newer| {
-        !is_notable(next) && events::stable_text(&next.what) == events::stable_text(&newer.what)
-    });
-    Ok(events)
+    Ok(Steps::find(&audit).fold(events))
 }
 
 fn change(record: &AuditLine, can_undo: bool) -> EventLine {
@@ -69,6 +83,7 @@ fn change(record: &AuditLine, can_undo: bool) -> EventLine {
         what: events::change(record),
         detail: format_timestamps(&record.reason),
         undo: can_undo.then(|| record.revision.to_string()),
+        earlier: Vec::new(),
     }
 }
 
@@ -93,6 +108,7 @@ pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
             what: format!("{}{more} {verb} {state}", named.join(", ")),
             detail: events::votes(first),
             undo: None,
+            earlier: Vec::new(),
         })
     };
     lines.chunk_by(is_together).filter_map(event).collect()
@@ -109,15 +125,20 @@ pub(super) struct Timeline {
 /// Fetches the stored history of a name. Returns `None` if the node has none.
 pub(super) async fn stored(client: &Client, name: &DnsName) -> Option<Timeline> {
     let (since, name) = (Some("7d".to_owned()), Some(name.clone()));
-    let params =
-        PeriodParams { since, name, limit: Some(STORED_EVENTS_MAX), ..PeriodParams::default() };
+    let newest = AuditParams { limit: Some(RECORDS_MAX), ..AuditParams::default() };
+    // Without the audit trail, each step is an entry of its own.
+    let audit = client.get::<AuditReply>("/v1/audit", &newest).await;
+    let audit = audit.map(|reply| reply.entries).unwrap_or_default();
+    let steps = Steps::find(&audit);
+    let limit = Some(STORED_EVENTS_MAX + steps.count());
+    let params = PeriodParams { since, name, limit, ..PeriodParams::default() };
     let EventsReply { events, omitted, answers } = client.get("/v1/events", &params).await.ok()?;
     let line = |PastEvent { at_ms, kind, what, detail }| {
         let is_manual = [PastEventKind::Change, PastEventKind::Drill].contains(&kind);
         let mark = if is_manual { Mark::Hand } else { Mark::of_tone(events::stored_tone(&kind)) };
-        EventLine { at_ms, mark, what, detail, undo: None }
+        EventLine { at_ms, mark, what, detail, undo: None, earlier: Vec::new() }
     };
-    Some(Timeline { events: events.into_iter().rev().map(line).collect(), omitted, answers })
+    Some(Timeline { events: steps.fold(events.into_iter().rev().map(line)), omitted, answers })
 }
 
 #[cfg(test)]

@@ -15,5 +15,6 @@ pub(super) mod names;
 pub(super) mod nodes;
 pub(super) mod overview;
 pub(super) mod region;
+mod steps;
 pub(super) mod undo;
 pub(super) mod zones;

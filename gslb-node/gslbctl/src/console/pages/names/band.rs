@@ -66,7 +66,8 @@ impl<'t> Band<'t> {
                 band.add(lane, period.from_ms..end_ms, mark, &format!("to {}", utc(end_ms)));
             }
         }
-        for EventLine { at_ms, mark, what, .. } in events.iter().filter(|it| it.at_ms >= from_ms) {
+        let events = events.iter().flat_map(EventLine::steps);
+        for EventLine { at_ms, mark, what, .. } in events.filter(|it| it.at_ms >= from_ms) {
             match mark {
                 Mark::Hand => band.add(Lane::Changes, *at_ms..*at_ms, Mark::Hand, what),
                 Mark::Down | Mark::Failing => {
@@ -109,7 +110,14 @@ mod tests {
             PastAnswers { from_ms: 250, ..PastAnswers::default() },
         ];
         let (what, detail) = Default::default();
-        let events = vec![EventLine { at_ms: 150, mark: Mark::Down, what, detail, undo: None }];
+        let events = vec![EventLine {
+            at_ms: 150,
+            mark: Mark::Down,
+            what,
+            detail,
+            undo: None,
+            earlier: Vec::new(),
+        }];
         let timeline = Timeline { events, answers, omitted: 0 };
         let lanes = Band::new(&timeline, 300).unwrap().lanes;
         let drawn = lanes

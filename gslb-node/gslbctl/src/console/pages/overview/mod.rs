@@ -99,7 +99,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
             .map_or_else(|| format!("Revision {revision} is in force"), |event| event.what.clone());
         Notice { what, can_undo: event.is_some(), revision }
     });
-    events.retain(|event| filter.matches([&event.what, &event.detail]));
+    events.retain(|event| filter.matches(event.steps().flat_map(|it| [&it.what, &it.detail])));
     events.truncate(EVENTS_MAX);
     let mut regions = Regions::new(shown, traffic, filter_of_shown);
     if regions.is_table() {

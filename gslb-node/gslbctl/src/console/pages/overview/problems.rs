@@ -6,7 +6,7 @@ use crate::console::widgets::condition::{Condition, Level};
 use crate::console::widgets::mark::Mark;
 use crate::print::{minute, utc};
 use crate::traffic::describe_override;
-use gslb_api::{IncidentCause, IncidentLine, OverrideScope, RegionPool, StatusReply};
+use gslb_api::{IncidentCause, IncidentLine, MemberKind, OverrideScope, RegionPool, StatusReply};
 use gslb_model::small_code::OrderBy;
 use gslb_model::{AppId, PoolId, RegionId};
 
@@ -17,6 +17,7 @@ const DAY_MS: u64 = 86_400_000;
 
 pub(super) struct Problems<'s> {
     pub(super) incidents: Folded<IncidentProblem<'s>>,
+    pub(super) nodes: Option<NodeProblem>,
     pub(super) critical: Vec<Warning>,
     pub(super) regions: Folded<RegionProblem<'s>>,
     pub(super) warnings: Folded<Warning>,
@@ -57,7 +58,8 @@ impl<'s> IncidentProblem<'s> {
                 && region.overridden.is_none()
         };
         let regions = regions.extract_if(.., is_explained).map(|it| describe(it, status)).collect();
-        let warnings = Folded::new(warnings::merged(status, Some(&line.id)), WARNINGS_SHOWN);
+        let texts = status.warnings_under(Some(&line.id));
+        let warnings = Folded::new(warnings::merged(status, texts, Some(&line.id)), WARNINGS_SHOWN);
         let link = match line.pools.first().filter(|_| line.cause != IncidentCause::Site) {
             Some(pool) => format!("/pools/{pool}"),
             None => format!("/regions/{}", line.subject),
@@ -81,6 +83,40 @@ impl<'s> IncidentProblem<'s> {
     }
 }
 
+/// The unreachable nodes, with all warnings about them.
+pub(super) struct NodeProblem {
+    pub(super) title: String,
+    pub(super) mark: Mark,
+    pub(super) warnings: Folded<Warning>,
+}
+
+impl NodeProblem {
+    /// Takes the warnings about unreachable nodes out of `texts`. Returns `None` if there are none.
+    fn extract(status: &StatusReply, texts: &mut Vec<&str>) -> Option<Self> {
+        let silent = status.nodes.iter().filter(|it| !it.heard).map(|it| &it.node);
+        // These nodes are not expected to report, and their warnings give the reason.
+        let silent = silent
+            .filter(|it| !it.too_old && !matches!(it.member, MemberKind::Added | MemberKind::Lost));
+        let names = Vec::from_iter(silent.map(|node| node.name.as_str()));
+        let own = warnings::about_nodes(status, &names);
+        texts.retain(|text| !own.contains(text));
+        let warnings = warnings::merged(status, own, None);
+        let first = warnings.first()?;
+        let title = match names.as_slice() {
+            [name] => format!("node {name} is unreachable"),
+            _ => format!("nodes {} are unreachable", names.join(", ")),
+        };
+        let (mark, shown) =
+            (first.mark(), usize::from(first.is_critical && first.commands.is_empty()));
+        Some(Self { title, mark, warnings: Folded::new(warnings, shown) })
+    }
+
+    fn matches(&self, filter: &Filter) -> bool {
+        let warnings = self.warnings.shown.iter().chain(&self.warnings.more);
+        filter.matches(warnings.map(|it| &it.text).chain([&self.title]))
+    }
+}
+
 pub(super) struct RegionProblem<'s> {
     pub(super) condition: Condition<'s>,
     pub(super) details: Vec<String>,
@@ -92,7 +128,9 @@ impl<'s> Problems<'s> {
     pub(super) fn new(status: &'s StatusReply, filter: &Filter) -> Self {
         let conditions = status.regions.iter().map(Condition::of);
         let mut regions: Vec<_> = conditions.filter(Condition::is_problem).collect();
-        let mut warnings = warnings::merged(status, None);
+        let mut texts = status.warnings_under(None);
+        let mut nodes = NodeProblem::extract(status, &mut texts);
+        let mut warnings = warnings::merged(status, texts, None);
         let mut incidents = Vec::from_iter(
             status.incidents.iter().map(|it| IncidentProblem::new(it, status, &mut regions)),
         );
@@ -102,12 +140,14 @@ impl<'s> Problems<'s> {
         warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
         regions.order_by_key(|condition| condition.level);
-        let filtered_out = total - incidents.len() - regions.len() - warnings.len();
+        let hidden_nodes = nodes.take_if(|nodes| !nodes.matches(filter)).iter().count();
+        let filtered_out = total + hidden_nodes - incidents.len() - regions.len() - warnings.len();
         let regions = regions.into_iter().map(|condition| describe(condition, status)).collect();
         let critical =
             warnings.extract_if(.., |warning| warning.is_critical).take(WARNINGS_SHOWN).collect();
         Self {
             incidents: Folded::new(incidents, REGIONS_SHOWN),
+            nodes,
             critical,
             regions: Folded::new(regions, REGIONS_SHOWN),
             warnings: Folded::new(warnings, WARNINGS_SHOWN),
@@ -117,6 +157,7 @@ impl<'s> Problems<'s> {
 
     pub(super) fn is_empty(&self) -> bool {
         self.incidents.shown.is_empty()
+            && self.nodes.is_none()
             && self.critical.is_empty()
             && self.regions.shown.is_empty()
             && self.warnings.shown.is_empty()

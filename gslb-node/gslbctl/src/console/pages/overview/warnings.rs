@@ -69,15 +69,37 @@ impl Group<'_> {
     }
 }
 
-/// Returns the merged warnings of an incident, or for `None` those of no incident. The most severe is first.
-pub(super) fn merged(status: &StatusReply, incident: Option<&str>) -> Vec<Warning> {
+/// Returns the warning that reports the loss of the quorum, which is the first warning about nodes.
+fn quorum_warning(status: &StatusReply) -> Option<&String> {
+    let mut coded = status.codes.iter().zip(&status.warnings);
+    coded.find(|(code, _)| **code == WarningCode::Node && !has_quorum(status)).map(|(_, text)| text)
+}
+
+/// Returns the warnings about nodes that contain one of `names`. The loss of the quorum is a problem of its own.
+pub(super) fn about_nodes<'s>(status: &'s StatusReply, names: &[&str]) -> Vec<&'s str> {
+    let quorum = quorum_warning(status);
+    let coded = status.codes.iter().zip(&status.warnings).filter(|(code, text)| {
+        matches!(code, WarningCode::Node | WarningCode::NameServer | WarningCode::Observer)
+            && Some(*text) != quorum
+            && contains_name(text, names)
+    });
+    coded.map(|(_, text)| text.as_str()).collect()
+}
+
+fn contains_name(text: &str, names: &[&str]) -> bool {
+    text.split(' ').any(|word| names.contains(&word.trim_matches(['.', ',', ':', ';', '(', ')'])))
+}
+
+/// Merges the warnings `texts` of an incident, or for `None` of no incident, and keeps their order.
+pub(super) fn merged(
+    status: &StatusReply,
+    texts: Vec<&str>,
+    incident: Option<&str>,
+) -> Vec<Warning> {
     let names = Vec::from_iter(status.nodes.iter().map(|status| status.node.name.as_str()));
-    let mut warnings = merge(status.warnings_under(incident), &names);
-    // Without a quorum, the first warning about nodes reports the loss of the quorum.
-    let coded = || status.codes.iter().zip(&status.warnings);
-    let quorum = coded().find(|(code, _)| **code == WarningCode::Node && !has_quorum(status));
+    let mut warnings = merge(texts, &names);
     let critical =
-        status.texts(&FindingSeverity::Critical).into_iter().chain(quorum.map(|(_, text)| text));
+        status.texts(&FindingSeverity::Critical).into_iter().chain(quorum_warning(status));
     let critical: BTreeSet<&str> = critical.map(|text| split_command(text).0).collect();
     for warning in &mut warnings {
         warning.key.push_str(incident.unwrap_or_default());
@@ -150,6 +172,12 @@ mod tests {
         assert_eq!(entries[0].variants, warnings[..2]);
         assert_eq!([entries[1].text.as_str(), entries[2].text.as_str()], warnings[2..]);
         assert_ne!(entries[1].key, entries[2].key);
+    }
+
+    #[test]
+    fn only_a_whole_name_identifies_a_node() {
+        assert!(contains_name("voters: n2, n1. Start them", &["n1"]));
+        assert!(!contains_name("n10 and n1.example. and n1-b", &["n1"]));
     }
 
     #[test]
