@@ -201,7 +201,7 @@ impl New {
             ));
             output.line(&format!(
                 "  gslbctl explain {} --client DE",
-                name.to_string().trim_end_matches('.')
+                gslb_api::shell::quoted(name.to_string().trim_end_matches('.'))
             ));
             output.line("  gslbctl doctor");
         })

@@ -51,45 +51,52 @@ fn share_of(state: &State, name: &SteeredName, pool: &PoolId) -> u16 {
     own.max().unwrap_or(0)
 }
 
-/// Lists the names that do not follow a shift, each with the command that repeats the shift. Also lists the names that
-/// cannot be shifted this way, and stay on a pool that the shift reduces or empties.
+/// Lists the names that do not follow a shift, each with the command that repeats the shift or leaves an emptied pool.
+/// Also lists the names that cannot be shifted, and stay on a pool that the shift reduces or empties.
 fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredName) -> Vec<String> {
     let pool = &shift.pool;
-    let (per_mille, to) = match shift.to {
-        ShiftTo::Share { per_mille, for_ms } => {
-            let limit = for_ms.map(|ms| format!(" --for {}", format_ms(ms))).unwrap_or_default();
-            (Some(per_mille), format!("{}%{limit}", f64::from(per_mille) / 10.0))
-        }
-        ShiftTo::Declared => (None, "--clear".to_owned()),
+    let (per_mille, for_ms) = match shift.to {
+        ShiftTo::Share { per_mille, for_ms } => (Some(per_mille), for_ms),
+        ShiftTo::Declared => (None, None),
         ShiftTo::Earlier(_) => return Vec::new(),
     };
-    let others = || state.config.names.values().filter(|it| it.name != own.name);
-    let can_shift =
-        |name: &SteeredName| name.uses_pool(pool) && !shifted_groups(name, pool).is_empty();
-    let mut differing = others().filter(|it| can_shift(it)).filter(|it| match per_mille {
-        Some(per_mille) => share_of(state, it, pool) != per_mille,
-        None => state.shift_of(&it.name, pool).is_some(),
-    });
+    let limit = for_ms.map(|ms| format!(" --for {}", format_ms(ms))).unwrap_or_default();
+    let others = || state.config.names.values().map(|it| &**it).filter(|it| it.name != own.name);
+    let can_shift = |name: &SteeredName, pool: &PoolId| {
+        name.uses_pool(pool) && !shifted_groups(name, pool).is_empty()
+    };
     // Only the names of a pool's owner can use the pool.
     let app = state.apps.owner_of_pool(pool).map(|app| format!(" --app {app}")).unwrap_or_default();
     let reason = (!shift.reason.is_empty()).then(|| format!(" --reason={}", quoted(&shift.reason)));
     let reason = reason.unwrap_or_default();
     let plain = |name: &SteeredName| name.name.to_string().trim_end_matches('.').to_owned();
-    let mut notes = Vec::from_iter(differing.by_ref().take(LISTED_MAX).map(|it| {
-        let (name, share) = (plain(it), percent(f64::from(share_of(state, it, pool)) / 1e3));
-        let command = format!("gslbctl shift {} {pool} {to}{app}{reason}", quoted(&name));
-        format!("{name} still gives pool {pool} {share}: {command}")
-    }));
-    let more = differing.count();
-    notes.extend((more > 0).then(|| {
-        format!("and {} more with pool {pool}: gslbctl names{app} lists the pools", count(more))
-    }));
+    let commands = |names: Vec<&SteeredName>, pool: &PoolId, per_mille: Option<u16>| {
+        let to = per_mille
+            .map_or("--clear".to_owned(), |it| format!("{}%{limit}", f64::from(it) / 10.0));
+        let mut notes = Vec::from_iter(names.iter().take(LISTED_MAX).map(|it| {
+            let (name, share) = (plain(it), percent(f64::from(share_of(state, it, pool)) / 1e3));
+            let command = format!("gslbctl shift {} {pool} {to}{app}{reason}", quoted(&name));
+            format!("{name} still gives pool {pool} {share}: {command}")
+        }));
+        let more = names.len().saturating_sub(LISTED_MAX);
+        notes.extend((more > 0).then(|| {
+            format!("and {} more with pool {pool}: gslbctl names{app} lists the pools", count(more))
+        }));
+        notes
+    };
+    let differing = others().filter(|it| can_shift(it, pool)).filter(|it| match per_mille {
+        Some(per_mille) => share_of(state, it, pool) != per_mille,
+        None => state.shift_of(&it.name, pool).is_some(),
+    });
+    let mut notes = commands(differing.collect(), pool, per_mille);
     for left in BTreeSet::from_iter(own.pool_ids()) {
         let (old, new) = (share_of(state, own, left), share_of(after, own, left));
         if new < old && (new == 0 || left == pool) {
-            let users = others().filter(|it| it.uses_pool(left) && !can_shift(it));
-            let users = users.filter(|it| share_of(state, it, left) > 0).map(|it| plain(it));
-            let names = abbreviated_list(users, LISTED_MAX);
+            let users = others().filter(|it| it.uses_pool(left) && !can_shift(it, pool));
+            let users = users.filter(|it| share_of(state, it, left) > 0);
+            let (movable, fixed): (Vec<_>, Vec<_>) = users.partition(|it| can_shift(it, left));
+            notes.extend(commands(movable, left, Some(0)));
+            let names = abbreviated_list(fixed.into_iter().map(plain), LISTED_MAX);
             notes.extend((!names.is_empty()).then(|| {
                 format!("pool {left} still serves {names}: to move these clients, change the pools in the traffic file")
             }));
@@ -100,7 +107,7 @@ fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredNam
 
 #[cfg(test)]
 mod tests {
-    use crate::control::tests::test_node::TestNode;
+    use crate::control::tests::test_node::{TestNode, traffic_file};
     use serde_json::{Value, json};
 
     /// Returns a cluster whose app has `www`, the given copies of `www`, and a name with only the canary.
@@ -143,6 +150,34 @@ mod tests {
             found.contains("'*.s.g.example' canary --clear") && !found.contains(only),
             "{found}"
         );
+    }
+
+    #[tokio::test]
+    async fn name_without_the_target_pool_gets_a_command_for_the_emptied_pool() {
+        let file = traffic_file()
+            + r#"
+            [[pools]]
+            id = "green"
+            endpoints = [{ id = "g", region = "fra", address = "192.0.2.7" }]
+            [[pools]]
+            id = "spare"
+            endpoints = [{ id = "s", region = "fra", address = "192.0.2.8" }]
+            [[names]]
+            name = "*.a.g.example"
+            pools = [{ pool = "web", weight = 100 }, { pool = "green", weight = 0 }]
+            [[names]]
+            name = "b.g.example"
+            pools = [{ pool = "web", weight = 50 }, { pool = "spare", weight = 50 }]
+            "#;
+        let node = TestNode::start().await;
+        node.request_ok("PUT", "/v1/config", &file).await;
+        let found = notes(&node, "/v1/changes", "*.a.g.example", "green", json!(1000)).await;
+        assert!(found.contains("gslbctl shift b.g.example web 0% --reason='INC 1'"), "{found}");
+        assert!(found.contains("pool web still serves www.g.example:"), "{found}");
+
+        let changed = file.replace("192.0.2.8", "192.0.2.9");
+        let found = node.request_ok("PUT", "/v1/config", &changed).await["notes"].to_string();
+        assert!(found.contains("gslbctl shift '*.a.g.example.' green --clear"), "{found}");
     }
 
     #[tokio::test]

@@ -1,6 +1,7 @@
 //! Notes on a new configuration: problems that already exist, and runtime settings that stay or end.
 
 use crate::control::admission::Case;
+use gslb_api::shell::quoted;
 use gslb_data_path::compile::Group;
 use gslb_model::AppId;
 use gslb_model::document::ToleratedErrors;
@@ -188,7 +189,8 @@ pub(super) fn runtime_notes(state: &State, after: &State, owner: Option<&AppId>)
                 format!("pool {pool} of {name} is shifted to {share} (by {actor}, from outside the app)")
             }
             true => format!(
-                "pool {pool} of {name} is shifted to {share} (by {actor}); to clear it: gslbctl shift {name} {pool} --clear"
+                "pool {pool} of {name} is shifted to {share} (by {actor}); to clear it: gslbctl shift {} {pool} --clear",
+                quoted(&name.to_string())
             ),
             false => format!("the shift of pool {pool} of {name} to {share} ends: the file changes these pools"), }
     });
