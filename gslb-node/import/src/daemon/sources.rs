@@ -148,10 +148,7 @@ impl<'s> Sources<'s> {
             draft.harmless_guess(&Origin::without_file(directory), message);
         }
         for include in self.unmatched.take() {
-            draft.left_out(
-                &include,
-                "no file matches this pattern: correct it, or copy the missing files",
-            );
+            draft.left_out(&include, "no file matches this pattern: check the path");
         }
     }
 
