@@ -1,5 +1,6 @@
 // Draws the overview's map from the regions and flows in #plain-map, with groups, labels and closer views.
-// The URL parameter `map` selects the view: the name of an area, or a list of region IDs.
+// The URL parameter `map` selects the view: `World`, the name of an area, or a list of region IDs. Without the
+// parameter, the view fits all regions and their main clients.
 import { LabelSpace, fitView, groupNeighbours, isInside, separate } from "/map-layout.js";
 
 // The corners of the world view, in map coordinates.
@@ -7,7 +8,7 @@ const WORLD = [{ x: 530, y: 230 }, { x: 3550, y: 1380 }];
 // A filter that matches more regions than this adds no labels.
 const MATCHES_LABELLED_MAX = 8;
 // An area gets its own view if it has at least this many regions.
-const AREA_REGIONS_MIN = 4;
+const AREA_REGIONS_MIN = 3;
 const GROUP_NAMES_MAX = 6;
 const RADIUS = { problem: 9, group: 10, healthy: 4.5 };
 
@@ -16,6 +17,8 @@ const views = document.getElementById("views");
 const ruler = document.createElement("canvas").getContext("2d");
 // The IDs of the regions under the pointer or the keyboard focus, joined by commas.
 let pointed = "";
+// The positions of the main clients. They are read only once, so that the map does not move with the traffic.
+let clients = [];
 
 function svg(name, attributes, ...children) {
   const element = document.createElementNS(map.namespaceURI, name);
@@ -41,13 +44,22 @@ function readRegions() {
   })).sort((a, b) => rank(a) - rank(b));
 }
 
+// Returns the box, in map coordinates, that the view `name` shows.
+function viewBox(name, regions, size) {
+  const world = fitView([...WORLD, ...regions], size, 12);
+  if (name === "World") return world;
+  const chosen = regions.filter((region) => region.area === name || name.split(",").includes(region.id));
+  const fitted = fitView(chosen.length ? chosen : [...regions, ...clients], size, size.height / 8);
+  return fitted.width < world.width ? fitted : world;
+}
+
 function drawViews(regions, current) {
   const areas = [...new Set(regions.map((region) => region.area))].sort()
     .filter((area) => regions.filter((region) => region.area === area).length >= AREA_REGIONS_MIN);
   const next = views.cloneNode();
-  next.hidden = !areas.length && !current;
-  for (const view of ["", ...areas]) {
-    const link = Object.assign(document.createElement("a"), { textContent: view || "World" });
+  next.hidden = !regions.length;
+  for (const view of ["", ...areas, "World"]) {
+    const link = Object.assign(document.createElement("a"), { textContent: view || "Regions and clients" });
     link.href = withParameter(location.href, "map", view);
     link.dataset.view = view;
     if (view === current) link.setAttribute("aria-current", "true");
@@ -153,12 +165,11 @@ function draw() {
   map.toggleAttribute("hidden", !regions.length);
   const size = map.getBoundingClientRect();
   if (!size.width) return;
-  const opened = current.split(",");
-  const chosen = regions.filter((region) => region.area === current || opened.includes(region.id));
-  const view = chosen.length ? fitView(chosen, size, size.height / 8) : fitView([...WORLD, ...regions], size, 12);
+  if (!clients.length) clients = Array.from(plain.querySelector("#main-clients").points, ({ x, y }) => ({ x, y }));
+  const view = viewBox(current, regions, size);
   const scale = size.width / view.width;
   const toPixels = (at) => ({ ...at, x: (at.x - view.x) * scale, y: (at.y - view.y) * scale });
-  const markers = arrange(regions.map(toPixels), opened, size);
+  const markers = arrange(regions.map(toPixels), current.split(","), size);
   const origins = [...plain.querySelectorAll("line")].map((line) => toPixels(point(line, "x1", "y1")));
   const next = map.cloneNode();
   next.append(

@@ -12,7 +12,7 @@ const DESKTOP_PX: u32 = 1_280;
 const PHONE_PX: u32 = 390;
 
 /// One page for each route, except for the undo page, whose path has a revision.
-const PAGES: [&str; 17] = [
+const PAGES: [&str; 18] = [
     "/",
     "/apps",
     "/apps/shop",
@@ -29,6 +29,7 @@ const PAGES: [&str; 17] = [
     "/drills",
     "/drills/1",
     "/nodes",
+    "/paths",
     "/audit",
 ];
 

@@ -106,6 +106,9 @@ mod run_alone {
         browser.wait_for("#more-regions", "9 more regions");
         assert!(browser.texts(LABELS).len() > 10);
         layout_fits_every_screen(browser);
+        scene.open("/paths");
+        browser.wait_for("#paths-sin", "40 of 50 pass");
+        assert_eq!(browser.texts("#paths tbody th").len(), 60);
         check_region_lists(&scene);
     }
 
@@ -131,6 +134,47 @@ mod run_alone {
             // On the overview, the entry was expanded before the last steps were added.
             assert!(!browser.texts(&format!("{list} details[open] p")).is_empty());
         }
+    }
+
+    #[test]
+    fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
+        let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+        let mut scene = Scene::start(Size::European, 3);
+        let browser = &scene.browser;
+        browser.resize(1440, 1012);
+        scene.wait_for_queries();
+        let clients = || number(browser, "document.getElementById('main-clients').points.length");
+        wait::until_matches("the clients' countries", clients, |count| *count > 10.0);
+        scene.open("/");
+        let y = |id: &str| {
+            let marker = format!("document.querySelector('#map [data-region*={id}] .marker')");
+            number(browser, &format!("{marker}.cy.baseVal.value"))
+        };
+        let fitted_px = y("fra") - y("arn");
+        assert!(fitted_px > 70.0, "{fitted_px}");
+        assert_eq!(browser.texts("#map .marker:not(.group)").len(), 3);
+        browser.click("#views [data-view=World]");
+        assert!(y("fra") - y("arn") < fitted_px / 2.0);
+        browser.click("#views a");
+
+        let before = y("arn");
+        scene.servers.fra.answer_with(503);
+        wait_for_texts(browser, LABELS, &["fra"]);
+        wait::until_true("an arc", || !browser.texts("#map .arc.moved").is_empty());
+        assert!((y("arn") - before).abs() < 5.0, "the map has moved");
+
+        scene.open("/nodes");
+        browser.click("#state a");
+        wait_for_texts(browser, "h1", &["6 of 9 paths pass all checks"]);
+        assert_eq!(browser.texts("#paths thead .num"), ["from n1", "from n2", "from n3"]);
+        assert_eq!(browser.texts("#paths-fra td"), ["fails"; 3]);
+        let times = || browser.texts("#paths-ams td");
+        wait::until_matches("times", times, |all| all.iter().all(|text| text.ends_with(" ms")));
+        scene.cluster.nodes[2].kill();
+        wait_for_texts(browser, "#paths td:last-child", &["unknown"; 3]);
+        browser.type_into("#filter", "arn");
+        wait_for_texts(browser, "#paths tbody th", &["arn"]);
+        assert_eq!(browser.text("h1"), "4 of 9 paths pass all checks");
     }
 
     #[test]

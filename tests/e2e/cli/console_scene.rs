@@ -34,6 +34,8 @@ const QUERY_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) enum Size {
     /// 3 regions and 15 endpoints.
     Small,
+    /// Like `Small`, but all regions and clients are in Europe.
+    European,
     /// 60 regions and 3,000 endpoints.
     Large,
 }
@@ -46,12 +48,13 @@ struct City {
     clients: String,
 }
 
-fn cities() -> impl Iterator<Item = City> {
-    CITIES.split(", ").enumerate().map(|(index, line)| {
+fn cities(size: Size) -> impl Iterator<Item = City> {
+    let all = CITIES.split(", ").enumerate().map(|(index, line)| {
         let words = Vec::from_iter(line.split(' '));
         let (lat, lon) = (words[2].parse().unwrap(), words[3].parse().unwrap());
         City { id: words[0], country: words[1], lat, lon, clients: format!("10.60.{index}.0/24") }
-    })
+    });
+    all.filter(move |city| size != Size::European || (city.lat > 37.0 && city.lon.abs() < 30.0))
 }
 
 /// The probe targets.
@@ -80,7 +83,7 @@ impl Scene {
         let [fra, fragile, stable] = [(); 3].map(|()| Endpoint::start(loopback::fresh()));
         let servers = Servers { fra, fragile, stable };
         cluster.apply(&traffic_file(size, &servers));
-        let clients = start_clients(cluster.nodes[0].dns());
+        let clients = start_clients(size, cluster.nodes[0].dns());
         let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
         let browser = Browser::start(cluster.directory());
         cluster.operator.until("all regions to be up", "status", |status| {
@@ -128,7 +131,7 @@ fn traffic_file(size: Size, servers: &Servers) -> String {
     let (regions, per_pool, capacity) =
         if size == Size::Large { (60, 10, 12) } else { (3, 1, 400) };
     let mut file = TrafficFile::extending(traffic::ZONE);
-    for (index, City { id, country, lat, lon, clients }) in cities().enumerate() {
+    for (index, City { id, country, lat, lon, clients }) in cities(size).enumerate() {
         let location = format!("{{ lat = {lat:?}, lon = {lon:?} }}");
         file.place(clients).string("country", country).value("location", location);
         if index < regions {
@@ -144,7 +147,7 @@ fn traffic_file(size: Size, servers: &Servers) -> String {
     }
     for (pool_index, pool) in POOLS.into_iter().enumerate() {
         file.pool(pool).monitor("slow").string("brake", "off");
-        for (index, City { id, .. }) in cities().take(regions).enumerate() {
+        for (index, City { id, .. }) in cities(size).take(regions).enumerate() {
             let (server, monitor) = match (id, pool) {
                 ("fra", _) => (&servers.fra, "fast"),
                 ("iad" | "gru", _) | ("sin", "api") => (&servers.fragile, "fast"),
@@ -163,9 +166,10 @@ fn traffic_file(size: Size, servers: &Servers) -> String {
     file.finish()
 }
 
-fn start_clients(node: SocketAddr) -> Sender<()> {
+fn start_clients(size: Size, node: SocketAddr) -> Sender<()> {
     let (running, stopped) = channel();
-    let queries: Vec<Query> = cities().map(|city| traffic::www().subnet(&city.clients)).collect();
+    let queries: Vec<Query> =
+        cities(size).map(|city| traffic::www().subnet(&city.clients)).collect();
     std::thread::spawn(move || {
         while stopped.recv_timeout(QUERY_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             // A test may stop the node. The clients then try again in the next round.

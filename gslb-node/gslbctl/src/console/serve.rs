@@ -6,7 +6,7 @@ use super::guard::{Guard, enter, guard as check};
 use super::live;
 use super::pages::apps;
 use super::pages::{
-    audit, change, drills, emergency, explain, names, nodes, overview, region, undo, zones,
+    audit, change, drills, emergency, explain, names, nodes, overview, paths, region, undo, zones,
 };
 use super::widgets::load::LastLoads;
 use crate::client::Client;
@@ -28,6 +28,7 @@ pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
     pub(super) last_loads: LastLoads,
+    pub(super) last_probes: paths::LastProbes,
     pub(super) polled: live::PolledStatus,
     /// The result of the user's last emergency change. The overview does not request it again, because the request
     /// waits for unreachable nodes.
@@ -38,8 +39,8 @@ pub(super) struct Console {
 
 impl Console {
     pub(super) fn new(client: Client, who: WhoReply, until: Option<Instant>) -> Self {
-        let (last_loads, polled, last_emergency) = Default::default();
-        Self { client, who, last_loads, polled, last_emergency, until }
+        let (last_loads, last_probes, polled, last_emergency) = Default::default();
+        Self { client, who, last_loads, last_probes, polled, last_emergency, until }
     }
 
     /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.
@@ -119,6 +120,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/drills/{id}", get(drills::drill))
         .route("/drills/{id}/stop", post(drills::stop))
         .route("/nodes", get(nodes::nodes))
+        .route("/paths", get(paths::paths))
         .route("/audit", get(audit::audit))
         .route("/undo/{revision}", get(undo::preview).post(undo::undo))
         .route("/confirm/{revision}", post(undo::confirm))

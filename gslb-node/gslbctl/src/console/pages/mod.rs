@@ -14,6 +14,7 @@ pub(super) mod explain;
 pub(super) mod names;
 pub(super) mod nodes;
 pub(super) mod overview;
+pub(super) mod paths;
 pub(super) mod region;
 mod steps;
 pub(super) mod undo;

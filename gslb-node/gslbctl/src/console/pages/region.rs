@@ -4,6 +4,7 @@ use super::events::{EventLine, transitions};
 use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::condition::Condition;
+use crate::console::widgets::figures::response_time;
 use crate::console::widgets::load::{Peak, Strip};
 use crate::console::widgets::mark::Mark;
 use crate::print;
@@ -150,8 +151,7 @@ fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> 
     let probe = probes.iter().find(|line| line.node == node.node && line.endpoint == endpoint.id);
     let time = probe.map(|line| line.rtt_us_ewma).filter(|us| *us > 0);
     let short = match (vote.up, time) {
-        (true, Some(us)) if us < 1_000 => "< 1 ms".to_owned(),
-        (true, Some(us)) => format!("{} ms", us / 1_000),
+        (true, Some(us)) => response_time(us),
         (true, None) => "up".to_owned(),
         (false, _) => vote.reason.chars().take(CELL_CHARS_MAX).collect(),
     };

@@ -23,6 +23,11 @@ pub(in crate::console) fn difference(queries: f64) -> String {
     }
 }
 
+/// Formats a response time in µs as whole milliseconds.
+pub(in crate::console) fn response_time(us: u32) -> String {
+    if us < 1_000 { "< 1 ms".to_owned() } else { format!("{} ms", us / 1_000) }
+}
+
 /// Formats a timestamp in ms as HH:MM:SS in UTC.
 pub(in crate::console) fn clock(ms: u64) -> String {
     utc(ms).get(11..19).unwrap_or("-").to_owned()

@@ -8,11 +8,14 @@ use crate::console::pages::clients::country_name;
 use geo::Country;
 use gslb_api::{HealthState, StatusReply, TrafficFlow, TrafficReply};
 use gslb_model::small_code::OrderBy;
+use std::collections::BTreeMap;
 
 /// Maximum number of arcs. The least severe arcs with the fewest queries are omitted.
 const ARCS_MAX: usize = 40;
 /// The rerouted fraction of a flow below which the flow counts as usual.
 const MOVED_MIN: f64 = 0.01;
+/// The fraction of queries whose countries the map must show. A few distant clients do not widen the view.
+const CLIENTS_SHOWN: f64 = 0.9;
 
 #[derive(Clone, Copy)]
 pub(in crate::console) struct Position {
@@ -32,6 +35,29 @@ impl Position {
         let region = traffic.regions.iter().find(|region| region.region.as_str() == id)?;
         Some(Self::new(region.lat?, region.lon?))
     }
+
+    fn of_country(code: &str) -> Option<Self> {
+        let centre = code.parse::<Country>().ok()?.centre()?;
+        Some(Self::new(centre.lat(), centre.lon()))
+    }
+}
+
+/// Returns the positions of the busiest countries, which together send `CLIENTS_SHOWN` of the located queries.
+pub(in crate::console) fn main_clients(flows: &[TrafficFlow]) -> Vec<Position> {
+    let mut by_country: BTreeMap<&str, f64> = BTreeMap::new();
+    for flow in flows {
+        *by_country.entry(&flow.country).or_default() += flow.queries;
+    }
+    let locate = |(code, queries)| Some((Position::of_country(code)?, queries));
+    let mut countries: Vec<(Position, f64)> = by_country.into_iter().filter_map(locate).collect();
+    countries.order_by(|a, b| b.1.total_cmp(&a.1));
+    let mut missing = CLIENTS_SHOWN * countries.iter().map(|(_, queries)| queries).sum::<f64>();
+    let needed = countries.into_iter().map_while(|(position, queries)| {
+        let is_needed = missing > 0.0;
+        missing -= queries;
+        is_needed.then_some(position)
+    });
+    needed.collect()
 }
 
 /// A part of the world. The borders are straight lines, because they only arrange the list of regions.
@@ -119,10 +145,9 @@ pub(in crate::console) fn flows<'t>(
             region if selected.contains(&region) => (FlowKind::Usual, flow.queries),
             _ => return None,
         };
-        let centre = flow.country.parse::<Country>().ok()?.centre()?;
         Some(Flow {
             traffic: flow,
-            from: Position::new(centre.lat(), centre.lon()),
+            from: Position::of_country(&flow.country)?,
             to: Position::of_region(traffic, flow.region.as_str())?,
             width: (1.0 + 2.0 * (queries / largest).sqrt()).round(),
             kind,
@@ -134,4 +159,34 @@ pub(in crate::console) fn flows<'t>(
     flows.truncate(ARCS_MAX);
     flows.order_by_key(|flow| (flow.kind, &flow.traffic.country, &flow.traffic.region));
     flows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn client_areas(flows: &[(&str, &str, f64)]) -> Vec<Area> {
+        let flow = |&(country, region, queries): &(&str, &str, f64)| TrafficFlow {
+            country: country.to_owned(),
+            region: region.parse().unwrap(),
+            queries,
+            away: 0.0,
+        };
+        main_clients(&Vec::from_iter(flows.iter().map(flow))).iter().map(|at| at.area).collect()
+    }
+
+    #[test]
+    fn distant_clients_widen_the_view_only_above_a_tenth_of_the_located_queries() {
+        let with_japan = |queries| {
+            client_areas(&[
+                ("--", "fra", 500.0),
+                ("DE", "fra", 45.0),
+                ("DE", "ams", 45.0),
+                ("JP", "fra", queries),
+            ])
+        };
+        assert_eq!(with_japan(10.0), [Area::Europe]);
+        assert_eq!(with_japan(11.0), [Area::Europe, Area::Asia]);
+        assert!(client_areas(&[("DE", "fra", 0.0)]).is_empty());
+    }
 }

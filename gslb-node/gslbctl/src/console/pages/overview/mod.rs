@@ -15,7 +15,7 @@ use super::events::{EventLine, latest};
 use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
-use crate::console::widgets::map::{self, Flow};
+use crate::console::widgets::map::{self, Flow, Position};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
 use axum::extract::Query;
@@ -44,6 +44,8 @@ struct Overview<'s> {
     figures: Vec<Figure>,
     problems: Problems<'s>,
     flows: Vec<Flow<'s>>,
+    /// The countries that the map must show in addition to the regions.
+    clients: Vec<Position>,
     /// The name that a click on a country explains.
     busiest_name: &'s str,
     regions: Regions<'s>,
@@ -115,6 +117,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
         figures: key_figures::figures(shown),
         problems: Problems::new(shown, filter_of_shown),
         flows: traffic.map(|traffic| map::flows(&status, traffic, &selected)).unwrap_or_default(),
+        clients: traffic.map(|traffic| map::main_clients(&traffic.flows)).unwrap_or_default(),
         busiest_name: traffic.and_then(|traffic| traffic.busiest_name.as_deref()).unwrap_or(""),
         regions,
         notes: status.notes(LISTED_MAX),
